@@ -121,6 +121,12 @@ pub enum Mutant {
     ChangeForgotten,
     /// R14: a leader keeps its lease after it has ordered another node to campaign.
     LeaseOutlivesOrder,
+    /// R2: a candidate that campaigns again counts the votes of its last term.
+    VotesKept,
+    /// R12: heartbeats that were sent before a read began confirm it.
+    ReadJoinsRound,
+    /// R15: refused proposals count towards the limit of uncommitted bytes.
+    RefusedBytesCounted,
 }
 
 /// Why a [`Config`] is refused.

@@ -362,6 +362,9 @@ impl Raft {
         }
         // One round of heartbeats at a time asks for all reads that came before it.
         let idle = self.reads.add(read);
+        if self.mutated(Mutant::ReadJoinsRound) {
+            self.reads.join_first_round();
+        }
         if idle {
             self.broadcast_heartbeat(now);
         }
@@ -380,7 +383,7 @@ impl Raft {
     /// on. Clocks that run at most d fast or slow of true time make that at least E / (1 + d) of true time after the
     /// round was *sent*; this node's clock, at most d fast, must not read more than E * (1 - d) / (1 + d) by then.
     /// After an order to campaign in this term the lease is void: the order may arrive at any time.
-    fn holds_lease(&self, now: Nanos) -> bool {
+    pub fn holds_lease(&self, now: Nanos) -> bool {
         if !(self.config.lease_reads && self.config.check_quorum) || self.transferee().is_some() {
             return false;
         }

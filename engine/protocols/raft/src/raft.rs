@@ -557,7 +557,9 @@ impl Raft {
             self.vote = None;
         }
         self.leader = None;
-        self.votes.clear();
+        if !(self.role == Role::Candidate && self.mutated(Mutant::VotesKept)) {
+            self.votes.clear();
+        }
         self.progress.clear();
         self.transfer = None;
         self.uncommitted_bytes = 0;

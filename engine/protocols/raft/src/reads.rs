@@ -54,6 +54,14 @@ impl Reads {
         idle
     }
 
+    /// Lets all reads wait for the round of the first one. Only a planted bug does so.
+    pub fn join_first_round(&mut self) {
+        let first = self.waiting.front().map_or(0, |(round, _)| *round);
+        self.waiting
+            .iter_mut()
+            .for_each(|(round, _)| *round = first);
+    }
+
     /// Whether reads wait for a round that has not been begun while none is under way for others.
     pub fn wants_round(&self) -> bool {
         self.waiting

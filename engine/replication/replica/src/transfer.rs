@@ -172,6 +172,7 @@ impl Transfers {
     }
 
     /// When the next answer is overdue.
+    #[inline]
     pub fn timeout(&self) -> Option<Nanos> {
         self.outgoing.values().map(|o| o.retry_at).min()
     }

@@ -1,4 +1,4 @@
-use crate::{KeyRange, KeyValue, RangeResult};
+use crate::{KeyRange, KeyValue, Mutant, RangeResult};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -36,13 +36,21 @@ pub enum KvCommand {
 impl KvCommand {
     /// As it stands in a log.
     pub fn encode(&self) -> Bytes {
-        postcard::to_stdvec(self).expect("commands encode").into()
+        encode(self)
     }
 
     /// What [`encode`](KvCommand::encode) wrote; `None` for anything else.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (command, rest) = postcard::take_from_bytes(bytes).ok()?;
         rest.is_empty().then_some(command)
+    }
+}
+
+/// Encodes a command or an outcome. Most are short, and need one allocation.
+fn encode(value: &impl Serialize) -> Bytes {
+    match postcard::to_slice(value, &mut [0; 256]) {
+        Ok(short) => Bytes::copy_from_slice(short),
+        Err(_) => postcard::to_stdvec(value).expect("it is plain data").into(),
     }
 }
 
@@ -135,7 +143,7 @@ pub enum CompareWith {
 }
 
 /// What a command led to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum KvOutcome {
     /// Of [`KvCommand::Put`].
     Put {
@@ -181,7 +189,7 @@ pub enum KvOutcome {
 impl KvOutcome {
     /// As a replica hands it to the proposer.
     pub fn encode(&self) -> Bytes {
-        postcard::to_stdvec(self).expect("outcomes encode").into()
+        encode(self)
     }
 
     /// What [`encode`](KvOutcome::encode) wrote; `None` for anything else.
@@ -203,7 +211,7 @@ impl KvOutcome {
 }
 
 /// What one step of a transaction led to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum StepOutcome {
     /// Of [`Step::Put`].
     Put {
@@ -222,7 +230,7 @@ pub enum StepOutcome {
 }
 
 /// Why a command or a read is refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum KvError {
     /// The bytes are no command; nobody who uses this crate writes such.
     #[error("the command does not decode")]
@@ -282,10 +290,14 @@ impl KvCommand {
     /// Whether the command is well formed, whatever the store holds. [`Kv`](crate::Kv) refuses what is not; a server
     /// asks before it replicates.
     pub fn check(&self) -> Result<(), KvError> {
+        self.check_with(None)
+    }
+
+    pub(crate) fn check_with(&self, planted: Option<Mutant>) -> Result<(), KvError> {
         match self {
             KvCommand::Put(put) => put.check(),
             KvCommand::Delete(delete) => check_range(&delete.keys),
-            KvCommand::Txn(txn) => txn.check(),
+            KvCommand::Txn(txn) => txn.check(planted),
             KvCommand::Compact { .. } => Ok(()),
         }
     }
@@ -312,21 +324,24 @@ impl Txn {
         costly.next().is_some()
     }
 
-    fn check(&self) -> Result<(), KvError> {
+    fn check(&self, planted: Option<Mutant>) -> Result<(), KvError> {
         for len in [self.compare.len(), self.success.len(), self.failure.len()] {
             if len > MAX_TXN_STEPS {
                 return Err(KvError::TooManySteps(len as u64));
             }
         }
         self.compare.iter().try_for_each(|c| check_key(&c.key))?;
-        check_branch(&self.success)?;
-        check_branch(&self.failure)
+        check_branch(&self.success, planted)?;
+        if Mutant::FailureBranchUnchecked.is_in(planted) {
+            return Ok(());
+        }
+        check_branch(&self.failure, planted)
     }
 }
 
 /// A key changes at most once at one revision, so that a revision and a key name one version (as in etcd). Two
 /// deletions may overlap: the later finds nothing.
-fn check_branch(steps: &[Step]) -> Result<(), KvError> {
+fn check_branch(steps: &[Step], planted: Option<Mutant>) -> Result<(), KvError> {
     let mut puts = std::collections::BTreeSet::new();
     for step in steps {
         match step {
@@ -343,6 +358,7 @@ fn check_branch(steps: &[Step]) -> Result<(), KvError> {
     for step in steps {
         if let Step::Delete(Delete { keys, .. }) = step
             && !keys.is_empty()
+            && !(keys.end().is_none() && Mutant::OpenRangeUnchecked.is_in(planted))
             && let Some(key) = puts.range::<Bytes, _>(keys.bounds()).next()
         {
             return Err(KvError::DuplicateKey((*key).clone()));

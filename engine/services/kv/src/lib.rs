@@ -8,6 +8,7 @@
 pub mod api;
 mod budget;
 mod command;
+pub mod model;
 mod mutant;
 mod range;
 mod snapshot;

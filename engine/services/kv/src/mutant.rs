@@ -7,6 +7,20 @@ pub enum Mutant {
     RevisionCut,
     /// W3: later pages of a range are as of now, not as of the first page.
     PageOfNow,
+    /// W4: a range read stops counting keys at its limit.
+    CountStopsAtLimit,
+    /// W5: a transaction may put a key that it also deletes, if the deleted range has no end.
+    OpenRangeUnchecked,
+    /// W6: the failure branch of a transaction may put a key twice.
+    FailureBranchUnchecked,
+    /// W7: a missing key does not differ from any value.
+    MissingNeverDiffers,
+    /// W8: a missing key equals the empty value.
+    MissingIsEmpty,
+    /// W9: a watch from a future revision goes on from the present one.
+    FutureWatchGoesBack,
+    /// W10: reading a snapshot drops a deletion that is the only version left of its key.
+    LoneTombstoneDropped,
 }
 
 impl Mutant {

@@ -6,7 +6,7 @@
 //! ```
 //! Integers are little-endian. The index is not written: replaying the changes makes it.
 
-use crate::{Kv, store::Change};
+use crate::{Kv, Mutant, store::Change};
 use fnv::FnvHasher;
 use holdfast_replica::CorruptSnapshot;
 use std::{
@@ -21,15 +21,17 @@ pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
     sink.write_all(&[VERSION])?;
     sink.write_all(&revision.to_le_bytes())?;
     sink.write_all(&compact_revision.to_le_bytes())?;
+    let mut bytes = Vec::new();
     for entry in changes {
-        let bytes = postcard::to_stdvec(&entry).expect("changes encode");
+        bytes.clear();
+        postcard::to_io(&entry, &mut bytes).expect("changes encode");
         sink.write_all(&(bytes.len() as u64).to_le_bytes())?;
         sink.write_all(&bytes)?;
     }
     sink.write_all(&0_u64.to_le_bytes())
 }
 
-pub fn read(source: &mut dyn Read) -> Result<Kv, CorruptSnapshot> {
+pub fn read(source: &mut dyn Read, mutant: Option<Mutant>) -> Result<Kv, CorruptSnapshot> {
     let [version] = take(source)?;
     if version != VERSION {
         return Err(corrupt(format!("version {version} is not known here")));
@@ -41,7 +43,7 @@ pub fn read(source: &mut dyn Read) -> Result<Kv, CorruptSnapshot> {
             "compacted at {compact_revision} of {revision}"
         )));
     }
-    let mut kv = Kv::with_revisions(revision, compact_revision);
+    let mut kv = Kv::with_revisions(revision, compact_revision).with_mutant(mutant);
     let mut last = 1;
     loop {
         let len = u64::from_le_bytes(take(source)?);

@@ -69,7 +69,7 @@ struct Index {
 }
 
 /// What a watch or a subscriber sees of one change.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
     /// The key was set.
     Put(KeyValue),
@@ -81,7 +81,7 @@ pub enum Event {
 }
 
 /// Changes in the order in which they happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Events {
     /// Each revision that changed a watched key, with all its changes of watched keys.
     pub revisions: Vec<(u64, Vec<Event>)>,
@@ -107,7 +107,7 @@ impl RangeLimits {
 }
 
 /// What a range read found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RangeResult {
     /// The pairs, in the order of their keys.
     pub pairs: Vec<KeyValue>,
@@ -224,7 +224,7 @@ impl Kv {
         }
         let mut bytes = 0_usize;
         for (key, index) in self.keys.range::<_, Bytes>(range.bounds()) {
-            if result.more && result.count >= MAX_COUNTED {
+            if result.more && (result.count >= MAX_COUNTED || self.has(Mutant::CountStopsAtLimit)) {
                 break;
             }
             budget.look()?;
@@ -305,6 +305,9 @@ impl Kv {
                 tell(*revision, change);
             }
         }
+        if self.has(Mutant::FutureWatchGoesBack) {
+            return Ok(self.revision + 1);
+        }
         Ok(from.max(self.revision + 1))
     }
 
@@ -319,7 +322,7 @@ impl Kv {
     }
 
     fn try_execute(&mut self, command: &KvCommand) -> Result<KvOutcome, KvError> {
-        command.check()?;
+        command.check_with(self.mutant)?;
         let mut batch = Batch::new(self.revision + 1);
         match command {
             KvCommand::Put(put) => {
@@ -407,6 +410,8 @@ impl Kv {
             CompareWith::Version(given) => version.cmp(given),
             CompareWith::Value(given) => match present {
                 Some((stored, _)) => stored.value.cmp(given),
+                None if self.has(Mutant::MissingNeverDiffers) => return false,
+                None if given.is_empty() && self.has(Mutant::MissingIsEmpty) => Ordering::Equal,
                 // No value relates to any, except that it is not equal to it.
                 None => return compare.comparison == Comparison::NotEqual,
             },
@@ -637,7 +642,10 @@ impl Kv {
     }
 
     /// Adds a revision's changes, later than all added before.
-    pub(crate) fn restore(&mut self, at: u64, changes: Vec<Change>) {
+    pub(crate) fn restore(&mut self, at: u64, mut changes: Vec<Change>) {
+        if self.has(Mutant::LoneTombstoneDropped) {
+            changes.retain(|change| change.stored.is_some() || self.keys.contains_key(&change.key));
+        }
         for change in &changes {
             let was_live = match self.keys.get_mut(&change.key) {
                 None => {
@@ -701,6 +709,6 @@ impl StateMachine for Kv {
     }
 
     fn read_snapshot(&self, source: &mut dyn io::Read) -> Result<Self, CorruptSnapshot> {
-        crate::snapshot::read(source).map(|kv| kv.with_mutant(self.mutant))
+        crate::snapshot::read(source, self.mutant)
     }
 }

@@ -249,8 +249,9 @@ impl SegmentReader {
     }
 
     fn all_zero(&mut self, disk: &mut dyn Disk, from: u64, to: u64) -> io::Result<bool> {
-        Ok(self.load(disk, from, to - from)?
-            && self.loaded(from, to - from).iter().all(|byte| *byte == 0))
+        // Without an early exit, this loop takes many bytes at a time.
+        let bits = |bytes: &[u8]| bytes.iter().fold(0, |bits, byte| bits | byte);
+        Ok(self.load(disk, from, to - from)? && bits(self.loaded(from, to - from)) == 0)
     }
 
     /// Brings bytes into the window; `false` when the file does not have them all.

@@ -129,7 +129,7 @@ impl Raft {
     }
 
     /// Whether a leader may count on this node not to vote.
-    pub(super) fn is_bound_to_leader(&self, now: Nanos) -> bool {
+    pub fn is_bound_to_leader(&self, now: Nanos) -> bool {
         let hears = self.leader.is_some()
             && now < self.contact.saturating_add(self.config.election_timeout);
         (self.config.check_quorum && hears)

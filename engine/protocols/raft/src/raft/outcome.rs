@@ -39,6 +39,15 @@ impl Raft {
 
     pub(super) fn persist(&mut self) {
         let state = (self.term, self.vote);
+        // Most steps change nothing that is stored, and promise nothing.
+        if state == self.persisted_state
+            && self.applied_change == self.persisted_change
+            && self.log.handed >= self.log.last_index()
+            && self.install.is_none()
+            && self.after.is_empty()
+        {
+            return;
+        }
         // The commit index is a hint of what a start must find. It goes no further than what is durable now: these
         // bytes may reach the platter before the entries do that are written with them.
         let durable = match self.mutated(Mutant::CommitHintAheadOfDisk) {

@@ -1,7 +1,7 @@
 //! Proposals: a leader appends them to its log, and others pass them on.
 
 use super::{Proposal, ProposeError, Raft, Role};
-use crate::{Body, Entry, GroupChange, Index, Nanos};
+use crate::{Body, Entry, GroupChange, Index, Mutant, Nanos};
 use bytes::Bytes;
 
 impl Raft {
@@ -60,6 +60,9 @@ impl Raft {
         let full = self.uncommitted_bytes > 0
             && self.uncommitted_bytes + bytes > self.config.max_uncommitted_bytes;
         if full {
+            if self.mutated(Mutant::RefusedBytesCounted) {
+                self.uncommitted_bytes += bytes;
+            }
             return Err(ProposeError::TooMuchUncommitted);
         }
         let first_index = self.log.last_index() + 1;

@@ -530,8 +530,8 @@ impl<S: StateMachine> Replica<S> {
         let raft = self.raft.timeout();
         let deadline = self.deadlines.front().map(|(at, _)| *at);
         let transfer = self.transfers.timeout();
-        let all = [raft, deadline, transfer, self.lent_until()];
-        all.into_iter().flatten().min()
+        let first = |a: Option<Nanos>, b| a.zip(b).map(|(a, b)| a.min(b)).or(a).or(b);
+        first(first(raft, deadline), first(transfer, self.lent_until()))
     }
 
     // ---- Getters ----

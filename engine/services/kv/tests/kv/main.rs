@@ -1,7 +1,6 @@
 //! The store against a model that keeps every revision whole, and its bytes.
 
 mod bytes;
-mod model;
 mod random;
 mod rules;
 

@@ -1,14 +1,11 @@
 //! Random commands, everything compared after each.
 
-use crate::{
-    apply,
-    model::{Model, agree, in_range, limited},
-    restored,
-};
+use crate::{apply, restored};
 use bytes::Bytes;
 use holdfast_kv::{
     Compare, CompareWith, Comparison, Delete, KeyRange, Kv, KvCommand, KvOutcome, Put, RangeLimits,
     RangeRead, Step, Txn,
+    model::{Model, agree, in_range, limited},
 };
 use holdfast_replica::StateMachine;
 use proptest::{collection::vec, prelude::*};
@@ -183,7 +180,7 @@ fn check_events(kv: &Kv, model: &Model, range: &KeyRange, from: u64) {
 }
 
 fn run(actions: &[Action], ranges: &[KeyRange]) {
-    let (mut kv, mut model) = (Kv::new(), Model::new());
+    let (mut kv, mut model) = (Kv::new(), Model::default());
     let mut kept = Vec::new();
     for action in actions {
         let command = match action {

@@ -1,15 +1,18 @@
-//! The model: for each revision the whole map, and what changed. Slow, and plainly right.
+//! A slow and simple model of the store, which tests and the simulator compare it with. It keeps the whole map of each revision,
+//! and knows none of the limits on sizes.
 
-use bytes::Bytes;
-use holdfast_kv::{
+use crate::{
     Compare, CompareWith, Comparison, Delete, Event, KeyRange, KeyValue, KvCommand, KvError,
     KvOutcome, Put, RangeResult, Step, StepOutcome, Txn,
 };
+use bytes::Bytes;
 use std::collections::BTreeMap;
 
-type Map = BTreeMap<Bytes, KeyValue>;
+/// The keys that exist at one revision.
+pub type Map = BTreeMap<Bytes, KeyValue>;
 
-#[derive(Clone)]
+/// The store as a list of maps.
+#[derive(Clone, Debug)]
 pub struct Model {
     /// The content as of each revision; there is nothing at 0 and 1.
     history: Vec<Map>,
@@ -25,25 +28,42 @@ struct Draft {
     events: Vec<Event>,
 }
 
-impl Model {
-    pub fn new() -> Self {
+impl Default for Model {
+    fn default() -> Self {
         Model {
             history: vec![Map::new(); 2],
             changes: vec![Vec::new(); 2],
             compacted: 1,
         }
     }
+}
 
+impl Model {
+    /// The revision of the last change.
     pub fn revision(&self) -> u64 {
         self.history.len() as u64 - 1
     }
 
+    /// The oldest revision that can be read.
     pub fn compacted(&self) -> u64 {
         self.compacted
     }
 
+    /// The newest map.
     pub fn now(&self) -> &Map {
         self.history.last().expect("never empty")
+    }
+
+    /// The map as of a revision, also one that is compacted.
+    pub fn ever_at(&self, revision: u64) -> Option<&Map> {
+        self.history.get(revision as usize)
+    }
+
+    /// The changes of keys in a range at a revision, also one that is compacted.
+    pub fn events_at(&self, range: &KeyRange, revision: u64) -> Vec<Event> {
+        let all = self.changes.get(revision as usize).into_iter().flatten();
+        let watched = all.filter(|event| range.contains(key_of(event)));
+        watched.cloned().collect()
     }
 
     /// The map as of a revision that can be read, else which error there must be.
@@ -73,14 +93,11 @@ impl Model {
     pub fn events(&self, range: &KeyRange, from: u64) -> Result<Vec<(u64, Vec<Event>)>, KvError> {
         self.kept(from)?;
         let revisions = from..=self.revision();
-        let told = revisions.map(|revision| {
-            let all = self.changes[revision as usize].iter();
-            let watched = all.filter(|event| range.contains(key_of(event)));
-            (revision, watched.cloned().collect::<Vec<_>>())
-        });
+        let told = revisions.map(|revision| (revision, self.events_at(range, revision)));
         Ok(told.filter(|(_, events)| !events.is_empty()).collect())
     }
 
+    /// Carries out a command, or refuses it.
     pub fn execute(&mut self, command: &KvCommand) -> KvOutcome {
         match self.try_execute(command) {
             Ok(outcome) => outcome,
@@ -234,6 +251,7 @@ fn key_of(event: &Event) -> &Bytes {
     }
 }
 
+/// The pairs of a map within a range.
 pub fn in_range(map: &Map, range: &KeyRange) -> Vec<KeyValue> {
     let pairs = map.values();
     pairs
