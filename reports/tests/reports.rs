@@ -27,6 +27,7 @@ fn record(lane: Lane, seed: u64) -> SeedRecord {
             Lane::Fast => counts(&[("leader changed", 7), ("snapshot installed", 0)]),
             Lane::Full => counts(&[("stream reset", seed % 2)]),
         },
+        states: Default::default(),
         trace_hash: format!("{seed:016x}"),
         failure: None,
     }
@@ -181,6 +182,7 @@ fn hostile_timeline() -> Timeline {
             },
         ],
         dropped: 12,
+        nodes: vec![vec!["term".into()], vec!["4".into()], vec![HOSTILE.into()]],
         plan: format!("{{\"note\": {:?}}}", HOSTILE),
         ..Timeline::default()
     }
@@ -203,6 +205,7 @@ fn the_page_says_what_it_must() {
         "events left out, too many</dt><dd>12",
         "000000000000007b",
         "How to read this",
+        "<tr><th>term</th></tr><tr><td>4</td></tr>",
         "append 3 @17",
         "partition <b>4</b>",
         "Fault plan",

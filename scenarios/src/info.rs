@@ -18,6 +18,7 @@ pub(crate) fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str
     LaneInfo {
         lane,
         default_seeds,
+        varies: false,
         marks: marks.iter().map(|mark| mark.to_string()).collect(),
         mark_every: rates.cloned().unwrap_or_default(),
     }

@@ -3,15 +3,25 @@
 //!
 //! The binary `seeds` runs scenarios seed by seed. It is not meant to be called by hand: `cargo xtask simulate` is.
 
+pub mod clocks;
 mod cluster;
+pub mod discovery;
+pub mod documents;
+pub mod flags;
+pub mod groups;
 mod info;
+pub mod kademlia;
+pub mod ledger;
+pub mod links;
 mod machine;
+pub mod raft_kv;
 mod record;
+pub mod segments;
 pub mod web;
 mod zoo;
 
 use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
-use holdfast_sim::plan::FaultPlan;
+use holdfast_sim::plan::{FaultPlan, Menu};
 
 pub use zoo::{MUTANTS, Planted, Switch, find as find_mutant, mutants};
 
@@ -57,6 +67,7 @@ pub const BLACK_BOX: &[&str] = &[
     "lookup-time",
     "members-agree",
     "members-known",
+    "model",
     "never-put",
     "no-panic",
     "one-cas-wins",
@@ -137,31 +148,28 @@ pub trait Scenario: Sync {
         &[]
     }
 
+    /// The menu that its plans are drawn from, if the search may vary them.
+    fn menu(&self, _lane: Lane) -> Option<Menu> {
+        None
+    }
+
     /// Makes a run. In the full lane a process makes one run only.
     fn run(&self, run: &Run) -> Outcome;
 }
 
-macro_rules! scenarios {
-    ($($module:ident::$name:ident,)*) => {
-        $(pub mod $module;)*
-
-        /// All scenarios.
-        pub static SCENARIOS: &[&dyn Scenario] = &[$(&$module::$name),*];
-    };
-}
-
-scenarios! {
-    raft_kv::RaftKv,
-    clocks::Clocks,
-    documents::Documents,
-    segments::SegmentFiles,
-    flags::Flags,
-    groups::Groups,
-    ledger::Ledger,
-    links::BrokenLinks,
-    kademlia::Kademlia,
-    discovery::Discovery,
-}
+/// All scenarios.
+pub static SCENARIOS: &[&dyn Scenario] = &[
+    &raft_kv::RaftKv,
+    &clocks::Clocks,
+    &documents::Documents,
+    &segments::SegmentFiles,
+    &flags::Flags,
+    &groups::Groups,
+    &ledger::Ledger,
+    &links::BrokenLinks,
+    &kademlia::Kademlia,
+    &discovery::Discovery,
+];
 
 /// The scenario of that name.
 pub fn find(name: &str) -> Option<&'static dyn Scenario> {

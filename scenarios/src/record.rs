@@ -25,6 +25,7 @@ pub(crate) fn record(scenario: &str, lane: Lane, plan: &FaultPlan) -> SeedRecord
         unknown: 0,
         faults: Default::default(),
         marks: Default::default(),
+        states: BTreeMap::new(),
         trace_hash: String::new(),
         failure: None,
     }

@@ -76,13 +76,18 @@ impl Scenario for SegmentFiles {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "segments: what was committed is there, whole, whenever the power fails".into(),
-            finds: ["commits that are lost or half there", "files that are left over"]
-                .map(String::from)
+            description: "segments: what was committed is there, whole, whenever the power fails"
                 .into(),
+            finds: [
+                "commits that are lost or half there",
+                "files that are left over",
+            ]
+            .map(String::from)
+            .into(),
             lanes: vec![LaneInfo {
                 lane: Lane::Fast,
                 default_seeds: 300,
+                varies: false,
                 marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
                 mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
             }],
@@ -238,11 +243,17 @@ impl World {
         if Some(&*found) == self.unsure.as_ref() {
             self.committed = Manifest::clone(&found);
         } else if *found != self.committed {
-            let message = format!("version {} is there, and {} was committed", found.number, self.committed.number);
+            let message = format!(
+                "version {} is there, and {} was committed",
+                found.number, self.committed.number
+            );
             return broken("recovery", message);
         }
         self.unsure = None;
-        let kept: BTreeMap<_, _> = store.kept().map(|kept| (kept.number, Manifest::clone(kept))).collect();
+        let kept: BTreeMap<_, _> = store
+            .kept()
+            .map(|kept| (kept.number, Manifest::clone(kept)))
+            .collect();
         for number in std::mem::take(&mut self.unsure_kept) {
             match kept.get(&number) {
                 Some(version) => drop(self.kept.insert(number, version.clone())),
@@ -250,7 +261,10 @@ impl World {
             }
         }
         if kept != self.kept {
-            return broken("recovery", format!("kept are {:?}, and not {:?}", kept.keys(), self.kept.keys()));
+            return broken(
+                "recovery",
+                format!("kept are {:?}, and not {:?}", kept.keys(), self.kept.keys()),
+            );
         }
         let mut expected = BTreeSet::new();
         for version in self.kept.values().chain([&self.committed]) {
@@ -260,12 +274,26 @@ impl World {
             self.compare(&mut store, *segment)?;
         }
         let mut names: BTreeSet<_> = expected.iter().map(Segment::file_name).collect();
-        let there = self.machine.disk.list(Path::new(STORE)).expect("there is power");
-        names.extend(there.iter().rfind(|name| name.starts_with("state-")).cloned());
+        let there = self
+            .machine
+            .disk
+            .list(Path::new(STORE))
+            .expect("there is power");
+        names.extend(
+            there
+                .iter()
+                .rfind(|name| name.starts_with("state-"))
+                .cloned(),
+        );
         if !there.iter().eq(&names) {
-            return broken("drafts-left", format!("{there:?} is there, and {names:?} is needed"));
+            return broken(
+                "drafts-left",
+                format!("{there:?} is there, and {names:?} is needed"),
+            );
         }
-        self.machine.trace.record(self.machine.now, 0, 1, found.number, there.len() as u64);
+        self.machine
+            .trace
+            .record(self.machine.now, 0, 1, found.number, there.len() as u64);
         self.store = Some(store);
         Ok(())
     }
@@ -287,7 +315,10 @@ impl World {
         match read {
             _ if self.machine.disk.power_failed() => Ok(()),
             Ok(read) if read == content[from as usize..end] => Ok(()),
-            Ok(_) => broken("storage", format!("{} has other bytes than were written", segment.file_name())),
+            Ok(_) => broken(
+                "storage",
+                format!("{} has other bytes than were written", segment.file_name()),
+            ),
             Err(error) => broken("storage", error.to_string()),
         }
     }
@@ -313,8 +344,12 @@ impl World {
         };
         segments.retain(|_| self.machine.draws.chance(0.8));
         for _ in 0..self.machine.draws.range(0, 4) {
-            let (length, first) = (self.machine.draws.magnitude(1, MOST_BYTES) - 1, self.machine.draws.bits());
-            let byte = |at: u64| (first ^ at.wrapping_mul(0x9e37_79b9)).to_le_bytes()[at as usize % 4];
+            let (length, first) = (
+                self.machine.draws.magnitude(1, MOST_BYTES) - 1,
+                self.machine.draws.bits(),
+            );
+            let byte =
+                |at: u64| (first ^ at.wrapping_mul(0x9e37_79b9)).to_le_bytes()[at as usize % 4];
             let content: Vec<u8> = (0..length).map(byte).collect();
             match self.write(store, &content) {
                 Ok(segment) => {
@@ -332,25 +367,34 @@ impl World {
             note: self.machine.draws.bits().to_le_bytes().to_vec(),
             segments,
         };
-        Ok(match store.commit(&mut self.machine.disk, new.segments.clone(), new.note.clone()) {
-            Ok(version) => {
-                self.commits += 1;
-                (self.committed, self.unsure) = (new, None);
-                if self.machine.draws.chance(0.3) {
-                    self.readers.push(version);
+        Ok(
+            match store.commit(
+                &mut self.machine.disk,
+                new.segments.clone(),
+                new.note.clone(),
+            ) {
+                Ok(version) => {
+                    self.commits += 1;
+                    (self.committed, self.unsure) = (new, None);
+                    if self.machine.draws.chance(0.3) {
+                        self.readers.push(version);
+                    }
+                    true
                 }
-                true
-            }
-            Err(SegmentsError::Failed) => false,
-            Err(SegmentsError::Unknown(segment)) => {
-                broken("storage", format!("{segment} was written, and is not there"))?;
-                false
-            }
-            Err(_) => {
-                self.unsure = Some(new);
-                self.go_on()
-            }
-        })
+                Err(SegmentsError::Failed) => false,
+                Err(SegmentsError::Unknown(segment)) => {
+                    broken(
+                        "storage",
+                        format!("{segment} was written, and is not there"),
+                    )?;
+                    false
+                }
+                Err(_) => {
+                    self.unsure = Some(new);
+                    self.go_on()
+                }
+            },
+        )
     }
 
     /// After an error a process may go on, if the store lets it, unless the machine is off.
@@ -364,7 +408,12 @@ impl World {
 
     /// Keeps the current version, or releases one.
     fn keep(&mut self, store: &mut Segments) -> bool {
-        let released = self.kept.keys().next().copied().filter(|_| self.machine.draws.chance(0.6));
+        let released = self
+            .kept
+            .keys()
+            .next()
+            .copied()
+            .filter(|_| self.machine.draws.chance(0.6));
         let current = store.current();
         let number = released.unwrap_or(current.number);
         let done = match released {
@@ -417,19 +466,29 @@ impl World {
         let segment = *self.machine.draws.pick(&segments);
         let path = Path::new(STORE).join(segment.file_name());
         let at = 8 + self.machine.draws.range(0, segment.length + 4);
-        if self.machine.disk.rot(&path, at, 1 << self.machine.draws.range(0, 8)).is_err() {
+        if self
+            .machine
+            .disk
+            .rot(&path, at, 1 << self.machine.draws.range(0, 8))
+            .is_err()
+        {
             return Ok(true);
         }
         self.machine.note("damaged");
-        let checked = store.read(&mut self.machine.disk, segment).and_then(|reader| {
-            let checked = reader.check(&mut self.machine.disk);
-            reader.close(&mut self.machine.disk);
-            checked
-        });
+        let checked = store
+            .read(&mut self.machine.disk, segment)
+            .and_then(|reader| {
+                let checked = reader.check(&mut self.machine.disk);
+                reader.close(&mut self.machine.disk);
+                checked
+            });
         let is_named = matches!(&checked, Err(SegmentsError::Damaged { file, .. }) if *file == segment.file_name());
         // An empty segment has nothing to read.
         if !is_named && segment.length > 0 && !self.machine.disk.power_failed() {
-            broken("storage", format!("{} is damaged, and nobody says so", segment.file_name()))?;
+            broken(
+                "storage",
+                format!("{} is damaged, and nobody says so", segment.file_name()),
+            )?;
         }
         let content = self.contents[&segment].clone();
         while !matches!(self.write(store, &content), Ok(written) if written == segment) {
@@ -444,20 +503,34 @@ impl World {
         if self.committed.number == 0 || !self.machine.draws.chance(0.1) {
             return Ok(());
         }
-        let names = self.machine.disk.list(Path::new(STORE)).expect("there is power");
+        let names = self
+            .machine
+            .disk
+            .list(Path::new(STORE))
+            .expect("there is power");
         let is_state = |name: &&String| name.starts_with("state-") && !name.ends_with(".tmp");
         let Some(newest) = names.iter().rfind(is_state).cloned() else {
             return broken("recovery", "nothing says which versions there are");
         };
         let path = Path::new(STORE).join(&newest);
-        let file = self.machine.disk.open(&path, OpenMode::Read).expect("there is power");
+        let file = self
+            .machine
+            .disk
+            .open(&path, OpenMode::Read)
+            .expect("there is power");
         let length = self.machine.disk.len(file).expect("there is power");
         self.machine.disk.close(file);
         if length == 0 {
             return broken("recovery", format!("{newest} is empty"));
         }
-        let (at, mask) = (self.machine.draws.range(0, length), 1 << self.machine.draws.range(0, 8));
-        self.machine.disk.rot(&path, at, mask).expect("it is that long");
+        let (at, mask) = (
+            self.machine.draws.range(0, length),
+            1 << self.machine.draws.range(0, 8),
+        );
+        self.machine
+            .disk
+            .rot(&path, at, mask)
+            .expect("it is that long");
         let opened = Segments::open(&mut self.machine.disk, self.options.clone());
         match opened {
             Err(SegmentsError::Damaged { file, .. }) if file == newest => {
@@ -465,13 +538,19 @@ impl World {
             }
             // A sync has failed before it was read.
             Err(SegmentsError::Disk(_)) => self.unspoil(&path, at, mask),
-            Err(error) => broken("recovery", format!("{newest} is damaged, and the error is: {error}")),
+            Err(error) => broken(
+                "recovery",
+                format!("{newest} is damaged, and the error is: {error}"),
+            ),
             Ok(_) => broken("recovery", format!("{newest} is damaged, and passed over")),
         }
     }
 
     fn unspoil(&mut self, path: &Path, at: u64, mask: u8) -> Checked {
-        self.machine.disk.rot(path, at, mask).expect("nobody has removed it");
+        self.machine
+            .disk
+            .rot(path, at, mask)
+            .expect("nobody has removed it");
         self.machine.disk.kill();
         Ok(())
     }

@@ -254,11 +254,41 @@ pub const MUTANTS: &[Planted] = {
             "W2" "revision-cut" "holdfast-kv" Kv(V::RevisionCut),
                 "kragniz/python-etcd3#729: a watch that resumes in the middle of a transaction",
                 "a page of events ends within a revision, and the next begins with the one after it";
-        }
-        "raft-kv" Full {
+            "W4" "count-stops-at-limit" "holdfast-kv" Kv(V::CountStopsAtLimit),
+                "etcd-io/etcd#6145, #13056",
+                "a range read stops counting keys at its limit";
+            "W5" "open-range-unchecked" "holdfast-kv" Kv(V::OpenRangeUnchecked),
+                "etcd-io/etcd#22445",
+                "a transaction may put a key that it also deletes, if the deleted range has no end";
+            "W6" "failure-branch-unchecked" "holdfast-kv" Kv(V::FailureBranchUnchecked),
+                "etcd-io/etcd#4376, #16380: branches that were not checked",
+                "the failure branch of a transaction may put a key twice";
+            "W7" "missing-never-differs" "holdfast-kv" Kv(V::MissingNeverDiffers),
+                "etcd-io/etcd#10566",
+                "a missing key does not differ from any value";
+            "W8" "missing-is-empty" "holdfast-kv" Kv(V::MissingIsEmpty),
+                "etcd-io/etcd#3920, #3921: comparisons with missing keys",
+                "a missing key equals the empty value";
+            "W9" "future-watch-goes-back" "holdfast-kv" Kv(V::FutureWatchGoesBack),
+                "etcd-io/etcd#20221",
+                "a watch from a future revision goes on from the present one";
+            "W10" "lone-tombstone-dropped" "holdfast-kv" Kv(V::LoneTombstoneDropped),
+                "etcd-io/etcd#19188",
+                "reading a snapshot drops a deletion that is the only version left of its key";
+            "R2" "votes-kept" "holdfast-raft" Replica(Mutant::Raft(R::VotesKept)),
+                "a classic: Raft, section 5.2",
+                "a candidate that campaigns again counts the votes of its last term";
+            "R12" "read-joins-round" "holdfast-raft" Replica(Mutant::Raft(R::ReadJoinsRound)),
+                "etcd-io/etcd#20418",
+                "heartbeats that were sent before a read began confirm it";
+            "R15" "refused-bytes-counted" "holdfast-raft" Replica(Mutant::Raft(R::RefusedBytesCounted)),
+                "a classic of quotas: taken, and not given back after an error",
+                "refused proposals count towards the limit of uncommitted bytes";
             "R19" "large-outcome-forgotten" "holdfast-replica" Replica(Mutant::LargeOutcomeForgotten),
                 "a classic of idempotency keys: an answer too large for the table that remembers answers",
                 "a command whose outcome is too large to keep is carried out again when it is sent again";
+        }
+        "raft-kv" Full {
             "W3" "page-of-now" "holdfast-kv" Kv(V::PageOfNow),
                 "kubernetes/kubernetes#67284: pages of one list that are of different times",
                 "later pages of a range are as of now, not as of the first page";

@@ -6,7 +6,10 @@
     reason = "a worker is a process, and what it leaves behind are files"
 )]
 
-use holdfast_record::{Lane, SeedRecord, Timeline, worker::Shrunk};
+use holdfast_record::{
+    Lane, SeedRecord, Timeline,
+    worker::{Shrunk, Varied},
+};
 use holdfast_sim::plan::FaultPlan;
 use std::{path::Path, process::Command};
 
@@ -95,4 +98,44 @@ fn a_failure_is_told_in_a_few_calls() {
         record.failure.expect("it fails").property
     };
     assert_eq!(property(small.path()), property(&plan));
+}
+
+/// A shrunk plan is kept as a regression, so it has to pass once its bug is mended.
+#[test]
+fn a_plan_that_ends_in_the_middle_of_calls_passes() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    for seed in 0..10 {
+        let mut plan = FaultPlan::quiet("raft-kv", seed, 3, 5_000_000_000);
+        (plan.liveness_ns, plan.network.delay_min_ns) = (0, 15_000_000);
+        plan.lane = if seed == 0 { Lane::Full } else { Lane::Fast };
+        std::fs::write(&file, plan.to_json()).expect("it is written");
+        let record = seeds(&["run", "raft-kv", "--replay", &file.path().to_string_lossy()]);
+        assert_eq!(record.failure, None, "seed {seed}");
+    }
+}
+
+#[test]
+fn varied_plans_reach_states_that_their_seeds_did_not() {
+    let records =
+        ["0", "1", "2", "3", "4", "5"].map(|seed| seeds(&["run", "raft-kv", "--seed", seed]));
+    let mut file = tempfile::NamedTempFile::new().expect("a file");
+    serde_json::to_writer(&mut file, &records).expect("it is written");
+    let vary = |more: &[&str]| -> Varied {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
+        command.args(["vary", "raft-kv", "--millis", "600000", "--records"]);
+        let output = command
+            .arg(file.path())
+            .args(more)
+            .output()
+            .expect("the worker starts");
+        serde_json::from_slice(&output.stdout).expect("a result")
+    };
+    let clean = vary(&[]);
+    assert_eq!((clean.runs, &clean.failed), (6, &None));
+    assert!(clean.new_states > 0);
+    assert!(
+        vary(&["--mutant", "acknowledge-before-sync"])
+            .failed
+            .is_some()
+    );
 }

@@ -30,4 +30,5 @@ pub mod marks;
 #[cfg(feature = "engine")]
 pub mod overlay;
 pub mod plan;
+pub mod search;
 pub mod trace;

@@ -131,6 +131,7 @@ impl Trace {
             dropped,
             plan,
             portrait: None,
+            nodes: Vec::new(),
             calls,
         })
     }

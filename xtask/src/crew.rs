@@ -48,3 +48,24 @@ pub fn run(
         Ok(())
     })
 }
+
+/// Does `work` for all items, `parallel` at a time, and returns the results in their order.
+pub fn map<I: Sync, T: Send>(
+    items: &[I],
+    parallel: usize,
+    work: impl Fn(&I) -> Result<T, XtaskError> + Sync,
+) -> Result<Vec<T>, XtaskError> {
+    let mut results: Vec<_> = items.iter().map(|_| None).collect();
+    let queue = Mutex::new(items.iter().zip(&mut results));
+    let next = || queue.lock().expect("taking an item cannot panic").next();
+    std::thread::scope(|scope| {
+        for _ in 0..parallel.max(1) {
+            scope.spawn(|| {
+                while let Some((item, result)) = next() {
+                    *result = Some(work(item));
+                }
+            });
+        }
+    });
+    results.into_iter().flatten().collect()
+}

@@ -5,7 +5,7 @@
 //! the rest. A worker that exits with an error of its own ends the run.
 
 use crate::XtaskError;
-use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk};
+use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk, Varied};
 use holdfast_record::{Failure, Lane, SeedRecord};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
@@ -17,6 +17,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+/// The longest time for shrinking one failure.
+pub const SHRINK_SECONDS: u64 = 30;
 /// How many of a worker's last lines on standard error are kept for a report.
 const LAST_WORDS: usize = 30;
 /// Records that may wait between the reader of a pipe and whoever uses them.
@@ -216,6 +218,33 @@ impl Worker {
         self.ask(&arguments).ok()
     }
 
+    /// Varies the plans of those `records` of a job that reached rare states, for at most `time`.
+    pub fn vary(
+        &self,
+        job: &Job,
+        records: &[SeedRecord],
+        time: Duration,
+        parallel: usize,
+    ) -> Result<Varied, XtaskError> {
+        let file = temporary(&serde_json::to_vec(records).expect("records are plain data"))?;
+        let (lane, path) = (job.lane.to_string(), file.path().to_string_lossy());
+        let (millis, parallel) = (time.as_millis().to_string(), parallel.to_string());
+        let mut arguments = vec!["vary", &job.scenario, "--lane", &lane, "--records", &path];
+        arguments.extend(["--millis", &millis, "--jobs", &parallel]);
+        if let Some(mutant) = &job.mutant {
+            arguments.extend(["--mutant", mutant]);
+        }
+        self.ask(&arguments)
+    }
+
+    /// Whether a plan passes when no bug is planted.
+    pub fn passes(&self, scenario: &str, plan: &str) -> Result<bool, XtaskError> {
+        let file = temporary(plan.as_bytes())?;
+        let record: SeedRecord =
+            self.ask(&["run", scenario, "--replay", &file.path().to_string_lossy()])?;
+        Ok(record.failure.is_none())
+    }
+
     fn command(&self, job: &Job) -> Command {
         let mut command = Command::new(&self.program);
         command.args(["run", &job.scenario, "--lane", &job.lane.to_string()]);
@@ -293,6 +322,13 @@ impl Worker {
     }
 }
 
+/// A file with these bytes, gone when dropped.
+fn temporary(bytes: &[u8]) -> Result<tempfile::NamedTempFile, XtaskError> {
+    let file =
+        tempfile::NamedTempFile::new().and_then(|file| std::fs::write(&file, bytes).map(|()| file));
+    file.map_err(XtaskError::io("write a temporary file"))
+}
+
 fn parse(command: &Command, line: &str) -> Result<SeedRecord, XtaskError> {
     serde_json::from_str(line).map_err(|e| {
         broken(
@@ -338,6 +374,7 @@ fn obituary(job: &Job, seed: u64, hung: bool, status: ExitStatus, last_words: &s
         unknown: 0,
         faults: BTreeMap::new(),
         marks: BTreeMap::new(),
+        states: BTreeMap::new(),
         trace_hash: String::new(),
         failure: Some(Failure {
             property: property.to_string(),

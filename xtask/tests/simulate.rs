@@ -354,3 +354,26 @@ fn samples_are_spread_and_bounded() {
     assert_eq!(sample(0..1_000), [200..250, 450..500, 700..750, 950..1_000]);
     assert_eq!(sample(7..9), [7..8, 8..9]);
 }
+
+#[test]
+fn a_varied_plan_that_fails_is_kept_and_fails_the_run() {
+    let run = Run::of(Arguments {
+        minutes: Some(1.0),
+        seeds: Some(4),
+        ..arguments("rare", Lane::Fast)
+    });
+    let outcome = run.outcome();
+    assert!(!outcome.passed && run.file("rare-fast-varied.plan.json").exists());
+    assert!(
+        outcome.failures[0]
+            .reproduce
+            .ends_with("rare-fast-varied.plan.json")
+    );
+    let text = outcome.brief().to_string();
+    for needed in [
+        "4 seeds reached 4 states of the cluster, and 3 varied plans 2 more",
+        "about 50 %",
+    ] {
+        assert!(text.contains(needed), "{text}");
+    }
+}

@@ -4,12 +4,13 @@
 set -eu
 
 lane_info() {
-    printf '{"lane":"%s","default_seeds":%s,"marks":["leader changed"],"mark_every":{"leader changed":2}}' "$1" "$2"
+    printf '{"lane":"%s","default_seeds":%s,"marks":["leader changed"],"mark_every":{"leader changed":2},"varies":%s}' \
+        "$1" "$2" "${3:-false}"
 }
 
 scenario_info() {
     printf '{"name":"%s","description":"%s","finds":["%s","lost writes"],"lanes":[' "$1" "$2" "$1 things"
-    lane_info fast 40
+    lane_info fast 40 "$([ "$1" != rare ] || echo true)"
     printf ','
     lane_info full 4
     printf ']}'
@@ -18,7 +19,7 @@ scenario_info() {
 list() {
     printf '['
     scenario_info good 'nothing happens'
-    for name in breaks dies hangs drifts unreached wrong refuses; do
+    for name in breaks dies hangs drifts unreached wrong refuses rare; do
         printf ','
         scenario_info "$name" "it $name"
     done
@@ -29,13 +30,15 @@ mutants() {
     printf '['
     printf '{"name":"easy","id":"R1","source":"a paper","description":"x","crate":"c","scenario":"breaks","lane":"fast"},'
     printf '{"name":"deadly","id":"R2","source":"a paper","description":"x","crate":"c","scenario":"dies","lane":"fast"},'
-    printf '{"name":"hidden","id":"R3","source":"a paper","description":"x","crate":"c","scenario":"good","lane":"fast"}'
+    printf '{"name":"hidden","id":"R3","source":"a paper","description":"x","crate":"c","scenario":"good","lane":"fast"},'
+    printf '{"name":"quiet","id":"R4","source":"a paper","description":"x","crate":"c","scenario":"good","lane":"fast"}'
     printf ']\n'
 }
 
 # One seed: record SEED.
 record() {
     hash=$(printf '%016x' $(($1 * 7919)))
+    if [ "$mutant" = quiet ] && [ "$1" -eq 12 ]; then hash=other; fi
     failure=null
     reached=1
     number=$1
@@ -54,6 +57,9 @@ record() {
     hangs)
         if [ "$1" -eq 3 ]; then exec sleep 600; fi
         ;;
+    rare)
+        if [ -n "$replay" ]; then failure='{"property":"model","message":"x","at_ns":1,"node":null}'; fi
+        ;;
     drifts) hash=$(printf '%016x' $$) ;;
     unreached) reached=0 ;;
     wrong) number=$(($1 + 1)) ;;
@@ -65,6 +71,7 @@ record() {
     printf '{"scenario":"%s","lane":"%s","seed":%s,"nodes":3,' "$scenario" "$lane" "$number"
     printf '"simulated_ns":1000000000,"cpu_ns":1000000,"messages":10,"operations":5,"unknown":0,'
     printf '"faults":{"kill":1},"marks":{"leader changed":%s},"trace_hash":"%s",' "$reached" "$hash"
+    printf '"states":{"0":0,"%s":5},' $((1 + $1 % 3))
     printf '"failure":%s}\n' "$failure"
 }
 
@@ -78,7 +85,7 @@ timeline() {
 run() {
     scenario=$1
     shift
-    lane=fast from= to= order=forward seed= replay= timeline= stop= outside=
+    lane=fast from= to= order=forward seed= replay= timeline= stop= outside= mutant=
     while [ $# -gt 0 ]; do
         case "$1" in
         --lane) lane=$2 && shift 2 ;;
@@ -88,7 +95,7 @@ run() {
         --seed) seed=$2 && shift 2 ;;
         --replay) replay=$2 && shift 2 ;;
         --timeline) timeline=$2 && shift 2 ;;
-        --mutant) shift 2 ;;
+        --mutant) mutant=$2 && shift 2 ;;
         --stop-on-failure) stop=yes && shift ;;
         --black-box) outside=yes && shift ;;
         *) echo "unknown: $1" >&2 && exit 2 ;;
@@ -119,6 +126,7 @@ run() {
 case "$1" in
 list) list ;;
 mutants) mutants ;;
+vary) printf '{"runs":3,"new_states":2,"failed":"{}"}' ;;
 run) shift && run "$@" ;;
 *) exit 2 ;;
 esac

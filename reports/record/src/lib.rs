@@ -67,6 +67,9 @@ pub struct SeedRecord {
     pub faults: BTreeMap<String, u64>,
     /// How often each `sometimes!` mark was reached; a mark that was declared and not reached is there with 0.
     pub marks: BTreeMap<String, u64>,
+    /// The abstract states that the run reached, each with the first time in nanoseconds. Empty where a lane names none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub states: BTreeMap<u32, u64>,
     /// The chained 64-bit hash of everything that happened, in hexadecimal.
     pub trace_hash: String,
     /// The first property that broke.
@@ -116,6 +119,9 @@ pub struct Timeline {
     /// The calls that clients made, where a plan can say which ones they make.
     #[serde(default)]
     pub calls: Vec<PlannedCall>,
+    /// A table of the nodes at the end of the run, with the headings in its first row. Empty where a lane cannot look into nodes.
+    #[serde(default)]
+    pub nodes: Vec<Vec<String>>,
 }
 
 /// A call of a client, named by its number among those that the seed draws for that client.

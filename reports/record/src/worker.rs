@@ -13,6 +13,8 @@
 //!   is written; without a lane, the plan's own.
 //! - `seeds shrink SCENARIO --lane LANE --seed S [--mutant NAME] [--black-box] [--seconds N]`, or with `--replay`, prints the
 //!   [`Shrunk`] plan of a run that fails.
+//! - `seeds vary SCENARIO --lane LANE --records FILE --millis N --jobs N [--mutant NAME]` varies the plans of those records that
+//!   reached rare states, and prints [`Varied`].
 //!
 //! `--timeline FILE` writes a [`Timeline`](crate::Timeline) as JSON. The exit code is 0 even if a property broke, since
 //! that is in the record; another code means that the worker itself failed, and its standard error says how.
@@ -50,6 +52,9 @@ pub struct LaneInfo {
     /// How many seeds it takes to reach a mark once, on average. A run of many times as many must reach it.
     #[serde(default)]
     pub mark_every: BTreeMap<String, u64>,
+    /// Whether `seeds vary` can vary its plans.
+    #[serde(default)]
+    pub varies: bool,
 }
 
 /// One planted bug, as `seeds mutants` names it.
@@ -81,11 +86,28 @@ pub struct Shrunk {
     pub faults: (usize, usize),
     /// The number of client calls.
     pub calls: (usize, usize),
+    /// The number of nodes that the remaining faults name.
+    #[serde(default)]
+    pub struck_nodes: usize,
+    /// The CPU time of shrinking, in milliseconds.
+    #[serde(default)]
+    pub cpu_ms: u64,
     /// The number of runs that shrinking took.
     pub runs: usize,
     /// The turning point, if one was found.
     #[serde(default)]
     pub turn: Option<TurnInfo>,
+}
+
+/// The result of varying the plans that reached rare states.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Varied {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of states that they reached and the seeds did not.
+    pub new_states: u64,
+    /// The first plan that failed, as JSON.
+    pub failed: Option<String>,
 }
 
 /// The turning point of a failed run: the earliest moment from which at least half of its forks fail. A fork continues the run with

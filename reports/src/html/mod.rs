@@ -120,15 +120,34 @@ fn verdict(record: &SeedRecord, timeline: &Timeline) -> String {
         .map(|name| format!(" on {}", escape(&name)))
         .unwrap_or_default();
     format!(
-        "<div class=\"verdict failed\"><b>{} broke</b> at {:.6} s{}{}<pre>{}</pre>{}</div>",
+        "<div class=\"verdict failed\"><b>{} broke</b> at {:.6} s{}{}{}<p>What was seen:</p><pre>{}</pre>{}</div>",
         escape(&failure.property),
         failure.at_ns as f64 / 1e9,
         place,
         property_meaning(&failure.property).map_or_else(String::new, |meaning| format!(
             "<p>Should hold: {meaning}.</p>"
         )),
-        escape(&failure.message),
         told(timeline),
+        escape(&failure.message),
+        side_by_side(&timeline.nodes),
+    )
+}
+
+/// The nodes at the end of the run, as a table.
+fn side_by_side(rows: &[Vec<String>]) -> String {
+    let Some((headings, nodes)) = rows.split_first() else {
+        return String::new();
+    };
+    let row = |tag: &str, cells: &[String]| {
+        let cells = cells
+            .iter()
+            .map(|cell| format!("<{tag}>{}</{tag}>", escape(cell)));
+        format!("<tr>{}</tr>", String::from_iter(cells))
+    };
+    let nodes = String::from_iter(nodes.iter().map(|node| row("td", node)));
+    format!(
+        "<p>The nodes when the run ended:</p><table class=\"nodes\">{}{nodes}</table>",
+        row("th", headings)
     )
 }
 
@@ -170,6 +189,11 @@ fn property_meaning(property: &str) -> Option<&'static str> {
              it began"
         }
         "exactly-once" => "a command that is retried is carried out once",
+        "model" => "every answer is the one that a simple model of the store gives",
+        "lease" => "while a leader holds a lease, no other can be elected",
+        "elected-by-quorum" => "a leader has the votes of a quorum in its own term",
+        "committed-in-every-quorum" => "every majority of voters has each committed entry",
+        "durable-commit" => "the stored commit index is never ahead of the stored log",
         "watch" => "a watch tells every change once and in order",
         "equal-state" => "nodes that have applied the same entries are equal",
         "convergence" => "after the last fault all nodes come to have applied the same entries",

@@ -46,13 +46,17 @@ const PERSON: u64 = 1 << 36;
 
 /// Plays a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 40 * SECOND)));
+    let plan = full_plan(run, |seed| {
+        FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 40 * SECOND))
+    });
     let planted = run.mutant.map(|planted| planted.switch);
     let is_planted = planted == Some(Switch::OfScenario(NUMBERS_BEGIN_ANEW));
     let mutant = is_planted.then_some(Mutant::NumbersBeginAnew);
     // Beside them, the judge.
     let settings = Settings::new(plan, PEOPLE + 1);
-    in_full_lane(NAME, run, settings, MARKS, move |world| simulate(world, mutant))
+    in_full_lane(NAME, run, settings, MARKS, move |world| {
+        simulate(world, mutant)
+    })
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
@@ -123,9 +127,13 @@ impl History {
             if read.values.iter().filter(|other| *other == value).count() > 1 {
                 return broken("exactly-once", format!("has {value} twice"));
             }
-            let is_written = |write: &Write| write.value == Some(*value) && write.called < read.returned;
+            let is_written =
+                |write: &Write| write.value == Some(*value) && write.called < read.returned;
             if !of_key().any(is_written) {
-                return broken("never-put", format!("has {value}, which nobody has written"));
+                return broken(
+                    "never-put",
+                    format!("has {value}, which nobody has written"),
+                );
             }
             let replaces = |write: &Write| {
                 let is_over = write.returned.is_some_and(|at| at < read.called);
@@ -137,12 +145,19 @@ impl History {
         }
         for write in of_key() {
             let is_there = write.returned.is_some_and(|at| at < read.called);
-            let Some(value) = write.value.filter(|value| is_there && !read.values.contains(value)) else {
+            let Some(value) = write
+                .value
+                .filter(|value| is_there && !read.values.contains(value))
+            else {
                 continue;
             };
-            let may_replace = |other: &Write| other.seen.contains(&value) && other.called < read.returned;
+            let may_replace =
+                |other: &Write| other.seen.contains(&value) && other.called < read.returned;
             if !of_key().any(may_replace) {
-                return broken("recall", format!("lacks {value}, and nobody who had read it has written since"));
+                return broken(
+                    "recall",
+                    format!("lacks {value}, and nobody who had read it has written since"),
+                );
             }
         }
         Ok(())
@@ -173,7 +188,11 @@ impl Person {
         let mut config = ClientConfig::single_attempt(endpoints(world.plan().nodes));
         (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
         let mut person = Person {
-            draws: Draws::new(world.plan().seed, Domain::Workload, PERSON + u64::from(number)),
+            draws: Draws::new(
+                world.plan().seed,
+                Domain::Workload,
+                PERSON + u64::from(number),
+            ),
             client: Client::new(&host, config),
             number: number.into(),
             written: 0,
@@ -182,7 +201,8 @@ impl Person {
             world,
         };
         while person.world.now() < person.world.horizon() {
-            host.sleep(Duration::from_millis(person.draws.range(5, 500))).await;
+            host.sleep(Duration::from_millis(person.draws.range(5, 500)))
+                .await;
             let key = person.draws.range(0, KEYS);
             match person.draws.range(0, 10) {
                 0..4 => person.read(key).await,
@@ -276,7 +296,8 @@ impl Person {
         let is_known = written.is_ok();
         match written {
             Ok(WrittenReply {
-                context: Some(token), ..
+                context: Some(token),
+                ..
             }) => self.remember(key, token, value.into_iter().collect()),
             Ok(_) => {}
             Err(_) => self.world.mark("write-unknown"),
@@ -306,7 +327,10 @@ async fn get(client: &Client, key: u64) -> Result<(Vec<u64>, String), ClientErro
 /// Reads all keys at all nodes when the last fault is over, and compares all reads with what was written.
 async fn judge(world: &World, host: &Host, mut history: History) {
     for node in 0..world.plan().nodes {
-        let client = Client::new(host, ClientConfig::new(endpoints(world.plan().nodes)[node as usize..].to_vec()));
+        let client = Client::new(
+            host,
+            ClientConfig::new(endpoints(world.plan().nodes)[node as usize..].to_vec()),
+        );
         for key in 0..KEYS {
             let called = world.now();
             match get(&client, key).await {
@@ -317,13 +341,17 @@ async fn judge(world: &World, host: &Host, mut history: History) {
                     returned: world.now(),
                 }),
                 Err(error) => {
-                    let message = format!("a key cannot be read long after the last fault: {error}");
+                    let message =
+                        format!("a key cannot be read long after the last fault: {error}");
                     return world.fail("liveness", message, Some(node));
                 }
             }
         }
     }
-    if let Err(Violation { property, message, .. }) = history.check() {
+    if let Err(Violation {
+        property, message, ..
+    }) = history.check()
+    {
         world.fail(property, message, None);
     }
 }

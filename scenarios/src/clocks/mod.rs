@@ -92,17 +92,25 @@ impl Scenario for Clocks {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "vector clocks: no write is lost or comes back, whoever crashes, forgets or leaves"
-                .into(),
-            finds: ["updates that are lost", "values that come back after they were replaced"]
-                .map(String::from)
-                .into(),
-            lanes: vec![LaneInfo {
-                lane: Lane::Fast,
-                default_seeds: 500,
-                marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
-                mark_every: MARKS.iter().map(|mark| (mark.to_string(), 2)).collect(),
-            }, lane(NAME, Lane::Full, 40, full::MARKS)],
+            description:
+                "vector clocks: no write is lost or comes back, whoever crashes, forgets or leaves"
+                    .into(),
+            finds: [
+                "updates that are lost",
+                "values that come back after they were replaced",
+            ]
+            .map(String::from)
+            .into(),
+            lanes: vec![
+                LaneInfo {
+                    lane: Lane::Fast,
+                    default_seeds: 500,
+                    varies: false,
+                    marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
+                    mark_every: MARKS.iter().map(|mark| (mark.to_string(), 2)).collect(),
+                },
+                lane(NAME, Lane::Full, 40, full::MARKS),
+            ],
         }
     }
 
@@ -256,7 +264,11 @@ impl World {
         let (now, lane) = (self.now, at as u32);
         self.trace.timeline(|timeline| {
             let label = label();
-            timeline.push(TimelineEvent::Note { at: now, lane, label });
+            timeline.push(TimelineEvent::Note {
+                at: now,
+                lane,
+                label,
+            });
         });
     }
 
@@ -267,15 +279,22 @@ impl World {
         let found = values.iter().fold(0, |all, write| all | 1_u128 << **write);
         let Model { known, replaced } = copy.models[key];
         let (expected, count) = (known & !replaced, values.len());
-        self.trace.record(self.now, at as u32, 1, key as u64, found as u64);
+        self.trace
+            .record(self.now, at as u32, 1, key as u64, found as u64);
         self.draw(at, || format!("key {key}: {count} values, {clock:?}"));
         let fault = match (found & !expected, expected & !found) {
             (0, 0) if count == found.count_ones() as usize => None,
             (0, 0) => Some(("false-sibling", "has one value twice".to_owned())),
-            (0, lost) => Some(("lost-update", format!("lacks write {}", lost.trailing_zeros()))),
+            (0, lost) => Some((
+                "lost-update",
+                format!("lacks write {}", lost.trailing_zeros()),
+            )),
             (old, _) => {
                 let old = old.trailing_zeros();
-                Some(("false-sibling", format!("has write {old} again, which was replaced")))
+                Some((
+                    "false-sibling",
+                    format!("has write {old} again, which was replaced"),
+                ))
             }
         };
         if let Some((property, what)) = fault {
@@ -316,7 +335,9 @@ impl World {
         let dot = copy.server.put(key, &context.clock, write);
         copy.models[key].replace(context.writes);
         copy.models[key].known |= 1 << write;
-        self.draw(at, || format!("key {key} = {write}, seen {:?}", context.clock));
+        self.draw(at, || {
+            format!("key {key} = {write}, seen {:?}", context.clock)
+        });
         match self.dots.insert(dot) {
             true => Ok(()),
             false => {

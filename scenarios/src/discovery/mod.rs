@@ -26,10 +26,7 @@ use crate::{
 };
 use holdfast_node::Rig;
 use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{
-    full::Settings,
-    plan::FaultPlan,
-};
+use holdfast_sim::{full::Settings, plan::FaultPlan};
 use stage::Stage;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Notify;

@@ -20,9 +20,7 @@ use holdfast_host::{
     Host,
     race::{First, first},
 };
-use holdfast_node::{
-    client::{Client, ClientConfig},
-};
+use holdfast_node::client::{Client, ClientConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
@@ -73,13 +71,17 @@ const WIDE_LINK: u64 = 20_000_000;
 
 /// Plays a seed or a plan.
 pub(super) fn run(run: &Run) -> Outcome {
-    let plan = full_plan(run, |seed| FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 60 * SECOND)));
+    let plan = full_plan(run, |seed| {
+        FaultPlan::draw(seed, &menu(NAME, 30 * SECOND, 60 * SECOND))
+    });
     // Beside them, the judge.
     let settings = Settings::new(plan, PEOPLE + PROGRAMS + 1);
     let planted = run.mutant.map(|planted| planted.switch);
     let is_planted = planted == Some(Switch::OfScenario(MERGED_NOT_TOLD));
     let mutant = is_planted.then_some(Mutant::MergedNotTold);
-    in_full_lane(NAME, run, settings, MARKS, move |world| simulate(world, mutant))
+    in_full_lane(NAME, run, settings, MARKS, move |world| {
+        simulate(world, mutant)
+    })
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
@@ -87,7 +89,9 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     let people: Vec<_> = (0..PEOPLE)
         .map(|number| {
             let person = Person::new(&world, number);
-            world.client(&format!("person-{}", number + 1), move |host| person.edit(host))
+            world.client(&format!("person-{}", number + 1), move |host| {
+                person.edit(host)
+            })
         })
         .collect();
     let programs: Vec<_> = (0..PROGRAMS)
@@ -134,7 +138,11 @@ impl Person {
         Person {
             world: world.clone(),
             number,
-            draws: Draws::new(world.plan().seed, Domain::Workload, PERSON + u64::from(number)),
+            draws: Draws::new(
+                world.plan().seed,
+                Domain::Workload,
+                PERSON + u64::from(number),
+            ),
             pastes: pastes(&world.plan(), number),
             document: Document::default(),
             edits: 0,
@@ -163,7 +171,8 @@ impl Person {
                 self.change();
                 self.world.mark("edited-offline");
             }
-            host.sleep(Duration::from_millis(self.draws.range(50, 1_000))).await;
+            host.sleep(Duration::from_millis(self.draws.range(50, 1_000)))
+                .await;
         }
         (self.document, self.edits)
     }
@@ -175,7 +184,10 @@ impl Person {
         end: Duration,
     ) {
         use futures_util::{SinkExt, StreamExt};
-        let mut say = vec![message(&[0, 0], &self.document.state_vector().encode()), self.here()];
+        let mut say = vec![
+            message(&[0, 0], &self.document.state_vector().encode()),
+            self.here(),
+        ];
         let mut heard = self.world.now();
         while self.world.now() < end && self.world.now() < heard + SILENCE {
             for message in say.drain(..) {
@@ -204,7 +216,14 @@ impl Person {
     fn here(&mut self) -> Bytes {
         self.calls += 1;
         let node = self.node.to_string();
-        message(&[1], &[&[1, self.number as u8 + 1, self.calls, node.len() as u8], node.as_bytes()].concat())
+        message(
+            &[1],
+            &[
+                &[1, self.number as u8 + 1, self.calls, node.len() as u8],
+                node.as_bytes(),
+            ]
+            .concat(),
+        )
     }
 
     /// Notes whether somebody is told of who edits at another node.
@@ -237,7 +256,8 @@ impl Person {
             return Some(message(&[0, 1], &self.document.encode(&known)));
         }
         if let Err(error) = self.document.apply(body) {
-            self.world.fail("refusal", format!("an update of a node: {error}"), None);
+            self.world
+                .fail("refusal", format!("an update of a node: {error}"), None);
         }
         None
     }
@@ -253,7 +273,8 @@ impl Person {
             let mut edit = self.document.edit(u64::from(self.number) + 1);
             // It takes the place of what was there, so that the document stays short.
             let all = edit.delete(&text, 0, length as u32);
-            all.and_then(|()| edit.write(&text, 0, &long)).expect("it is within its length");
+            all.and_then(|()| edit.write(&text, 0, &long))
+                .expect("it is within its length");
             self.edits += 1;
             return edit.finish();
         }
@@ -272,9 +293,13 @@ impl Person {
 
 /// Draws what somebody pastes, in some seeds with wide links.
 fn pastes(plan: &FaultPlan, number: u32) -> Option<Draws> {
-    let is_wide = plan.network.bytes_per_second.is_none_or(|rate| rate >= WIDE_LINK);
+    let is_wide = plan
+        .network
+        .bytes_per_second
+        .is_none_or(|rate| rate >= WIDE_LINK);
     let is_so = Draws::new(plan.seed, Domain::Workload, PASTES).chance(PASTING.0);
-    (is_wide && is_so).then(|| Draws::new(plan.seed, Domain::Workload, PASTES + 1 + u64::from(number)))
+    (is_wide && is_so)
+        .then(|| Draws::new(plan.seed, Domain::Workload, PASTES + 1 + u64::from(number)))
 }
 
 fn message(kind: &[u8], body: &[u8]) -> Bytes {
@@ -313,7 +338,8 @@ async fn change(world: World, host: Host, number: u32) -> BTreeMap<u64, bool> {
             true => "change-acknowledged",
             false => "change-unknown",
         });
-        host.sleep(Duration::from_millis(draws.range(10, 2_000))).await;
+        host.sleep(Duration::from_millis(draws.range(10, 2_000)))
+            .await;
     }
     asked
 }
@@ -326,7 +352,10 @@ async fn judge(
     asked: &BTreeMap<u64, bool>,
 ) {
     for node in 0..world.plan().nodes {
-        let client = Client::new(host, ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]));
+        let client = Client::new(
+            host,
+            ClientConfig::new(vec![format!("{}:{CLIENT_PORT}", name(node))]),
+        );
         let request = GetRequest {
             name: NOTES.to_owned(),
             consistency: Default::default(),
@@ -335,7 +364,8 @@ async fn judge(
         let content = match client.ask::<Get>(&request).await {
             Ok(reply) => reply.content,
             Err(error) => {
-                let message = format!("a document cannot be read long after the last fault: {error}");
+                let message =
+                    format!("a document cannot be read long after the last fault: {error}");
                 return world.fail("liveness", message, Some(node));
             }
         };
@@ -348,16 +378,26 @@ async fn judge(
             return world.fail("convergence", message, Some(node));
         }
         let found = content.get("array").and_then(Value::as_array);
-        let found: Vec<u64> = found.into_iter().flatten().filter_map(Value::as_u64).collect();
-        let counted = content.get("$counters").map_or(0, |all| all["array"].as_u64().unwrap_or(0));
+        let found: Vec<u64> = found
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_u64)
+            .collect();
+        let counted = content
+            .get("$counters")
+            .map_or(0, |all| all["array"].as_u64().unwrap_or(0));
         if counted != found.len() as u64 {
-            let message = format!("{counted} values were counted, and {} are there", found.len());
+            let message = format!(
+                "{counted} values were counted, and {} are there",
+                found.len()
+            );
             return world.fail("exactly-once", message, Some(node));
         }
         for (value, is_acknowledged) in asked {
             let times = found.iter().filter(|found| *found == value).count();
             if times > 1 || *is_acknowledged && times == 0 {
-                let message = format!("{value} is there {times} times, acknowledged: {is_acknowledged}");
+                let message =
+                    format!("{value} is there {times} times, acknowledged: {is_acknowledged}");
                 return world.fail("exactly-once", message, Some(node));
             }
         }

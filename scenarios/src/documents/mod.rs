@@ -89,16 +89,22 @@ impl Scenario for Documents {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.into(),
-            description: "documents: copies that have the same edits are equal, however the edits came".into(),
+            description:
+                "documents: copies that have the same edits are equal, however the edits came"
+                    .into(),
             finds: ["copies that differ", "edits that are lost or come back"]
                 .map(String::from)
                 .into(),
-            lanes: vec![LaneInfo {
-                lane: Lane::Fast,
-                default_seeds: 500,
-                marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
-                mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
-            }, lane(NAME, Lane::Full, 40, full::MARKS)],
+            lanes: vec![
+                LaneInfo {
+                    lane: Lane::Fast,
+                    default_seeds: 500,
+                    varies: false,
+                    marks: MARKS.iter().map(|mark| mark.to_string()).collect(),
+                    mark_every: MARKS.iter().map(|mark| (mark.to_string(), 20)).collect(),
+                },
+                lane(NAME, Lane::Full, 40, full::MARKS),
+            ],
         }
     }
 
@@ -233,12 +239,20 @@ impl World {
         let (now, lane) = (self.now, at as u32);
         self.trace.timeline(|timeline| {
             let label = label();
-            timeline.push(TimelineEvent::Note { at: now, lane, label });
+            timeline.push(TimelineEvent::Note {
+                at: now,
+                lane,
+                label,
+            });
         });
     }
 
     fn edit(&mut self, at: usize) -> Result<(), Violation> {
-        let (text, array, map) = (Place::from("text"), Place::from("array"), Place::from("map"));
+        let (text, array, map) = (
+            Place::from("text"),
+            Place::from("array"),
+            Place::from("map"),
+        );
         let what = self.draws.range(0, 10);
         let place = if what < 6 { &text } else { &array };
         let length = u64::from(self.copies[at].live.document.length(place));
@@ -247,7 +261,9 @@ impl World {
             true => length,
             false => self.draws.range(0, length + 1),
         } as u32;
-        let some = self.draws.range(0, (length - u64::from(position)).min(5) + 1) as u32;
+        let some = self
+            .draws
+            .range(0, (length - u64::from(position)).min(5) + 1) as u32;
         let letters = ["a", "lamp ", "ö", "🙂", "\n"][self.draws.range(0, 5) as usize];
         let gone = match what {
             6 => numbers(&self.copies[at].live.document),
@@ -258,7 +274,13 @@ impl World {
         let mut edit = copy.live.document.edit(copy.author);
         let edited = match what {
             0 | 1 => edit.delete(&text, position, some),
-            2 => edit.mark(&text, position, some, "bold", &json!(number.is_multiple_of(2))),
+            2 => edit.mark(
+                &text,
+                position,
+                some,
+                "bold",
+                &json!(number.is_multiple_of(2)),
+            ),
             3..6 => edit.write(&text, position, letters),
             6 => edit.delete(&array, position, some),
             7 | 8 => {
@@ -298,7 +320,8 @@ impl World {
     fn keep(&mut self, at: usize, what: u64, update: Option<Vec<u8>>) {
         if let Some(update) = update {
             self.copies[at].live.updates.insert(self.updates.len());
-            self.trace.record(self.now, at as u32, 1, what, update.len() as u64);
+            self.trace
+                .record(self.now, at as u32, 1, what, update.len() as u64);
             self.updates.push(update);
         }
     }
@@ -320,7 +343,8 @@ impl World {
         let _ = live.document.apply(&self.updates[update]);
         let is_new = live.updates.insert(update);
         let waits = live.document.waiting().next().is_some();
-        self.trace.record(self.now, at as u32, 2, update as u64, u64::from(waits));
+        self.trace
+            .record(self.now, at as u32, 2, update as u64, u64::from(waits));
         if waits {
             self.marks.hit("update-late");
         }
@@ -363,7 +387,8 @@ impl World {
                     let _ = live.document.apply(update);
                 }
             }
-            let fault = |property, message: String| Err(Violation::new(property, message).at(at as u32));
+            let fault =
+                |property, message: String| Err(Violation::new(property, message).at(at as u32));
             if live.document.waiting().next().is_some() {
                 return fault("convergence", "an update still waits for others".to_owned());
             }
@@ -379,20 +404,28 @@ impl World {
             }
             // The bytes do not say in which order things came to lie that were typed at one place.
             let bytes = live.document.encode(&StateVector::default());
-            self.trace.record(self.now, at as u32, 3, bytes.len() as u64, 0);
+            self.trace
+                .record(self.now, at as u32, 3, bytes.len() as u64, 0);
             let read = |name: &str| (name.to_owned(), live.document.read(&name.into(), None));
             // An empty one is there as soon as somebody asks for it.
             let names = live.document.roots().map(|(name, _)| name);
             let names = names.filter(|name| live.document.shape_of(name).is_some());
             let held: Vec<_> = names.map(read).collect();
             let shared = shared::Shared::of(&live.document);
-            let first = expected.get_or_insert_with(|| (held.clone(), shared.clone(), bytes.clone()));
+            let first =
+                expected.get_or_insert_with(|| (held.clone(), shared.clone(), bytes.clone()));
             let other = first.0.iter().zip(&held).find(|(first, own)| first != own);
             if let Some((first, own)) = other {
-                return fault("equal-state", format!("copy 1 has {first:?}, and this one {own:?}"));
+                return fault(
+                    "equal-state",
+                    format!("copy 1 has {first:?}, and this one {own:?}"),
+                );
             }
             if (first.0.len(), &first.1, &first.2) != (held.len(), &shared, &bytes) {
-                return fault("equal-state", "what it holds is written otherwise than by copy 1".to_owned());
+                return fault(
+                    "equal-state",
+                    "what it holds is written otherwise than by copy 1".to_owned(),
+                );
             }
         }
         Ok(())

@@ -29,7 +29,12 @@ struct Said {
 
 impl Shared {
     /// Somebody changes one of them. The error says what was refused.
-    pub fn edit(&mut self, edit: &mut Edit<'_>, author: u64, draws: &mut Draws) -> Result<(), String> {
+    pub fn edit(
+        &mut self,
+        edit: &mut Edit<'_>,
+        author: u64,
+        draws: &mut Draws,
+    ) -> Result<(), String> {
         let (what, number) = (draws.range(0, 3), draws.range(0, NODES));
         match what {
             0 => {
@@ -73,13 +78,22 @@ impl Shared {
     /// Compares a copy that has every update with the model. Returns the first difference.
     pub fn judge(&self, document: &Document) -> Option<String> {
         if document.counter("likes") != self.sum {
-            return Some(format!("{} was counted, and {} is there", self.sum, document.counter("likes")));
+            return Some(format!(
+                "{} was counted, and {} is there",
+                self.sum,
+                document.counter("likes")
+            ));
         }
         for wins in SETS {
             for element in 0..NODES / 6 {
-                let (expected, found) = (self.is_in(wins, element), document.has_element("tags", &element.into(), wins));
+                let (expected, found) = (
+                    self.is_in(wins, element),
+                    document.has_element("tags", &element.into(), wins),
+                );
                 if expected != found {
-                    return Some(format!("{element} is in the set ({wins:?} wins): {found}, and not {expected}"));
+                    return Some(format!(
+                        "{element} is in the set ({wins:?} wins): {found}, and not {expected}"
+                    ));
                 }
             }
         }
@@ -92,9 +106,22 @@ impl Shared {
 
     /// Whether an element is in. Only additions and removals count that no later author knew of.
     fn is_in(&self, wins: Wins, element: u64) -> bool {
-        let about = || self.said.iter().filter(|said| said.wins == wins && said.element == element);
-        let knows = |other: &Said, (author, clock): (u64, u32)| other.known.0.get(&author).is_some_and(|known| *known >= clock);
-        let holds = |said: &&Said| said.units.is_some_and(|units| !about().any(|other| knows(other, units)));
+        let about = || {
+            self.said
+                .iter()
+                .filter(|said| said.wins == wins && said.element == element)
+        };
+        let knows = |other: &Said, (author, clock): (u64, u32)| {
+            other
+                .known
+                .0
+                .get(&author)
+                .is_some_and(|known| *known >= clock)
+        };
+        let holds = |said: &&Said| {
+            said.units
+                .is_some_and(|units| !about().any(|other| knows(other, units)))
+        };
         let is_out = wins == Wins::Removal && about().filter(holds).any(|said| !said.is_in);
         about().filter(holds).any(|said| said.is_in) && !is_out
     }

@@ -51,7 +51,9 @@ pub(super) async fn listen(world: World, host: Host, number: u32) -> u64 {
     while browser.world.now() < end {
         let pause = browser.draws.range(50, 2_000);
         browser.host.sleep(Duration::from_millis(pause)).await;
-        let node = browser.draws.range(0, u64::from(browser.world.plan().nodes)) as u32;
+        let node = browser
+            .draws
+            .range(0, u64::from(browser.world.plan().nodes)) as u32;
         let client = client(&browser.host, vec![format!("{}:{CLIENT_PORT}", name(node))]);
         if browser.shown == 0 && browser.begin(&client).await.is_none() {
             continue;
@@ -82,7 +84,8 @@ impl Browser {
     async fn open(&self, client: &Client) -> Result<Opened, ()> {
         let mut call = Call::new(Method::GET, &self.stream, Effect::Read);
         let header = HeaderName::from_static("last-event-id");
-        call.headers.extend(self.last.clone().map(|last| (header, last)));
+        call.headers
+            .extend(self.last.clone().map(|last| (header, last)));
         client.open(&call).await.map_err(|_| ())
     }
 

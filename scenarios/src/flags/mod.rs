@@ -16,14 +16,10 @@ use crate::{
 use holdfast_flags::FlagSet;
 use holdfast_flags_service::{
     DEFAULT_SET, FRESH, Mutant,
-    api::{
-        Apply, ApplyRequest, ContextParameter, Evaluate, EvaluateRequest, Show, ShowRequest,
-    },
+    api::{Apply, ApplyRequest, ContextParameter, Evaluate, EvaluateRequest, Show, ShowRequest},
 };
 use holdfast_host::Host;
-use holdfast_node::{
-    client::{Call, Client, ClientConfig, ClientError, Effect},
-};
+use holdfast_node::client::{Call, Client, ClientConfig, ClientError, Effect};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
@@ -115,11 +111,15 @@ impl Scenario for Flags {
     }
 
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, |seed| FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND)));
+        let plan = full_plan(run, |seed| {
+            FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
+        });
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
         // Beside them, the judge.
         let settings = Settings::new(plan, EDITORS + PROGRAMS + BROWSERS + 1);
-        in_full_lane(NAME, run, settings, MARKS, move |world| simulate(world, mutant))
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
     }
 }
 
@@ -226,7 +226,8 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
     let client = client(&host, endpoints(world.plan().nodes));
     let (mut applied, mut tries) = (Vec::new(), 0);
     while world.now() < world.horizon() {
-        host.sleep(Duration::from_millis(draws.range(50, 2_500))).await;
+        host.sleep(Duration::from_millis(draws.range(50, 2_500)))
+            .await;
         let known = client.ask::<Show>(&show(None)).await;
         let (version, known) = match &known {
             Ok(known) => (known.version, serde_json::from_str(&known.definition)),
@@ -252,13 +253,19 @@ async fn edit(world: World, host: Host, number: u32) -> (Vec<Applied>, u64) {
         };
         match client.ask::<Apply>(&request).await {
             Ok(reply) => {
-                world.mark(if switches { "flag-off" } else { "percentage-raised" });
+                world.mark(if switches {
+                    "flag-off"
+                } else {
+                    "percentage-raised"
+                });
                 applied.push(Applied {
                     version: reply.version,
                     at: world.now(),
                 });
             }
-            Err(error) if error.to_string().contains("by now") => world.mark("other-editor-was-first"),
+            Err(error) if error.to_string().contains("by now") => {
+                world.mark("other-editor-was-first")
+            }
             Err(_) => {}
         }
     }
@@ -310,7 +317,11 @@ async fn ask(world: World, host: Host, number: u32) -> Vec<Told> {
 }
 
 /// Asks for the flag. Returns its version and the variant.
-async fn ask_by_rest(client: &Client, user: &str, seen: u64) -> Result<(u64, Option<String>), ClientError> {
+async fn ask_by_rest(
+    client: &Client,
+    user: &str,
+    seen: u64,
+) -> Result<(u64, Option<String>), ClientError> {
     let context = json!({"targetingKey": user});
     let request = EvaluateRequest {
         flag: FLAG.to_owned(),
@@ -324,15 +335,25 @@ async fn ask_by_rest(client: &Client, user: &str, seen: u64) -> Result<(u64, Opt
 
 async fn ask_by_ofrep(client: &Client, user: &str) -> Result<(u64, Option<String>), ClientError> {
     let path = format!("/ofrep/v1/evaluate/flags/{FLAG}");
-    let call = Call::new(Method::POST, path, Effect::Read).json(&json!({"context": {"targetingKey": user}}));
+    let call = Call::new(Method::POST, path, Effect::Read)
+        .json(&json!({"context": {"targetingKey": user}}));
     let reply: Value = client.call(call).await?;
     let version = reply["metadata"]["flagSetVersion"].as_u64();
     let variant = reply["variant"].as_str().filter(|name| !name.is_empty());
-    Ok((version.expect("each answer has a version"), variant.map(str::to_owned)))
+    Ok((
+        version.expect("each answer has a version"),
+        variant.map(str::to_owned),
+    ))
 }
 
 /// Compares all answers with the flag files. Returns the newest version if all is well.
-async fn judge(world: &World, host: &Host, applied: &[Applied], tries: u64, told: &[Told]) -> Option<u64> {
+async fn judge(
+    world: &World,
+    host: &Host,
+    applied: &[Applied],
+    tries: u64,
+    told: &[Told],
+) -> Option<u64> {
     let fail = |property, message, node| {
         world.fail(property, message, node);
         None
@@ -359,9 +380,14 @@ async fn judge(world: &World, host: &Host, applied: &[Applied], tries: u64, told
             }
         }
     }
-    let edits = sets[&newest.version].metadata()["edits"].as_u64().unwrap_or(0);
+    let edits = sets[&newest.version].metadata()["edits"]
+        .as_u64()
+        .unwrap_or(0);
     if edits < applied.len() as u64 || edits > tries {
-        let message = format!("{} edits were acknowledged of {tries}, and {edits} are there", applied.len());
+        let message = format!(
+            "{} edits were acknowledged of {tries}, and {edits} are there",
+            applied.len()
+        );
         return fail("exactly-once", message, None);
     }
     for one in told {
@@ -379,11 +405,16 @@ async fn judge(world: &World, host: &Host, applied: &[Applied], tries: u64, told
             return fail("answers", message, Some(one.node));
         }
         if one.version < one.seen {
-            let message = format!("version {} was told to a program that had seen {}", one.version, one.seen);
+            let message = format!(
+                "version {} was told to a program that had seen {}",
+                one.version, one.seen
+            );
             return fail("list-goes-back", message, Some(one.node));
         }
         let bound = FRESH + SLACK;
-        let missed = applied.iter().find(|edit| one.version < edit.version && edit.at + bound < one.asked_at);
+        let missed = applied
+            .iter()
+            .find(|edit| one.version < edit.version && edit.at + bound < one.asked_at);
         if let Some(missed) = missed {
             let message = format!(
                 "version {} was told {:?} after version {} was acknowledged",

@@ -59,7 +59,9 @@ async fn replace(world: &World, host: &Host, one: u32, others: &[u32]) -> Result
 async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result<(), String> {
     (0..world.plan().nodes).for_each(|node| world.kill(node));
     let seed = world.plan().seed | 1;
-    let recovered = world.disk(one, |disk| recover_alone(disk, Path::new("/data"), seed, false));
+    let recovered = world.disk(one, |disk| {
+        recover_alone(disk, Path::new("/data"), seed, false)
+    });
     recovered.map_err(|error| format!("it cannot go on alone: {error}"))?;
     world.restart(one);
     let client = client(host, &[one]);
@@ -76,7 +78,12 @@ async fn recover(world: &World, host: &Host, one: u32, others: &[u32]) -> Result
 
 fn client(host: &Host, nodes: &[u32]) -> Client {
     let all = endpoints(nodes.iter().max().map_or(0, |last| last + 1));
-    let mut config = ClientConfig::new(nodes.iter().map(|node| all[*node as usize].clone()).collect());
+    let mut config = ClientConfig::new(
+        nodes
+            .iter()
+            .map(|node| all[*node as usize].clone())
+            .collect(),
+    );
     (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
     config.retry = Retry::For(CHANGING);
     Client::new(host, config)
@@ -95,7 +102,9 @@ async fn add(client: &Client, node: u32) -> Result<(), String> {
         replaces: None,
     };
     let added = client.add_member(&request).await;
-    added.map(drop).map_err(|error| format!("a member cannot be added: {error}"))
+    added
+        .map(drop)
+        .map_err(|error| format!("a member cannot be added: {error}"))
 }
 
 /// Waits until the change is over for all groups, as `engine cluster` does.

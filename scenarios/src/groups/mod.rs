@@ -79,10 +79,16 @@ impl Scenario for Groups {
     fn info(&self) -> ScenarioInfo {
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "several Raft groups on the same nodes, which rest while nothing is asked of them".to_owned(),
-            finds: ["keys that are lost", "keys in the wrong group", "groups that do not wake"]
-                .map(str::to_owned)
-                .to_vec(),
+            description:
+                "several Raft groups on the same nodes, which rest while nothing is asked of them"
+                    .to_owned(),
+            finds: [
+                "keys that are lost",
+                "keys in the wrong group",
+                "groups that do not wake",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
             lanes: vec![lane(NAME, Lane::Full, 40, MARKS)],
         }
     }
@@ -92,11 +98,15 @@ impl Scenario for Groups {
     }
 
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, |seed| FaultPlan::draw(seed, &cluster::menu(NAME, 40 * SECOND, 60 * SECOND)));
+        let plan = full_plan(run, |seed| {
+            FaultPlan::draw(seed, &cluster::menu(NAME, 40 * SECOND, 60 * SECOND))
+        });
         let mutant = run.mutant.and_then(|planted| planted.replica());
         // Beside them, the judge.
         let settings = Settings::new(plan, PROGRAMS + 1);
-        in_full_lane(NAME, run, settings, MARKS, move |world| simulate(world, mutant))
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
     }
 }
 
@@ -126,7 +136,14 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         let (outside, doors) = (world.clone(), doors.clone());
         let config = cluster::config(node, plan.nodes, &chosen);
         world.machine(&name(node), move |host| {
-            live(outside.clone(), host, node, config.clone(), doors.clone(), mutant)
+            live(
+                outside.clone(),
+                host,
+                node,
+                config.clone(),
+                doors.clone(),
+                mutant,
+            )
         });
     }
     let programs: Vec<_> = (0..PROGRAMS)
@@ -198,13 +215,18 @@ async fn live(
 
 /// Writes keys until the last fault is over.
 async fn write(world: World, host: Host, number: u32, doors: Doors) -> Written {
-    let mut draws = Draws::new(world.plan().seed, Domain::Workload, PROGRAM + u64::from(number));
+    let mut draws = Draws::new(
+        world.plan().seed,
+        Domain::Workload,
+        PROGRAM + u64::from(number),
+    );
     let mut written = Written::default();
     // Some leave pauses in which all groups come to rest.
     let mean = draws.magnitude(20, 15_000);
     let mut count = 0;
     while world.now() < world.horizon() {
-        host.sleep(Duration::from_millis(draws.range(1, 2 * mean))).await;
+        host.sleep(Duration::from_millis(draws.range(1, 2 * mean)))
+            .await;
         let node = draws.range(0, u64::from(world.plan().nodes)) as u32;
         let group = draws.range(0, NAMES.len() as u64) as usize;
         let Some(replica) = doors.of(&world, node, group) else {
@@ -233,7 +255,13 @@ async fn write(world: World, host: Host, number: u32, doors: Doors) -> Written {
 }
 
 /// Looks at what all nodes have of a group when all is over.
-async fn judge(world: &World, host: &Host, doors: &Doors, group: usize, keys: &BTreeMap<String, bool>) {
+async fn judge(
+    world: &World,
+    host: &Host,
+    doors: &Doors,
+    group: usize,
+    keys: &BTreeMap<String, bool>,
+) {
     let deadline = world.now() + SETTLING;
     loop {
         let mut seen = Vec::new();
@@ -248,13 +276,20 @@ async fn judge(world: &World, host: &Host, doors: &Doors, group: usize, keys: &B
             }
         }
         let is_whole = seen.len() == world.plan().nodes as usize;
-        let is_equal = seen.iter().all(|(_, store)| store.revision() == seen[0].1.revision());
+        let is_equal = seen
+            .iter()
+            .all(|(_, store)| store.revision() == seen[0].1.revision());
         if is_whole && is_equal {
             world.mark("group-woke");
-            return seen.iter().for_each(|(node, store)| compare(world, *node, store, keys));
+            return seen
+                .iter()
+                .for_each(|(node, store)| compare(world, *node, store, keys));
         }
         if world.now() >= deadline {
-            let told: Vec<_> = seen.iter().map(|(node, store)| (node, store.revision())).collect();
+            let told: Vec<_> = seen
+                .iter()
+                .map(|(node, store)| (node, store.revision()))
+                .collect();
             let message = format!("group {} long after the last fault: {told:?}", NAMES[group]);
             return world.fail("liveness", message, None);
         }
@@ -268,11 +303,21 @@ fn compare(world: &World, node: u32, store: &Kv, keys: &BTreeMap<String, bool>) 
     let found: BTreeSet<String> = pairs
         .map(|pair| String::from_utf8_lossy(&pair.key).into_owned())
         .collect();
-    let lost = keys.iter().find(|(key, is_acknowledged)| **is_acknowledged && !found.contains(*key));
+    let lost = keys
+        .iter()
+        .find(|(key, is_acknowledged)| **is_acknowledged && !found.contains(*key));
     if let Some((key, _)) = lost {
-        world.fail("recall", format!("{key} was acknowledged, and is lost"), Some(node));
+        world.fail(
+            "recall",
+            format!("{key} was acknowledged, and is lost"),
+            Some(node),
+        );
     }
     if let Some(key) = found.iter().find(|key| !keys.contains_key(*key)) {
-        world.fail("never-put", format!("{key} was never written to this group"), Some(node));
+        world.fail(
+            "never-put",
+            format!("{key} was never written to this group"),
+            Some(node),
+        );
     }
 }

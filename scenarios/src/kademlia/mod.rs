@@ -18,11 +18,11 @@ mod trial;
 use crate::{
     Outcome, Run, Scenario,
     info::lane,
-    raft_kv::panics::without_panic,
     record::{cpu_ns, failure},
 };
 use holdfast_kademlia::Config;
 use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
+use holdfast_sim::check::panics::without_panic;
 use holdfast_sim::overlay::{BEGIN, Ids, Links, Overlay};
 
 /// The scenario.
@@ -169,6 +169,7 @@ fn run_fast(run: &Run) -> Outcome {
         unknown: 0,
         faults: [(name.to_owned(), 1)].into(),
         marks: trial.marks.counts(),
+        states: Default::default(),
         trace_hash: format!("{:016x}", trial.world.hash()),
         failure: trial.violation().map(failure),
     };

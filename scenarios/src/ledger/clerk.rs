@@ -3,8 +3,9 @@
 use crate::cluster::{endpoints, name};
 use holdfast_host::Host;
 use holdfast_ledger_service::api::{
-    AccountName, Book, BookRequest, GetTransaction, Journal, JournalRequest, Limit, LimitRequest, Number, Open, OpenRequest, Reverse,
-    ReverseRequest, Signed, TransactionReply, TransactionRequest,
+    AccountName, Book, BookRequest, GetTransaction, Journal, JournalRequest, Limit, LimitRequest,
+    Number, Open, OpenRequest, Reverse, ReverseRequest, Signed, TransactionReply,
+    TransactionRequest,
 };
 use holdfast_node::{
     client::{Client, ClientConfig, ClientError, Retry},
@@ -38,7 +39,11 @@ pub(super) struct Clerk {
 
 impl Clerk {
     /// Books until the last fault is over. Tells `booked` the last transaction.
-    pub async fn work(world: &World, host: &Host, booked: watch::Sender<Option<TransactionReply>>) -> Clerk {
+    pub async fn work(
+        world: &World,
+        host: &Host,
+        booked: watch::Sender<Option<TransactionReply>>,
+    ) -> Clerk {
         let mut draws = Draws::new(world.plan().seed, Domain::Workload, CLERK);
         let client = client(host, endpoints(world.plan().nodes));
         let account = |name: &str| AccountName::parse(name).expect("a name");
@@ -72,7 +77,8 @@ impl Clerk {
             if world.now() >= world.horizon() {
                 break;
             }
-            host.sleep(Duration::from_millis(draws.range(1, 2 * mean))).await;
+            host.sleep(Duration::from_millis(draws.range(1, 2 * mean)))
+                .await;
             let sale = sale(&mut draws, number);
             let Some(told) = ask::<Book>(world, host, &client, &sale).await else {
                 world.mark("clerk-refused");
@@ -109,7 +115,10 @@ impl Clerk {
 
     /// Compares the journal of one node with what must be there.
     pub async fn audit(&self, host: &Host, node: u32) -> Result<(), String> {
-        let client = client(host, vec![format!("{}:{}", name(node), crate::cluster::CLIENT_PORT)]);
+        let client = client(
+            host,
+            vec![format!("{}:{}", name(node), crate::cluster::CLIENT_PORT)],
+        );
         let (mut cursor, mut found) = (None, BTreeMap::new());
         loop {
             let request = JournalRequest {
@@ -145,7 +154,9 @@ impl Clerk {
         match self.booked.keys().chain(found.keys()).find(is_wrong) {
             Some(id) => {
                 let (told, found) = (self.booked.get(id), found.get(id));
-                Err(format!("transaction {id} was told to be {told:?}, and is {found:?}"))
+                Err(format!(
+                    "transaction {id} was told to be {told:?}, and is {found:?}"
+                ))
             }
             None => Ok(()),
         }
@@ -154,7 +165,11 @@ impl Clerk {
 
 /// Asks one node after the other for the last transaction, until the clerk is done. Whichever node answers, it must know all of it, also
 /// if it has just come back.
-pub(super) async fn read_along(world: &World, host: &Host, booked: watch::Receiver<Option<TransactionReply>>) {
+pub(super) async fn read_along(
+    world: &World,
+    host: &Host,
+    booked: watch::Receiver<Option<TransactionReply>>,
+) {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, READER);
     let nodes = endpoints(world.plan().nodes).into_iter();
     let clients: Vec<Client> = nodes.map(|node| client(host, vec![node])).collect();
@@ -234,11 +249,18 @@ fn sale(draws: &mut Draws, number: u64) -> BookRequest {
 }
 
 /// Asks until there is an answer that lasts. `None`: it was refused for good.
-async fn ask<T: Typed>(world: &World, host: &Host, client: &Client, request: &T::Request) -> Option<T::Reply> {
+async fn ask<T: Typed>(
+    world: &World,
+    host: &Host,
+    client: &Client,
+    request: &T::Request,
+) -> Option<T::Reply> {
     loop {
         match client.ask::<T>(request).await {
             Ok(reply) => return Some(reply),
-            Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::WrongStatus => return None,
+            Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::WrongStatus => {
+                return None;
+            }
             Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::BadRequest => {
                 world.fail("refusal", format!("the clerk was refused: {problem}"), None);
                 return None;

@@ -4,17 +4,17 @@ use super::NAME;
 use crate::{
     Outcome, Run,
     machine::Machine,
-    raft_kv::panics::without_panic,
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
 };
 use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger::{
-    Account, AccountFilter, BalanceLimits, ChangeEventsFilter, CreateResult, History, Ledger, Memory, QueryFilter, Transfer,
-    TransferStatus,
+    Account, AccountFilter, BalanceLimits, ChangeEventsFilter, CreateResult, History, Ledger,
+    Memory, QueryFilter, Transfer, TransferStatus,
 };
 use holdfast_ledger_service::{Books, BooksOptions, Change, Mutant, results};
 use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldPart, KnownParts};
 use holdfast_segments::{SegmentsError, restore};
+use holdfast_sim::check::panics::without_panic;
 use holdfast_sim::{
     check::Violation,
     disk::SimDisk,
@@ -192,7 +192,10 @@ impl World {
         };
         let applied = books.applied();
         if applied < self.persisted || applied > self.log.len() as u64 {
-            let message = format!("the ledger begins with entry {applied}, and {} were persisted", self.persisted);
+            let message = format!(
+                "the ledger begins with entry {applied}, and {} were persisted",
+                self.persisted
+            );
             return broken("recovery", message);
         }
         for place in applied as usize..self.log.len() {
@@ -200,7 +203,9 @@ impl World {
                 return Ok(());
             }
         }
-        self.machine.trace.record(self.machine.now, 0, 1, applied, self.log.len() as u64);
+        self.machine
+            .trace
+            .record(self.machine.now, 0, 1, applied, self.log.len() as u64);
         self.books = Some(books);
         Ok(())
     }
@@ -216,7 +221,10 @@ impl World {
                 return Ok(opened);
             }
             let Some(copy) = self.copies.get(file) else {
-                broken("recovery", format!("{file} was never damaged, and is said to be: {why}"))?;
+                broken(
+                    "recovery",
+                    format!("{file} was never damaged, and is said to be: {why}"),
+                )?;
                 return Ok(opened);
             };
             let mut sent = copy.clone();
@@ -231,7 +239,9 @@ impl World {
                 .map_err(SegmentsError::from)
                 .and_then(|()| restore(disk, directory, file, &target));
             match restored {
-                Ok(()) if is_spoilt => broken("storage", format!("{file} was replaced by a damaged copy"))?,
+                Ok(()) if is_spoilt => {
+                    broken("storage", format!("{file} was replaced by a damaged copy"))?
+                }
                 Ok(()) => self.machine.note("damaged-file-mended"),
                 Err(SegmentsError::Damaged { .. }) if is_spoilt => {}
                 Err(error) => return Ok(Err(error)),
@@ -242,7 +252,10 @@ impl World {
     /// Damages a file of the ledger, of which other members have a copy.
     fn spoil(&mut self) -> bool {
         let names = self.machine.disk.list(Path::new(BOOKS)).unwrap_or_default();
-        let segments: Vec<_> = names.iter().filter(|name| name.starts_with("segment-")).collect();
+        let segments: Vec<_> = names
+            .iter()
+            .filter(|name| name.starts_with("segment-"))
+            .collect();
         if segments.is_empty() || !self.machine.draws.chance(0.3) {
             return true;
         }
@@ -263,7 +276,11 @@ impl World {
         // The clock of a node may say what it likes.
         let clock = UnixTime::from_nanos(self.machine.draws.bits() >> 2);
         let known = &self.log[place];
-        let applied = books.apply(&mut self.machine.disk, clock, std::slice::from_ref(&known.command));
+        let applied = books.apply(
+            &mut self.machine.disk,
+            clock,
+            std::slice::from_ref(&known.command),
+        );
         let answers = match applied {
             Ok(answers) => answers,
             Err(error) => return self.stop(books, &error),
@@ -271,8 +288,12 @@ impl World {
         let found = results(&answers[0], |result| Some(*result)).unwrap_or_default();
         if found != known.results {
             let names = |results: &[[u8; 16]]| -> Vec<_> {
-                let results = results.iter().map(CreateResult::<TransferStatus>::from_bytes);
-                results.map(|result| result.map(|one| (one.status, one.timestamp))).collect()
+                let results = results
+                    .iter()
+                    .map(CreateResult::<TransferStatus>::from_bytes);
+                results
+                    .map(|result| result.map(|one| (one.status, one.timestamp)))
+                    .collect()
             };
             let message = format!(
                 "entry {}: the ledger says {:?}, and should say {:?}",
@@ -309,7 +330,10 @@ impl World {
             let accounts: Vec<Account> = (1..=ACCOUNTS).map(account).collect();
             let at = self.model.request_time(time, accounts.len());
             let results = self.model.create_accounts(at, &accounts);
-            let results = results.into_iter().map(|result| result.to_bytes()).collect();
+            let results = results
+                .into_iter()
+                .map(|result| result.to_bytes())
+                .collect();
             (Change::Accounts(&accounts).encode(), results)
         } else if self.model.next_expiry().is_some_and(|next| next <= time) {
             self.model.expire(time);
@@ -321,22 +345,33 @@ impl World {
             self.machine.note("account-limited");
             (Change::Limits(limits).encode(), Vec::new())
         } else {
-            let transfers: Vec<Transfer> = (0..self.machine.draws.range(1, BATCH)).map(|_| self.transfer()).collect();
+            let transfers: Vec<Transfer> = (0..self.machine.draws.range(1, BATCH))
+                .map(|_| self.transfer())
+                .collect();
             let at = self.model.request_time(time, transfers.len());
             let results = self.model.create_transfers(at, &transfers);
             for (transfer, result) in transfers.iter().zip(&results) {
                 match result.status {
                     TransferStatus::Exists => self.machine.note("old-id-used-again"),
-                    TransferStatus::PendingTransferAlreadyPosted => self.machine.note("reservation-ended-twice"),
+                    TransferStatus::PendingTransferAlreadyPosted => {
+                        self.machine.note("reservation-ended-twice")
+                    }
                     _ => {}
                 }
                 self.transfers.push(*transfer);
             }
-            let results = results.into_iter().map(|result| result.to_bytes()).collect();
+            let results = results
+                .into_iter()
+                .map(|result| result.to_bytes())
+                .collect();
             (Change::Transfers(&transfers).encode(), results)
         };
         let index = self.log.len() as u64 + 1;
-        let command = DiskCommand { index, time, payload };
+        let command = DiskCommand {
+            index,
+            time,
+            payload,
+        };
         self.log.push(Known { command, results });
         self.apply(books, index as usize - 1)
     }
@@ -396,7 +431,11 @@ impl World {
             user_data_128: draws.range(0, 3).into(),
             user_data_64: draws.range(0, 30),
             user_data_32: draws.range(0, 3) as u32,
-            timeout: if pending > 0 && draws.chance(0.5) { draws.range(1, 9) as u32 } else { 0 },
+            timeout: if pending > 0 && draws.chance(0.5) {
+                draws.range(1, 9) as u32
+            } else {
+                0
+            },
             ledger: 1,
             code: draws.range(1, 4) as u16,
             flags: pending | linked | flag(draws, 0.05, Transfer::BALANCING_DEBIT),
@@ -405,7 +444,10 @@ impl World {
     }
 
     fn persist(&mut self, books: &mut Books) -> bool {
-        match books.persist(&mut self.machine.disk, UnixTime::from_nanos(self.machine.now)) {
+        match books.persist(
+            &mut self.machine.disk,
+            UnixTime::from_nanos(self.machine.now),
+        ) {
             Ok(()) => {
                 self.persisted = books.applied();
                 true
@@ -472,7 +514,10 @@ impl World {
             books.content_hash(&mut self.machine.disk, now).ok(),
         );
         if hashes.0 != hashes.1 || copy.applied() != books.applied() {
-            broken("convergence", "another replica has another state than it was sent")?;
+            broken(
+                "convergence",
+                "another replica has another state than it was sent",
+            )?;
         }
         if self.machine.draws.chance(0.5) && !self.machine.disk.power_failed() {
             (self.machine.disk, *books) = (other, copy);
@@ -487,7 +532,8 @@ impl World {
         match books.read(&mut self.machine.disk, |ledger| question.ask(ledger)) {
             Ok(found) if found == expected => Ok(true),
             Ok(found) => {
-                let message = format!("{question:?}: the ledger says {found}, and should say {expected}");
+                let message =
+                    format!("{question:?}: the ledger says {found}, and should say {expected}");
                 broken("recall", message).map(|()| true)
             }
             Err(error) => self.stop(books, &error),
@@ -496,10 +542,22 @@ impl World {
 
     fn question(&mut self) -> Question {
         let draws = &mut self.machine.draws;
-        let some = |draws: &mut Draws, most| if draws.chance(0.4) { draws.range(0, most) } else { 0 };
+        let some = |draws: &mut Draws, most| {
+            if draws.chance(0.4) {
+                draws.range(0, most)
+            } else {
+                0
+            }
+        };
         let (user_data_128, user_data_64) = (some(draws, 3).into(), some(draws, 30));
         let (user_data_32, code) = (some(draws, 3) as u32, some(draws, 4) as u16);
-        let mut time = || if draws.chance(0.3) { SECOND + draws.range(0, self.machine.now) } else { 0 };
+        let mut time = || {
+            if draws.chance(0.3) {
+                SECOND + draws.range(0, self.machine.now)
+            } else {
+                0
+            }
+        };
         let (one, other) = (time(), time());
         let (timestamp_min, timestamp_max) = match other {
             0 => (one, 0),
@@ -549,7 +607,9 @@ impl World {
 
 fn write_file(disk: &mut dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Create)?;
-    let written = disk.set_len(file, 0).and_then(|()| write_all_at(disk, file, 0, bytes));
+    let written = disk
+        .set_len(file, 0)
+        .and_then(|()| write_all_at(disk, file, 0, bytes));
     let written = written.and_then(|()| disk.sync(file));
     disk.close(file);
     written
@@ -570,7 +630,10 @@ impl Question {
             Question::Changes(filter) => format!("{:?}", ledger.get_change_events(filter)),
             Question::Transfers(filter) => format!("{:?}", ledger.query_transfers(filter)),
             Question::Account(filter) => {
-                let (transfers, balances) = (ledger.get_account_transfers(filter), ledger.get_account_balances(filter));
+                let (transfers, balances) = (
+                    ledger.get_account_transfers(filter),
+                    ledger.get_account_balances(filter),
+                );
                 format!("{transfers:?} {balances:?}")
             }
         }

@@ -73,7 +73,9 @@ pub(super) fn run(run: &Run) -> Outcome {
     let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
     // Beside them, a clerk, a reader and the auditor.
     let settings = Settings::new(plan, BANKERS + 3);
-    in_full_lane(NAME, run, settings, MARKS, move |world| simulate(world, mutant))
+    in_full_lane(NAME, run, settings, MARKS, move |world| {
+        simulate(world, mutant)
+    })
 }
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
@@ -95,8 +97,16 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
                 let limit = outside.horizon().saturating_sub(outside.now()) + SETTLING;
                 match host.timeout(limit, work).await {
                     Ok(Ok(books)) => return Some(books),
-                    Ok(Err(told)) => outside.fail("refusal", format!("a banker was turned away: {told:?}"), None),
-                    Err(_) => outside.fail("liveness", "a banker waits long after the last fault".into(), None),
+                    Ok(Err(told)) => outside.fail(
+                        "refusal",
+                        format!("a banker was turned away: {told:?}"),
+                        None,
+                    ),
+                    Err(_) => outside.fail(
+                        "liveness",
+                        "a banker waits long after the last fault".into(),
+                        None,
+                    ),
                 }
                 None
             })
@@ -104,13 +114,21 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         .collect();
     let (booked, last) = watch::channel(None);
     let outside = world.clone();
-    drop(world.client("reader", move |host| async move { read_along(&outside, &host, last).await }));
+    drop(world.client("reader", move |host| async move {
+        read_along(&outside, &host, last).await
+    }));
     let outside = world.clone();
     let clerk = world.client("clerk", move |host| async move {
         let limit = outside.horizon().saturating_sub(outside.now()) + SETTLING;
-        let worked = host.timeout(limit, Clerk::work(&outside, &host, booked)).await;
+        let worked = host
+            .timeout(limit, Clerk::work(&outside, &host, booked))
+            .await;
         if worked.is_err() {
-            outside.fail("liveness", "the clerk waits long after the last fault".into(), None);
+            outside.fail(
+                "liveness",
+                "the clerk waits long after the last fault".into(),
+                None,
+            );
         }
         worked.ok()
     });
@@ -179,7 +197,11 @@ impl Books {
         for (_, reserved) in self.passing.iter().filter(|(end, _)| *end > slowest_clock) {
             let sides = [reserved.debit_account_id, reserved.credit_account_id];
             for (sum, side) in most.0[2..].iter_mut().zip(sides) {
-                *sum += if side == account { reserved.amount as i128 } else { 0 };
+                *sum += if side == account {
+                    reserved.amount as i128
+                } else {
+                    0
+                };
             }
         }
         (least, most)
@@ -194,7 +216,9 @@ impl Books {
     fn book(&mut self, transfer: &Transfer, posted: i128, reserved: i128) {
         let mut add = |account, [a, b, c, d]: [i128; 4]| {
             let own = &mut self.balances.entry(account).or_default().0;
-            own.iter_mut().zip([a, b, c, d]).for_each(|(own, sum)| *own += sum);
+            own.iter_mut()
+                .zip([a, b, c, d])
+                .for_each(|(own, sum)| *own += sum);
         };
         add(transfer.debit_account_id, [posted, 0, reserved, 0]);
         add(transfer.credit_account_id, [0, posted, 0, reserved]);
@@ -221,8 +245,16 @@ impl Banker<'_> {
     async fn work(world: &World, host: &Host, number: u32) -> Result<Books, Evicted> {
         let mut banker = Banker {
             world,
-            draws: Draws::new(world.plan().seed, Domain::Workload, BANKER + u64::from(number)),
-            timeouts: Draws::new(world.plan().seed, Domain::Workload, TIMEOUTS + u64::from(number)),
+            draws: Draws::new(
+                world.plan().seed,
+                Domain::Workload,
+                BANKER + u64::from(number),
+            ),
+            timeouts: Draws::new(
+                world.plan().seed,
+                Domain::Workload,
+                TIMEOUTS + u64::from(number),
+            ),
             number,
             next: 1,
             books: Books::default(),
@@ -230,21 +262,29 @@ impl Banker<'_> {
             ending: BTreeMap::new(),
             passing: BTreeMap::new(),
         };
-        let mut nodes: Vec<_> = (0..world.plan().nodes).map(|node| (name(node), PORT)).collect();
+        let mut nodes: Vec<_> = (0..world.plan().nodes)
+            .map(|node| (name(node), PORT))
+            .collect();
         nodes.rotate_left(number as usize % world.plan().nodes as usize);
         let id = u128::from(number) + 1;
         let mut client = Client::register(host, nodes, 0, PATIENCE, id).await?;
         let accounts: Vec<Account> = (BANK..=ACCOUNTS).map(account).collect();
         for result in client.create_accounts(&accounts).await? {
-            let is_there = matches!(result.status, AccountStatus::Created | AccountStatus::Exists);
+            let is_there = matches!(
+                result.status,
+                AccountStatus::Created | AccountStatus::Exists
+            );
             if !is_there {
                 world.fail("register", format!("an account: {:?}", result.status), None);
             }
         }
         let mean = banker.draws.magnitude(5, 1_000);
         while world.now() < world.horizon() {
-            host.sleep(Duration::from_millis(banker.draws.range(1, 2 * mean))).await;
-            let batch: Vec<Transfer> = (0..banker.draws.range(1, BATCH)).map(|_| banker.draw()).collect();
+            host.sleep(Duration::from_millis(banker.draws.range(1, 2 * mean)))
+                .await;
+            let batch: Vec<Transfer> = (0..banker.draws.range(1, BATCH))
+                .map(|_| banker.draw())
+                .collect();
             let asked = client.repetitions();
             let results = client.create_transfers(&batch).await?;
             if client.repetitions() > asked {
@@ -293,7 +333,11 @@ impl Banker<'_> {
         Transfer {
             id,
             debit_account_id: debit,
-            credit_account_id: if credit == debit { debit % ACCOUNTS + 1 } else { credit },
+            credit_account_id: if credit == debit {
+                debit % ACCOUNTS + 1
+            } else {
+                credit
+            },
             amount,
             ledger: 1,
             code: 1,
@@ -309,12 +353,16 @@ impl Banker<'_> {
     fn note(&mut self, transfer: &Transfer, status: TransferStatus, time: u64) {
         let ends = transfer.has(Transfer::POST_PENDING_TRANSFER | Transfer::VOID_PENDING_TRANSFER);
         let is_created = status == TransferStatus::Created;
-        let ran_out = status == TransferStatus::PendingTransferExpired && self.passing.contains_key(&transfer.pending_id);
+        let ran_out = status == TransferStatus::PendingTransferExpired
+            && self.passing.contains_key(&transfer.pending_id);
         if !is_created && !ran_out && (ends || status != TransferStatus::ExceedsCredits) {
-            let message = format!("{status:?} was told of a transfer that can be made: {transfer:?}");
+            let message =
+                format!("{status:?} was told of a transfer that can be made: {transfer:?}");
             return self.world.fail("register", message, None);
         }
-        self.books.transfers.insert(transfer.id, is_created.then_some(time));
+        self.books
+            .transfers
+            .insert(transfer.id, is_created.then_some(time));
         if !is_created {
             return self.world.mark("transfer-refused");
         }
@@ -361,13 +409,20 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
     let nodes = vec![(name(node), PORT)];
     let told = |told: Evicted| format!("the auditor was turned away: {told:?}");
     let id = u128::from(BANKERS + 1 + node);
-    let mut client = Client::register(host, nodes, 0, PATIENCE, id).await.map_err(told)?;
+    let mut client = Client::register(host, nodes, 0, PATIENCE, id)
+        .await
+        .map_err(told)?;
     let all: Vec<u128> = (BANK..=ACCOUNTS).collect();
     let mut accounts = client.lookup_accounts(&all).await.map_err(told)?;
-    let clocks = (0..world.plan().nodes).map(|node| world.clock(node, |clock, now| clock.wall(now).as_nanos()));
+    let clocks = (0..world.plan().nodes)
+        .map(|node| world.clock(node, |clock, now| clock.wall(now).as_nanos()));
     let slowest_clock = clocks.min().expect("there are nodes");
     let until = host.now().saturating_add(RELEASE);
-    while host.now() < until && accounts.iter().any(|account| books.waits_for(account, slowest_clock)) {
+    while host.now() < until
+        && accounts
+            .iter()
+            .any(|account| books.waits_for(account, slowest_clock))
+    {
         host.sleep(PATIENCE).await;
         accounts = client.lookup_accounts(&all).await.map_err(told)?;
     }
@@ -382,11 +437,17 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
         let (least, most) = books.bounds(account.id, slowest_clock);
         let is_right = |place: usize| (least.0[place]..=most.0[place]).contains(&found.0[place]);
         if !(0..4).all(is_right) {
-            return Err(format!("account {} has {found:?}, not {least:?} to {most:?}", account.id));
+            return Err(format!(
+                "account {} has {found:?}, not {least:?} to {most:?}",
+                account.id
+            ));
         }
         let [debits, credits, reserved, _] = found.0;
         if account.id != BANK && debits + reserved > credits {
-            return Err(format!("account {} has spent more than it had: {found:?}", account.id));
+            return Err(format!(
+                "account {} has spent more than it had: {found:?}",
+                account.id
+            ));
         }
     }
     let ids: Vec<u128> = books.transfers.keys().copied().collect();
@@ -394,11 +455,21 @@ async fn audit(world: &World, host: &Host, node: u32, books: &Books) -> Result<(
     // Each reply must arrive in time, on a slow network too.
     for some in ids.chunks(1_000) {
         let transfers = client.lookup_transfers(some).await.map_err(told)?;
-        found.extend(transfers.into_iter().map(|transfer| (transfer.id, transfer.timestamp)));
+        found.extend(
+            transfers
+                .into_iter()
+                .map(|transfer| (transfer.id, transfer.timestamp)),
+        );
     }
-    let wrong = books.transfers.iter().find(|(id, time)| found.get(id) != time.as_ref());
+    let wrong = books
+        .transfers
+        .iter()
+        .find(|(id, time)| found.get(id) != time.as_ref());
     match wrong {
-        Some((id, time)) => Err(format!("transfer {id:x} was told to be {time:?}, and is {:?}", found.get(id))),
+        Some((id, time)) => Err(format!(
+            "transfer {id:x} was told to be {time:?}, and is {:?}",
+            found.get(id)
+        )),
         None => Ok(()),
     }
 }

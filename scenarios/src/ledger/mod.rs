@@ -73,14 +73,19 @@ impl Scenario for Ledger {
         let marks = fast::MARKS.iter().map(|mark| mark.to_string());
         ScenarioInfo {
             name: NAME.to_owned(),
-            description: "a double-entry ledger on a cluster, used through TigerBeetle's protocol".to_owned(),
-            finds: ["transfers that are lost or made twice", "balances that do not add up"]
-                .map(str::to_owned)
-                .to_vec(),
+            description: "a double-entry ledger on a cluster, used through TigerBeetle's protocol"
+                .to_owned(),
+            finds: [
+                "transfers that are lost or made twice",
+                "balances that do not add up",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
             lanes: vec![
                 LaneInfo {
                     lane: Lane::Fast,
                     default_seeds: 300,
+                    varies: false,
                     mark_every: marks.clone().map(|mark| (mark, 30)).collect(),
                     marks: marks.collect(),
                 },

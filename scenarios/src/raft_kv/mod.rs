@@ -1,23 +1,24 @@
 //! `raft-kv`: three or five replicas of a key-value store, and clients that put, get, compare-and-set, delete, read
 //! ranges, watch and compact, over few keys, while everything on the fault menu befalls the replicas.
 
-mod fast;
 mod full;
 pub mod http;
-pub(crate) mod panics;
 pub mod real;
-pub(crate) mod settings;
-pub mod workload;
 
-use crate::{Outcome, Run, Scenario, Source, info::lane, record::cpu_ns};
-use holdfast_record::{Lane, worker::ScenarioInfo};
-use holdfast_sim::{
-    check::{
-        Violation,
-        kv::{self, Change, Operation, Watch},
-    },
-    plan::{FaultPlan, Menu, Recipe},
+pub(crate) use holdfast_kv_scenario::settings;
+pub use holdfast_kv_scenario::workload;
+
+use crate::{
+    BLACK_BOX, Outcome, Planted, Run, Scenario, Source,
+    info::lane,
+    record::{cpu_ns, failure, record},
 };
+use holdfast_kv_scenario::fast;
+use holdfast_record::{
+    Lane,
+    worker::{LaneInfo, ScenarioInfo},
+};
+use holdfast_sim::plan::{FaultPlan, Menu, Recipe, Twist};
 
 /// The scenario.
 pub struct RaftKv;
@@ -47,10 +48,17 @@ impl Scenario for RaftKv {
             .map(String::from)
             .into(),
             lanes: vec![
-                lane(NAME, Lane::Fast, 2_000, fast::MARKS),
+                LaneInfo {
+                    varies: true,
+                    ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
+                },
                 lane(NAME, Lane::Full, 50, full::MARKS),
             ],
         }
+    }
+
+    fn menu(&self, lane: Lane) -> Option<Menu> {
+        Some(menu(lane))
     }
 
     fn run(&self, run: &Run) -> Outcome {
@@ -61,7 +69,7 @@ impl Scenario for RaftKv {
         };
         plan.lane = run.lane;
         let mut outcome = match run.lane {
-            Lane::Fast => fast::run(plan, run),
+            Lane::Fast => in_fast_lane(plan, run),
             Lane::Full => full::run(plan, run),
         };
         outcome.record.cpu_ns = cpu_ns() - began;
@@ -84,24 +92,29 @@ fn menu(lane: Lane) -> Menu {
         menu.spares = 0.25;
         menu.upgrades = 0.3;
         menu.max_drift_ppm = 200_000;
+        menu.recipes
+            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
+        menu.twists = vec![
+            (Twist::TinyLimits, 0.25),
+            (Twist::OddRequests, 0.25),
+            (Twist::LongWaits, 0.2),
+        ];
     }
     menu
 }
 
-/// What clients and log say of a run, and what must hold of it.
-struct Story {
-    /// What clients asked and were told.
-    history: Vec<Operation>,
-    /// What watchers saw.
-    watches: Vec<Watch>,
-    /// What the committed log did.
-    changes: Vec<Change>,
-}
-
-impl Story {
-    fn check(&self) -> Result<(), Violation> {
-        kv::witness(&self.history, &self.changes)?;
-        kv::linearizable(&self.history)?;
-        kv::watches(&self.watches, &self.changes)
+fn in_fast_lane(plan: FaultPlan, run: &Run) -> Outcome {
+    let mut record = record(NAME, Lane::Fast, &plan);
+    let options = fast::Options {
+        mutant: run.mutant.and_then(Planted::replica),
+        kv_mutant: run.mutant.and_then(Planted::kv),
+        heeded: run.black_box.then_some(BLACK_BOX),
+        timeline: run.timeline,
+    };
+    let ended = fast::run(plan, &options, &mut record);
+    record.failure = ended.broken.as_ref().map(failure);
+    Outcome {
+        record,
+        timeline: ended.timeline,
     }
 }

@@ -5,6 +5,7 @@ pub mod explained;
 #[cfg(feature = "engine")]
 pub mod kv;
 pub mod linearizability;
+pub mod panics;
 #[cfg(feature = "engine")]
 pub mod raft;
 #[cfg(feature = "engine")]

@@ -260,6 +260,17 @@ pub fn durable_promise(
     .at(message.from as u32 - 1))
 }
 
+/// The commit index that is stored with a vote is not ahead of the log on the platter. If it were, a torn tail would look like damage.
+pub fn durable_commit(node: NodeId, commit: Index, durable: Index) -> Result<(), Violation> {
+    if commit <= durable {
+        return Ok(());
+    }
+    let message = format!(
+        "node {node} stores that entry {commit} is committed; its platter has the log up to {durable}"
+    );
+    Err(Violation::new("durable-commit", message).at(node as u32 - 1))
+}
+
 /// Term and vote survive a crash whole: what a start finds was written, and nothing that was durable is missing.
 /// `written` are the terms and votes that the node has ever wanted to be durable.
 pub fn recovered_vote(

@@ -237,7 +237,7 @@ impl File {
     /// Bytes and length reach the platter.
     pub(super) fn sync(&mut self) {
         let whole = (self.len / PAGE as u64) as usize;
-        for page in std::mem::take(&mut self.dirty) {
+        for page in self.dirty.drain(..) {
             let slot = &mut self.slots[page as usize];
             // A page below the end is seldom written again: both sides share it. The last one would be copied at
             // the next append, and only a few sectors of it are new.

@@ -101,6 +101,19 @@ impl<W: Workload> Client<W> {
         }
     }
 
+    /// The call that is under way, as one whose outcome is unknown.
+    pub fn unfinished(&self) -> Option<Operation<W::Call, W::Answer>> {
+        let (ClientState::Waiting(pending) | ClientState::Asking(pending)) = &self.state else {
+            return None;
+        };
+        Some(Operation {
+            client: self.id,
+            called: pending.called,
+            call: pending.call.clone(),
+            returned: None,
+        })
+    }
+
     pub fn session(&self) -> Option<Session> {
         self.session
     }

@@ -1,7 +1,8 @@
 use super::{
     client::{Client, ClientOptions, ClientState, Next, Pending, Reply},
     faults::Struck,
-    node::{Node, Waiting},
+    node::Node,
+    spoilers::Spoilers,
     words,
     workload::{Operation, Workload},
 };
@@ -15,8 +16,8 @@ use crate::{
     trace::{Trace, content_hash},
 };
 use holdfast_record::TimelineEvent;
-use holdfast_replica::{Consistency, Event as ReplicaEvent, Message, RequestId, Settings, State};
-use std::collections::BTreeMap;
+use holdfast_replica::{Event as ReplicaEvent, Message, Settings, State};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a world is made of.
 #[derive(Clone, Debug)]
@@ -40,9 +41,6 @@ pub struct Setup<M> {
     /// The marks that the scenario declares; [`MARKS`] must be among them.
     pub marks: &'static [&'static str],
 }
-
-/// Messages after which a run is taken to have lost itself: ordinary ones have half a million at most.
-const MOST_MESSAGES: u64 = 5_000_000;
 
 /// The marks that a world of replicas reports.
 pub const MARKS: &[&str] = &[
@@ -71,6 +69,7 @@ pub const MARKS: &[&str] = &[
     "new-member-votes",
     "upgraded",
     "all-rested",
+    "news-came-late",
 ];
 
 /// Something that is going to happen.
@@ -106,6 +105,8 @@ pub(super) enum Event<W: Workload> {
     Regroup { n: u64 },
     /// A node of version 1 is upgraded.
     Upgrade { node: u32 },
+    /// A candidate that was cut off is connected again.
+    Reconnect { node: u32 },
     /// A step of the plan.
     Fault(Step),
     /// The plan's fork begins.
@@ -179,6 +180,10 @@ pub struct Cluster<W: Workload> {
     pub(super) regrouped: u64,
     /// What each fault of the plan struck, while it lasts.
     pub(super) strikes: Vec<Option<Struck>>,
+    pub(super) spoilers: Spoilers,
+    /// The votes that were sent: term, candidate, voter.
+    pub(super) votes: BTreeSet<(u64, u64, u64)>,
+    pub(super) states: BTreeMap<u32, u64>,
 }
 
 impl<W: Workload> Cluster<W> {
@@ -220,6 +225,9 @@ impl<W: Workload> Cluster<W> {
             heeded: None,
             quiescing: false,
             regrouped: 0,
+            spoilers: Spoilers::default(),
+            states: BTreeMap::new(),
+            votes: BTreeSet::new(),
             strikes: vec![None; plan.faults.len()],
             setup,
         };
@@ -294,7 +302,9 @@ impl<W: Workload> Cluster<W> {
 
     /// What the report's page shows, with the plan beside it.
     pub fn finish_timeline(&mut self, plan: String) -> Option<holdfast_record::Timeline> {
-        self.trace.finish(plan)
+        let mut timeline = self.trace.finish(plan)?;
+        timeline.nodes = self.side_by_side();
+        Some(timeline)
     }
 
     /// A property broke that can be judged only afterwards.
@@ -346,6 +356,8 @@ impl<W: Workload> Cluster<W> {
                 self.check_liveness();
             }
         }
+        self.history
+            .extend(self.clients.iter().filter_map(Client::unfinished));
         self.sum_up();
     }
 
@@ -400,6 +412,7 @@ impl<W: Workload> Cluster<W> {
             Event::Upgrade { node } => self.upgrade(node),
             Event::Assassinate { node, incarnation } => self.assassinate(node, incarnation),
             Event::Fault(step) => self.fault_step(step),
+            Event::Reconnect { node } => self.reconnect(node),
             Event::Fork => self.fork(),
             Event::Heal => self.heal(),
             Event::Quiesce => self.quiescing = true,
@@ -417,169 +430,6 @@ impl<W: Workload> Cluster<W> {
         };
         let until = self.nodes.get(node as usize)?.paused_until;
         (self.now < until).then_some(until)
-    }
-
-    // ---- Messages ----
-
-    fn send(&mut self, from: u32, to: u32, bytes: usize, body: ParcelBody<W::Call, W::Answer>) {
-        let deliveries = self.links.transmit(self.now, from, to, bytes as u64);
-        let arrivals = deliveries.times();
-        let late = match &body {
-            ParcelBody::Peer(message) => self.late_until(message),
-            _ => None,
-        };
-        let first = arrivals.first().map(|first| late.unwrap_or(0).max(*first));
-        if late.is_some() {
-            self.mark("order-came-late");
-        }
-        let now = self.now;
-        self.trace.timeline(|t| {
-            t.push(TimelineEvent::Message {
-                at: now,
-                from,
-                to,
-                arrives: first,
-                label: words::message(&body),
-            });
-        });
-        // Clients talk over connections, which lose nothing but themselves and repeat nothing.
-        let connected = !matches!(body, ParcelBody::Peer(_));
-        // When the faults have ended none of them goes on by what it had sent on its way.
-        if let [_, second] = arrivals
-            && !connected
-            && *second < self.setup.plan.horizon_ns
-        {
-            self.mark("message-duplicated");
-            let body = body.clone();
-            self.heap
-                .push(*second, Event::Arrive(Parcel { from, to, body }));
-        }
-        if let Some(first) = first {
-            self.heap
-                .push(first, Event::Arrive(Parcel { from, to, body }));
-        }
-    }
-
-    fn arrive(&mut self, parcel: Parcel<W::Call, W::Answer>) {
-        let (from, to) = (parcel.from, parcel.to);
-        match parcel.body {
-            ParcelBody::Peer(message) => {
-                self.trace
-                    .record(self.now, to, 1, u64::from(from), digest(&message));
-                self.meet(from, to);
-                let now = self.now;
-                let node = &mut self.nodes[to as usize];
-                let mono = node.clock.monotonic(now).as_nanos();
-                let wall = node.clock.wall(now).as_nanos();
-                if let Some(running) = &mut node.running {
-                    self.counts.messages += 1;
-                    running.replica.handle_message(mono, wall, message);
-                    self.drain(to);
-                    if self.counts.messages == MOST_MESSAGES {
-                        let message = format!(
-                            "{MOST_MESSAGES} messages: nodes answer each other without end"
-                        );
-                        self.violate(Violation::new("busy-loop", message));
-                    }
-                }
-            }
-            ParcelBody::Request {
-                attempt,
-                session,
-                call,
-            } => self.request(from, to, attempt, session, call),
-            ParcelBody::Reply { attempt, reply } => self.reply(to, attempt, reply),
-        }
-    }
-
-    fn request(
-        &mut self,
-        from: u32,
-        to: u32,
-        attempt: u64,
-        session: Option<holdfast_replica::Session>,
-        call: W::Call,
-    ) {
-        let client = from - self.setup.plan.nodes;
-        self.trace
-            .record(self.now, to, 2, u64::from(client), attempt);
-        let now = self.now;
-        let node = &mut self.nodes[to as usize];
-        let mono = node.clock.monotonic(now).as_nanos();
-        let wall = node.clock.wall(now).as_nanos();
-        let Some(running) = &mut node.running else {
-            return;
-        };
-        let mut floor = 0;
-        let asked = match self.workload.command(&call) {
-            Some(payload) => running
-                .replica
-                .propose(mono, wall, [(session, payload)])
-                .remove(0),
-            None => {
-                let consistency = self.workload.consistency(&call);
-                if consistency == Consistency::Linearizable {
-                    floor = self.reference.applied();
-                }
-                running.replica.read(mono, consistency)
-            }
-        };
-        match asked {
-            Ok(request) => {
-                let waiting = Waiting {
-                    client: from,
-                    attempt,
-                    call,
-                    floor,
-                };
-                running.waiting.insert(request.number, waiting);
-            }
-            Err(rejection) => {
-                let reply = Reply::Rejected(rejection);
-                self.send(to, from, 64, ParcelBody::Reply { attempt, reply });
-            }
-        }
-        self.drain(to);
-    }
-
-    /// A node answers the client behind `request`.
-    pub(super) fn answer(
-        &mut self,
-        node: u32,
-        request: RequestId,
-        outcome: Result<Option<&holdfast_replica::Outcome>, holdfast_replica::Rejection>,
-    ) {
-        let running = self.nodes[node as usize].running.as_mut();
-        let running = running.expect("a running node answers");
-        let Some(waiting) = running.waiting.remove(&request.number) else {
-            return;
-        };
-        let Waiting {
-            client,
-            attempt,
-            call,
-            floor,
-        } = waiting;
-        let applied = running.replica.state().applied();
-        if matches!(outcome, Ok(None)) && applied < floor {
-            let message = format!(
-                "{call:?} is answered from the state after entry {applied}; when it was asked, {floor} were committed"
-            );
-            return self.violate(Violation::new("read-recency", message).at(node));
-        }
-        let reply = match outcome {
-            Err(rejection) => Reply::Rejected(rejection),
-            Ok(None) => {
-                let machine = running.replica.state().machine();
-                Reply::Answer(self.workload.read(machine, &call))
-            }
-            Ok(Some(holdfast_replica::Outcome::NotKept)) => Reply::NotKept,
-            Ok(Some(outcome)) => match self.workload.answer(&call, outcome) {
-                Some(answer) => Reply::Answer(answer),
-                None => Reply::Nonsense(format!("{outcome:?}")),
-            },
-        };
-        self.send(node, client, 128, ParcelBody::Reply { attempt, reply });
     }
 
     // ---- Clients ----
@@ -617,7 +467,7 @@ impl<W: Workload> Cluster<W> {
         let call = state.ask(nodes);
         let (session, attempt, node) = (state.session(), state.attempt, state.node);
         let session = session.filter(|_| self.workload.is_command(&call));
-        let give_up = self.now + self.setup.clients.attempt_timeout;
+        let give_up = self.gives_up_at();
         self.heap.push(give_up, Event::Client { client, attempt });
         let body = ParcelBody::Request {
             attempt,
@@ -627,7 +477,7 @@ impl<W: Workload> Cluster<W> {
         self.send(nodes + client, node, 128, body);
     }
 
-    fn reply(&mut self, to: u32, attempt: u64, reply: Reply<W::Answer>) {
+    pub(super) fn reply(&mut self, to: u32, attempt: u64, reply: Reply<W::Answer>) {
         let client = to - self.setup.plan.nodes;
         let state = &self.clients[client as usize];
         let ClientState::Asking(pending) = &state.state else {
@@ -694,6 +544,10 @@ impl<W: Workload> Cluster<W> {
                         label: format!("{}{answer}", operation.call),
                     });
                 });
+                if let Some((_, answer)) = &operation.returned {
+                    let checked = self.workload.check_answer(client, &operation.call, answer);
+                    self.check(checked);
+                }
                 self.history.push(operation);
             }
         }
@@ -730,6 +584,8 @@ impl<W: Workload> Cluster<W> {
     }
 
     pub(super) fn note_state(&mut self, node: u32, state: &str, term: u64) {
+        self.count_state();
+        self.check(self.check_voters());
         let at = self.now;
         self.trace.timeline(|t| {
             t.push(TimelineEvent::State {
@@ -739,56 +595,5 @@ impl<W: Workload> Cluster<W> {
                 term,
             });
         });
-    }
-
-    pub(super) fn send_peer(&mut self, from: u32, to: u64, message: Message) {
-        if self.is_beyond(to as u32 - 1, &message) {
-            return;
-        }
-        let bytes = message.wire_bytes();
-        self.send(from, to as u32 - 1, bytes, ParcelBody::Peer(message));
-    }
-}
-
-/// A few words of a message that identify it, for the trace.
-fn digest(message: &Message) -> u64 {
-    use holdfast_raft::Body;
-    let mix = |a: u64, b: u64| a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b;
-    match message {
-        Message::Raft(message) => {
-            let body = match &message.body {
-                Body::Vote {
-                    last_index, pre, ..
-                } => mix(1 + u64::from(*pre), *last_index),
-                Body::VoteReply { granted, .. } => mix(3, u64::from(*granted)),
-                Body::Append {
-                    prev_index,
-                    commit,
-                    entries,
-                    ..
-                } => mix(mix(4, *prev_index), *commit) ^ entries.len() as u64,
-                Body::Appended { matched } => mix(5, *matched),
-                Body::AppendRejected { hint_index, .. } => mix(6, *hint_index),
-                Body::Heartbeat { commit, round } => mix(mix(7, *commit), *round),
-                Body::HeartbeatReply { round } => mix(8, *round),
-                Body::Snapshot { meta } => mix(9, meta.index),
-                Body::Propose { payloads, .. } => mix(10, payloads.len() as u64),
-                Body::ReadIndex { context, .. } => mix(11, *context),
-                Body::ReadIndexReply { context, index, .. } => mix(mix(12, *context), *index),
-                Body::TransferLeader { to } => mix(13, *to),
-                Body::TimeoutNow => 14,
-                Body::ProposalRefused { number, .. } => mix(17, *number),
-                Body::ReadRefused { context, .. } => mix(18, *context),
-                Body::Ask { incarnation } => mix(19, *incarnation),
-                Body::Answer {
-                    has_log, is_member, ..
-                } => mix(20, u64::from(*has_log) * 2 + u64::from(*is_member)),
-                Body::Admit { incarnation, .. } => mix(21, *incarnation),
-                Body::Rest { last, .. } => mix(22, *last),
-            };
-            mix(message.term, body)
-        }
-        Message::SnapshotChunk { offset, term, .. } => mix(mix(15, *offset), *term),
-        Message::SnapshotReceived { received, .. } => mix(16, *received),
     }
 }

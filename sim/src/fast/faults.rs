@@ -83,7 +83,7 @@ impl<W: Workload> Cluster<W> {
             t.push(TimelineEvent::Fault {
                 at: now,
                 until: fault.kind.lasts().then_some(until),
-                lanes: lanes(&strike),
+                lanes: strike.endpoints(),
                 fault: fault.kind.name().into(),
                 detail: words::strike(&strike, words::numbered(nodes)),
             });
@@ -108,6 +108,10 @@ impl<W: Workload> Cluster<W> {
             }
             // Elections are seen as they happen.
             Strike::Ambush { .. } => false,
+            Strike::LateNews | Strike::CutCandidates { .. } => {
+                self.spoilers.begin(&strike, until);
+                false
+            }
             Strike::Kill(nodes) => {
                 let any = self.any_is_up(&nodes);
                 for node in nodes {
@@ -295,7 +299,10 @@ impl<W: Workload> Cluster<W> {
                     }
                 }
             }
-            Strike::ClockStep { .. } | Strike::Ambush { .. } => {}
+            Strike::ClockStep { .. }
+            | Strike::Ambush { .. }
+            | Strike::LateNews
+            | Strike::CutCandidates { .. } => {}
             Strike::SlowDisk { nodes, .. } => {
                 for node in nodes {
                     self.slow_down(node);
@@ -508,23 +515,9 @@ pub(super) enum Crash {
     Power,
 }
 
-fn lanes(strike: &Strike) -> Vec<u32> {
-    match strike {
-        Strike::Network(disturbance) => disturbance.endpoints().collect(),
-        Strike::Kill(nodes)
-        | Strike::PowerCut(nodes)
-        | Strike::Pause(nodes)
-        | Strike::SyncError(nodes)
-        | Strike::SlowDisk { nodes, .. }
-        | Strike::LoseDisk { nodes, .. }
-        | Strike::ClockStep { nodes, .. }
-        | Strike::ClockDrift { nodes, .. } => nodes.clone(),
-        Strike::Ambush { .. } => Vec::new(),
-    }
-}
-
 fn struck(strike: &Strike) -> u64 {
-    lanes(strike)
+    strike
+        .endpoints()
         .into_iter()
         .fold(0, |mask, node| mask | 1 << (node % 64))
 }

@@ -6,7 +6,7 @@ use super::{
 use crate::{
     check::{
         Violation,
-        raft::{acknowledged_prefix, durable_promise},
+        raft::{acknowledged_prefix, durable_commit, durable_promise},
     },
     clock::NodeClock,
     disk::SimDisk,
@@ -17,7 +17,8 @@ use crate::{
 use holdfast_host::{Disk, Moment};
 use holdfast_raft::{Entry, GroupChange, HardState, Index, NodeId, Role, Term};
 use holdfast_replica::{
-    Event as ReplicaEvent, Message, Output, Recovered, Replica, Store, StoreCommand,
+    Applied, Event as ReplicaEvent, Message, Outcome, Output, Recovered, Replica, Store,
+    StoreCommand,
 };
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -232,38 +233,17 @@ impl<W: Workload> Cluster<W> {
                         let checked = durable_promise(message, hard_state, index)
                             .and_then(|()| self.check_acknowledgement(node, message));
                         self.check(checked);
+                        if let holdfast_raft::Body::VoteReply {
+                            pre: false,
+                            granted: true,
+                        } = message.body
+                        {
+                            self.votes.insert((message.term, message.to, message.from));
+                        }
                     }
                     self.send_peer(node, to, message);
                 }
-                Output::Store(command) => {
-                    if let StoreCommand::Persist { entries, .. } = &command {
-                        let readable = self.check_readable(node, entries);
-                        self.check(readable);
-                    }
-                    if let StoreCommand::Persist {
-                        hard_state: Some(state),
-                        ..
-                    } = &command
-                    {
-                        let votes = &mut self.nodes[node as usize].votes;
-                        votes.insert((state.term, state.vote));
-                    }
-                    let Some(running) = &mut self.nodes[node as usize].running else {
-                        break;
-                    };
-                    if let StoreCommand::Persist { entries, .. } = &command
-                        && let Some(first) = entries.first()
-                    {
-                        let before = running.replica.raft().term_at(first.index - 1);
-                        let checked = self.checker.appended(u64::from(node) + 1, before, entries);
-                        self.trace
-                            .record(self.now, node, 10, first.index, contents(entries));
-                        running.queue.push_back(command);
-                        self.check(checked);
-                    } else {
-                        running.queue.push_back(command);
-                    }
-                }
+                Output::Store(command) => self.queue_for_disk(node, command),
                 Output::Reply { request, result } => match &result {
                     Ok((_, outcome)) => self.answer(node, request, Ok(Some(outcome))),
                     Err(rejection) => self.answer(node, request, Err(*rejection)),
@@ -284,6 +264,36 @@ impl<W: Workload> Cluster<W> {
         self.observe(node);
         self.pump(node);
         self.arm(node);
+    }
+
+    /// Checks what a replica wants to store, and queues it for its disk.
+    fn queue_for_disk(&mut self, node: u32, command: StoreCommand<W::Machine>) {
+        if let StoreCommand::Persist { entries, .. } = &command {
+            self.check(self.check_readable(node, entries));
+        }
+        let (id, machine) = (u64::from(node) + 1, &mut self.nodes[node as usize]);
+        let running = machine.running.as_mut().expect("a running node stores");
+        let (raft, mut checked) = (running.replica.raft(), Ok(()));
+        if let StoreCommand::Persist {
+            hard_state,
+            entries,
+            ..
+        } = &command
+        {
+            if let Some(state) = hard_state {
+                machine.votes.insert((state.term, state.vote));
+                let durable = running.store.durable_index().max(raft.snapshot_index());
+                checked = durable_commit(id, state.commit, durable);
+            }
+            if let Some(first) = entries.first() {
+                let before = raft.term_at(first.index - 1);
+                checked = checked.and(self.checker.appended(id, before, entries));
+                self.trace
+                    .record(self.now, node, 10, first.index, contents(entries));
+            }
+        }
+        running.queue.push_back(command);
+        self.check(checked);
     }
 
     /// Holds an acknowledgement that `node` sends against the log of the leader that it is for, while both are in its
@@ -337,7 +347,10 @@ impl<W: Workload> Cluster<W> {
         match event {
             Event::Role { role, term } => self.role_changed(node, role, term),
             Event::Conflict { .. } => self.mark("append-conflict-repaired"),
-            Event::LeaseRead => self.mark("lease-read-served"),
+            Event::LeaseRead => {
+                self.mark("lease-read-served");
+                self.check(self.check_lease(node));
+            }
             Event::QuorumRead { .. } => self.mark("quorum-read-served"),
             Event::ReadForwarded => self.mark("read-forwarded"),
             Event::LostQuorum => self.mark("leader-lost-quorum"),
@@ -371,13 +384,7 @@ impl<W: Workload> Cluster<W> {
     fn role_changed(&mut self, node: u32, role: Role, term: u64) {
         let now = self.now;
         self.trace.record(now, node, 9, term, role as u64);
-        let name = match role {
-            Role::Follower => "follower",
-            Role::PreCandidate => "pre-candidate",
-            Role::Candidate => "candidate",
-            Role::Leader => "leader",
-        };
-        self.note_state(node, name, term);
+        self.note_state(node, super::words::role(role), term);
         let Some(running) = &mut self.nodes[node as usize].running else {
             return;
         };
@@ -387,7 +394,7 @@ impl<W: Workload> Cluster<W> {
             let raft = running.replica.raft();
             let id = u64::from(node) + 1;
             let checked = self.checker.leader(id, term, |index| raft.term_at(index));
-            self.check(checked);
+            self.check(checked.and_then(|()| self.check_election(node, term)));
             if self.writes_wait() {
                 self.mark("leader-changed-during-write");
                 if was_ordered {
@@ -409,14 +416,16 @@ impl<W: Workload> Cluster<W> {
         let raft = running.replica.raft();
         let term = raft.term();
         let entries = || raft.entries(from, index);
-        let checked = self.checker.apply(u64::from(node) + 1, term, entries());
+        let mut checked = self.checker.apply(u64::from(node) + 1, term, entries());
         let mut has_grown = false;
         for entry in entries() {
             if entry.index == self.reference.applied() + 1 {
                 if GroupChange::of(entry).is_some() {
                     self.regrouped = self.now;
                 }
-                self.reference.apply(entry);
+                if let Applied::Here(_, Outcome::Applied(outcome)) = self.reference.apply(entry) {
+                    checked = checked.and(self.workload.check_applied(entry, &outcome));
+                }
                 has_grown = true;
             }
         }

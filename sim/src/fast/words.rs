@@ -94,3 +94,14 @@ fn raft_event(event: &RaftEvent) -> Option<String> {
         }
     })
 }
+
+/// The name of a role.
+pub(super) fn role(role: holdfast_raft::Role) -> &'static str {
+    use holdfast_raft::Role;
+    match role {
+        Role::Follower => "follower",
+        Role::PreCandidate => "pre-candidate",
+        Role::Candidate => "candidate",
+        Role::Leader => "leader",
+    }
+}

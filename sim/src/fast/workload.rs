@@ -1,4 +1,6 @@
+use crate::check::Violation;
 use bytes::Bytes;
+use holdfast_raft::Entry;
 use holdfast_replica::{Consistency, Outcome, StateMachine};
 use std::{
     fmt::{Debug, Display},
@@ -47,6 +49,21 @@ pub trait Workload: Clone {
 
     /// What the outcome of a command tells its client; `None` when it cannot be the outcome of `call`.
     fn answer(&self, call: &Self::Call, outcome: &Outcome) -> Option<Self::Answer>;
+
+    /// Judges the outcome of the next command that the committed log carries out.
+    fn check_applied(&mut self, _entry: &Entry, _outcome: &[u8]) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    /// Judges an answer when it reaches its client.
+    fn check_answer(
+        &self,
+        _client: u32,
+        _call: &Self::Call,
+        _answer: &Self::Answer,
+    ) -> Result<(), Violation> {
+        Ok(())
+    }
 
     /// `client` got an answer.
     fn learn(&mut self, client: u32, call: &Self::Call, answer: &Self::Answer);

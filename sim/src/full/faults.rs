@@ -224,6 +224,7 @@ impl Core {
             Strike::LoseDisk { nodes, .. } => nodes.iter().any(|node| self.may_lose(*node)),
             // Its deaths are counted as they happen.
             Strike::Ambush { .. } => false,
+            Strike::LateNews | Strike::CutCandidates { .. } => false,
             _ => true,
         }
     }
@@ -283,6 +284,8 @@ impl World {
             }
             // Who leads is told as it happens.
             Strike::Ambush { .. } => {}
+            // This lane sees bytes, and no terms or votes.
+            Strike::LateNews | Strike::CutCandidates { .. } => {}
             Strike::PowerCut(nodes) => self.cut_power(&fault, nodes),
             Strike::Pause(nodes) => self.pause_until(nodes, &fault),
             Strike::SlowDisk { nodes, factor } => {
@@ -390,7 +393,11 @@ impl World {
                 }
             }
             // A slow disk knows its fault's end.
-            Strike::ClockStep { .. } | Strike::Ambush { .. } | Strike::SlowDisk { .. } => {}
+            Strike::ClockStep { .. }
+            | Strike::Ambush { .. }
+            | Strike::LateNews
+            | Strike::CutCandidates { .. }
+            | Strike::SlowDisk { .. } => {}
             Strike::ClockDrift { nodes, .. } => {
                 for node in nodes {
                     let usual = self.with(|core| core.plan.clocks[node as usize].drift_ppm);

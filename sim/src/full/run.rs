@@ -114,6 +114,7 @@ impl<T> Ended<T> {
             unknown: 0,
             faults: faults.collect(),
             marks: self.marks.clone(),
+            states: Default::default(),
             trace_hash: format!("{:016x}", self.trace_hash),
             failure: self.failures.first().cloned(),
         }

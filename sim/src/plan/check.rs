@@ -286,7 +286,9 @@ impl FaultPlan {
                 within(*lives_ns, 0, MAX_RUN_NS, field("lives_ns"))?;
                 within(*down_ns, 0, MAX_RUN_NS, field("down_ns"))
             }
-            FaultKind::Partition { .. }
+            FaultKind::CutCandidates { cut_ns } => within(*cut_ns, 0, MAX_RUN_NS, field("cut_ns")),
+            FaultKind::LateNews
+            | FaultKind::Partition { .. }
             | FaultKind::Isolate { .. }
             | FaultKind::OneWay { .. }
             | FaultKind::Hold { .. }

@@ -2,7 +2,7 @@
 
 use super::{
     Affliction, DiskProfile, FaultPlan, Menu, NetworkProfile, Outcast, PLAN_VERSION, PacketOrder,
-    PowerCutProfile, Recipe, recipe::Episodes,
+    PowerCutProfile, Recipe, Twist, recipe::Episodes,
 };
 use crate::{
     clock::ClockProfile,
@@ -22,6 +22,7 @@ enum Part {
     Outcasts,
     Spares,
     Upgrade,
+    Twists,
     /// And above: the episodes, one each.
     Episode = 1_000,
 }
@@ -46,6 +47,7 @@ impl FaultPlan {
             seed,
             luck: 0,
             tight: false,
+            twists: twists(&mut part(Part::Twists), menu),
             nodes,
             spares,
             upgrade: spares > 0 && part(Part::Upgrade).chance(menu.upgrades),
@@ -64,11 +66,32 @@ impl FaultPlan {
             fork: None,
             calls: None,
         };
-        plan.faults = faults(seed, &mut shape, menu, drift, nodes);
+        plan.faults = faults(seed, &mut shape, menu, &plan, None);
         let checked = plan.check();
         assert_eq!(checked, Ok(()), "a drawn plan is a good one");
         plan
     }
+
+    /// A variant of this plan: the same until `at_ns`, with new faults from just after that moment on. `variant` draws them.
+    /// [`Menu::max_down`] bounds only the new faults.
+    pub fn vary(&self, menu: &Menu, at_ns: u64, variant: u64) -> FaultPlan {
+        let mut shape = Draws::new(variant, Domain::Plan, Part::Shape as u64);
+        let from = at_ns + shape.magnitude(10 * US, menu.tempo_ns.max(MS));
+        let mut plan = self.clone();
+        plan.faults.retain(|fault| fault.at_ns <= at_ns);
+        let first_id = plan.faults.iter().map(|fault| fault.id + 1).max();
+        for mut fault in faults(variant, &mut shape, menu, self, Some(from)) {
+            fault.id += first_id.unwrap_or(0);
+            plan.faults.push(fault);
+        }
+        plan.faults.truncate(super::MAX_FAULTS);
+        plan
+    }
+}
+
+fn twists(draws: &mut Draws, menu: &Menu) -> Vec<Twist> {
+    let on = menu.twists.iter().filter(|(_, share)| draws.chance(*share));
+    on.map(|(twist, _)| *twist).collect()
 }
 
 /// A probability in millionths: what JSON prints of it reads back as the same number.
@@ -248,7 +271,14 @@ fn swarm(draws: &mut Draws, menu: &Menu) -> Vec<(Recipe, u64)> {
     chosen
 }
 
-fn faults(seed: u64, shape: &mut Draws, menu: &Menu, drift: u32, nodes: u32) -> Vec<super::Fault> {
+/// Draws faults for the nodes and clocks of `plan`. They begin at `from`, or soon after the start.
+fn faults(
+    seed: u64,
+    shape: &mut Draws,
+    menu: &Menu,
+    plan: &FaultPlan,
+    from: Option<u64>,
+) -> Vec<super::Fault> {
     let recipes = swarm(shape, menu);
     let total: u64 = recipes.iter().map(|(_, weight)| weight).sum();
     let (low, high) = menu.episodes;
@@ -258,8 +288,8 @@ fn faults(seed: u64, shape: &mut Draws, menu: &Menu, drift: u32, nodes: u32) -> 
     }
     let gap = menu.horizon_ns / (count + 1);
     let haste = chance(shape, 0.0, 0.5);
-    let mut episodes = Episodes::new(menu, drift, nodes);
-    let mut at = shape.range(menu.tempo_ns, 10 * menu.tempo_ns + 1);
+    let mut episodes = Episodes::new(menu, plan.drift_bound_ppm, plan.nodes);
+    let mut at = from.unwrap_or_else(|| shape.range(menu.tempo_ns, 10 * menu.tempo_ns + 1));
     let mut number = 0;
     while at < menu.horizon_ns {
         let mut draws = Draws::new(seed, Domain::Plan, Part::Episode as u64 + number);

@@ -76,6 +76,13 @@ pub enum FaultKind {
         /// How long it is down, nanoseconds.
         down_ns: u64,
     },
+    /// Messages of a later term reach a node that leads only when this ends. Fast lane only.
+    LateNews,
+    /// While this lasts, a candidate is cut off from the other nodes when it gets its first vote. Fast lane only.
+    CutCandidates {
+        /// How long it is cut off, nanoseconds.
+        cut_ns: u64,
+    },
     /// The machines lose power, all at the same moment; what was not synced is at risk. They are started at the end.
     PowerCut {
         /// Whom.
@@ -193,6 +200,13 @@ pub enum Strike {
         /// How long it is down.
         down_ns: u64,
     },
+    /// Until the end hold back messages that would tell a leader of a later term.
+    LateNews,
+    /// Until the end cut off each candidate at its first vote.
+    CutCandidates {
+        /// For how long, nanoseconds.
+        cut_ns: u64,
+    },
     /// Cut these machines' power, start them at the end.
     PowerCut(Vec<u32>),
     /// Stop these processes, let them go on at the end.
@@ -242,7 +256,7 @@ impl Strike {
             | Strike::LoseDisk { nodes, .. }
             | Strike::ClockStep { nodes, .. }
             | Strike::ClockDrift { nodes, .. } => nodes.clone(),
-            Strike::Ambush { .. } => Vec::new(),
+            Strike::Ambush { .. } | Strike::LateNews | Strike::CutCandidates { .. } => Vec::new(),
         }
     }
 }
@@ -259,6 +273,8 @@ impl FaultKind {
             FaultKind::Loss { .. } => "loss",
             FaultKind::Kill { .. } => "kill",
             FaultKind::Ambush { .. } => "ambush",
+            FaultKind::LateNews => "late_news",
+            FaultKind::CutCandidates { .. } => "cut_candidates",
             FaultKind::PowerCut { .. } => "power_cut",
             FaultKind::Pause { .. } => "pause",
             FaultKind::SlowDisk { .. } => "slow_disk",
@@ -293,7 +309,9 @@ impl FaultKind {
             | FaultKind::LoseDisk { targets, .. }
             | FaultKind::ClockStep { targets, .. }
             | FaultKind::ClockDrift { targets, .. } => vec![("targets", targets)],
-            FaultKind::Ambush { .. } => Vec::new(),
+            FaultKind::Ambush { .. } | FaultKind::LateNews | FaultKind::CutCandidates { .. } => {
+                Vec::new()
+            }
         }
     }
 }
@@ -354,6 +372,8 @@ impl Fault {
                 lives_ns: *lives_ns,
                 down_ns: *down_ns,
             },
+            FaultKind::LateNews => Strike::LateNews,
+            FaultKind::CutCandidates { cut_ns } => Strike::CutCandidates { cut_ns: *cut_ns },
             FaultKind::PowerCut { targets } => Strike::PowerCut(cast.nodes(targets)),
             FaultKind::Pause { targets } => Strike::Pause(cast.nodes(targets)),
             FaultKind::SlowDisk { targets, factor } => Strike::SlowDisk {

@@ -1,5 +1,7 @@
 //! What may be drawn for a scenario.
 
+use super::Twist;
+
 /// An episode of one or several faults that belong together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Recipe {
@@ -46,10 +48,16 @@ pub enum Recipe {
     ClockDrift,
     /// A disk is lost, or files on it.
     LoseDisk,
+    /// The leader is replaced, and goes on hearing what was said in its own term. Fast lane only.
+    LateNews,
+    /// The leader fails, and candidates are cut off at their first vote. Fast lane only.
+    CutCandidates,
+    /// A minority falls behind, another node loses its disk, and the leader dies. It asks of a world what `LoseDisk` does.
+    Amnesia,
 }
 
 impl Recipe {
-    /// Everything but [`SyncError`](Recipe::SyncError), which asks of a world that it starts nodes which stopped by
+    /// The recipes that every world can play. Not among them are those of the fast lane, [`SyncError`](Recipe::SyncError), which asks of a world that it starts nodes which stopped by
     /// themselves, [`Ambush`](Recipe::Ambush), which asks that it sees elections as they happen, and
     /// [`LoseDisk`](Recipe::LoseDisk), which asks that it knows who has lost what.
     pub const USUAL: [Recipe; 18] = [
@@ -92,6 +100,8 @@ pub struct Menu {
     pub liveness_ns: u64,
     /// The recipes that may be turned on.
     pub recipes: Vec<Recipe>,
+    /// The twists that may be turned on, each with its probability.
+    pub twists: Vec<(Twist, f64)>,
     /// The mean number of episodes in a run; each seed draws its own between these.
     pub episodes: (u32, u32),
     /// How long the system takes to replace a leader, roughly: attacks on leaders come at this pace.
@@ -128,6 +138,7 @@ impl Menu {
             horizon_ns: 60_000 * MS,
             liveness_ns: 30_000 * MS,
             recipes: Recipe::USUAL.to_vec(),
+            twists: Vec::new(),
             episodes: (2, 9),
             tempo_ns: 300 * MS,
             max_down: None,

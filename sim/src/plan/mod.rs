@@ -13,6 +13,7 @@ mod profile;
 mod recipe;
 mod shrink;
 mod turn;
+mod twist;
 pub(crate) mod words;
 
 pub use calls::Calls;
@@ -22,6 +23,7 @@ pub use menu::{Menu, Recipe};
 pub use profile::{DiskProfile, NetworkProfile, PacketOrder, PowerCutProfile};
 pub use shrink::{Trial, shrink};
 pub use turn::turn;
+pub use twist::Twist;
 
 use crate::clock::ClockProfile;
 use holdfast_record::{Lane, PlannedCall};
@@ -56,6 +58,9 @@ pub struct FaultPlan {
     /// short files. Otherwise the seed draws them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tight: bool,
+    /// The unusual inputs and settings of this run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub twists: Vec<Twist>,
     /// How many nodes there are.
     pub nodes: u32,
     /// How many of them, the last ones, do not belong to the group at first. Where there are any, somebody adds, removes
@@ -147,6 +152,7 @@ impl FaultPlan {
             seed,
             luck: 0,
             tight: false,
+            twists: Vec::new(),
             nodes,
             spares: 0,
             upgrade: false,
@@ -161,6 +167,11 @@ impl FaultPlan {
             fork: None,
             calls: None,
         }
+    }
+
+    /// Whether a twist is on.
+    pub fn has(&self, twist: Twist) -> bool {
+        self.twists.contains(&twist)
     }
 
     /// Whether some nodes have to find out what became of the group before they take part: new members, and those that

@@ -65,6 +65,9 @@ impl<'a> Episodes<'a> {
             Recipe::ClockStep => self.clock_step(at, draws),
             Recipe::ClockDrift => self.clock_drift(at, draws),
             Recipe::LoseDisk => self.lose_disk(at, draws),
+            Recipe::Amnesia => self.amnesia(at, draws),
+            Recipe::LateNews => self.late_news(at, draws),
+            Recipe::CutCandidates => self.cut_candidates(at, draws),
         }
     }
 
@@ -235,6 +238,28 @@ impl<'a> Episodes<'a> {
         self.add(at, until, FaultKind::Ambush { lives_ns, down_ns })
     }
 
+    /// The others lose the leader and elect another one. Then the old one gets their old answers, and only later the news.
+    fn late_news(&mut self, at: u64, draws: &mut Draws) -> u64 {
+        let tempo = self.menu.tempo_ns;
+        let (leader, all) = (vec![Target::Leader], vec![Target::All]);
+        let back = at + draws.magnitude(2 * tempo, 10 * tempo);
+        let (from, to) = (all.clone(), leader.clone());
+        self.add(at, back, FaultKind::Hold { from, to });
+        let mute = at + draws.magnitude(1 + tempo / 30, tempo);
+        let (from, to) = (leader, all);
+        self.add(mute, back, FaultKind::OneWay { from, to });
+        let told = back + draws.magnitude(1 + tempo / 10, 10 * tempo);
+        self.add(at, told, FaultKind::LateNews)
+    }
+
+    fn cut_candidates(&mut self, at: u64, draws: &mut Draws) -> u64 {
+        let tempo = self.menu.tempo_ns;
+        let until = at + draws.magnitude(4 * tempo, 30 * tempo);
+        let cut_ns = draws.magnitude(1 + tempo / 4, 10 * tempo);
+        self.kill(at, draws, vec![Target::Leader]);
+        self.add(at, until, FaultKind::CutCandidates { cut_ns })
+    }
+
     fn leader_hunt(&mut self, mut at: u64, draws: &mut Draws) -> u64 {
         let tempo = self.menu.tempo_ns;
         for _ in 0..draws.range(2, 6) {
@@ -400,6 +425,20 @@ impl<'a> Episodes<'a> {
         }
         let strike = until + draws.magnitude(MS, 2 * self.menu.tempo_ns);
         self.kill(strike, draws, vec![Target::Leader]).max(end)
+    }
+
+    fn amnesia(&mut self, at: u64, draws: &mut Draws) -> u64 {
+        let tempo = self.menu.tempo_ns;
+        let mut nodes: Vec<Target> = (0..self.nodes).map(Target::Node).collect();
+        draws.shuffle(&mut nodes);
+        let side = nodes[..(nodes.len() / 2).max(1)].to_vec();
+        let (targets, loss) = (nodes.split_off(nodes.len() - 1), Loss::Everything);
+        let lost = at + draws.magnitude(tempo, 8 * tempo);
+        let back = lost + draws.magnitude(20 * MS, 500 * MS);
+        let healed = back + draws.magnitude(1 + tempo / 30, 3 * tempo);
+        self.add(at, healed, FaultKind::Partition { side });
+        self.take_down(lost, back, 1, FaultKind::LoseDisk { targets, loss });
+        self.kill(healed, draws, vec![Target::Leader])
     }
 
     fn clock_step(&mut self, at: u64, draws: &mut Draws) -> u64 {

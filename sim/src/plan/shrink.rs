@@ -1,6 +1,8 @@
 //! Shrinks a fault plan that breaks a property.
 
-use super::{Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, usual_drift_bound};
+use super::{
+    Fault, FaultKind, FaultPlan, NetworkProfile, PacketOrder, Target, Twist, usual_drift_bound,
+};
 use holdfast_record::PlannedCall;
 
 /// How many smaller plans are handed over at a time: all processors have something to do, and few runs are made in vain.
@@ -9,8 +11,32 @@ const WIDTH: usize = 4;
 const ROUNDS: usize = 4;
 /// A story with more faults or calls than this is long.
 const SHORT: (usize, usize) = (5, 10);
-/// How many courses of chance are tried where a failure depends on what a power cut leaves, or on which packet comes first.
-const COURSES: u32 = 4;
+/// The efforts that are made in turn while a story is long. Many failures depend on what a power cut leaves, or on which packet comes
+/// first. Large cuts with other luck then get further than small ones.
+const EFFORTS: [Effort; 5] = [
+    Effort {
+        courses: 1,
+        parts: 16,
+    },
+    Effort {
+        courses: 6,
+        parts: 4,
+    },
+    Effort {
+        courses: 4,
+        parts: 24,
+    },
+    Effort {
+        courses: 24,
+        parts: 12,
+    },
+    Effort {
+        courses: 2,
+        parts: usize::MAX,
+    },
+];
+/// How long a run goes on after its failure while it is shrunk, since a smaller one may fail a little later; nanoseconds.
+const SLACK_NS: u64 = 2_000_000_000;
 /// Pauses that are longer than this are shortened, nanoseconds.
 const PAUSE_NS: u64 = 50_000_000;
 /// Times are rounded to the coarsest of these that leaves the failure as it is, nanoseconds.
@@ -35,29 +61,56 @@ pub fn shrink(
         failed_at,
         trial,
     };
-    story.end_early();
+    // First, while the run is still exactly the one in which they were made.
     if story.plan.calls.is_none() && !calls.is_empty() {
         let mut calls = calls.to_vec();
         calls.sort_by_key(|call| (call.at_ns, call.client));
-        calls.retain(|call| call.at_ns <= story.plan.horizon_ns);
-        story.attempt(vec![FaultPlan {
-            calls: Some(calls),
-            ..story.plan.clone()
-        }]);
+        calls.retain(|call| call.at_ns <= plan.horizon_ns + plan.liveness_ns);
+        story.attempt_with(
+            EFFORTS[1].courses,
+            vec![FaultPlan {
+                calls: Some(calls),
+                ..story.plan.clone()
+            }],
+        );
     }
-    // So that few calls reach a limit, if one matters.
-    let tight = |story: &Story, tight| FaultPlan {
-        tight,
+    story.end_early(SLACK_NS);
+    if story.plan.calls.is_some() && !story.plan.has(Twist::ShortValues) {
+        let mut plan = story.plan.clone();
+        plan.twists.push(Twist::ShortValues);
+        story.attempt(vec![plan]);
+    }
+    for effort in EFFORTS {
+        // So that few calls reach a limit, if one matters.
+        story.attempt_with(
+            effort.courses,
+            vec![FaultPlan {
+                tight: true,
+                ..story.plan.clone()
+            }],
+        );
+        story.settle(effort);
+        if !story.is_long() {
+            break;
+        }
+    }
+    story.settle(EFFORTS[0]);
+    story.attempt(vec![FaultPlan {
+        tight: false,
         ..story.plan.clone()
-    };
-    story.attempt(vec![tight(&story, true)]);
-    story.settle(1);
-    if story.is_long() {
-        story.settle(COURSES);
-    }
-    story.attempt(vec![tight(&story, false)]);
+    }]);
+    story.end_early(0);
     story.round();
     story.plan
+}
+
+/// How hard to try.
+#[derive(Clone, Copy)]
+struct Effort {
+    /// With how many courses of chance a smaller plan is run.
+    courses: u32,
+    /// Into how many parts a list is cut at most.
+    parts: usize,
 }
 
 struct Story<'a, 'b> {
@@ -67,17 +120,21 @@ struct Story<'a, 'b> {
 }
 
 impl Story<'_, '_> {
-    /// Leaves out whatever can be left out. Each attempt is made with so many courses of chance.
-    fn settle(&mut self, courses: u32) {
+    /// Leaves out whatever can be left out.
+    fn settle(&mut self, effort: Effort) {
         for _ in 0..ROUNDS {
             let before = self.plan.clone();
-            self.leave_out_faults(courses);
-            self.leave_out_calls(courses);
-            self.leave_out_nodes();
+            self.leave_out_calls(effort);
+            self.leave_out_faults(effort);
+            self.leave_out_nodes(effort.courses);
             self.mend_surroundings();
-            self.shorten_faults();
-            self.end_early();
-            self.hurry();
+            self.leave_out_twists();
+            self.end_early(SLACK_NS);
+            // Tight times leave little room for other luck, so they come last.
+            if !self.is_long() {
+                self.shorten_faults();
+                self.hurry();
+            }
             if self.plan == before {
                 break;
             }
@@ -107,11 +164,25 @@ impl Story<'_, '_> {
         Some(places[first])
     }
 
-    /// Ends the run when the property breaks. One that is found broken in the end may be broken in a shorter run.
-    fn end_early(&mut self) {
+    /// Like [`attempt`](Story::attempt), and runs each plan with so many courses of chance.
+    fn attempt_with(&mut self, courses: u32, plans: Vec<FaultPlan>) -> Option<usize> {
+        let mut all = Vec::new();
+        for plan in plans {
+            // Other luck alone makes nothing smaller.
+            let step = u32::from(plan != self.plan);
+            all.extend((0..courses).map(|course| FaultPlan {
+                luck: plan.luck.wrapping_add(course * step),
+                ..plan.clone()
+            }));
+        }
+        self.attempt(all).map(|place| place / courses as usize)
+    }
+
+    /// Ends the run `slack` nanoseconds after the property breaks. One that is found broken in the end may be broken in a shorter run.
+    fn end_early(&mut self, slack: u64) {
         let horizon = self.plan.horizon_ns;
         let ends = match self.failed_at < horizon {
-            true => vec![self.failed_at + 1],
+            true => vec![horizon.min(self.failed_at + 1 + slack)],
             false => (1..=8).map(|part| horizon / 8 * part).collect(),
         };
         let mut plans: Vec<_> = ends.iter().map(|end| self.until(*end, 0)).collect();
@@ -138,62 +209,68 @@ impl Story<'_, '_> {
         plan
     }
 
-    fn leave_out_faults(&mut self, courses: u32) {
+    fn leave_out_faults(&mut self, effort: Effort) {
         let with = |plan: &FaultPlan, faults| FaultPlan {
             faults,
             ..plan.clone()
         };
-        self.leave_out(courses, |plan| plan.faults.clone(), with);
+        self.leave_out(effort, |plan| plan.faults.clone(), with);
     }
 
-    fn leave_out_calls(&mut self, courses: u32) {
+    fn leave_out_calls(&mut self, effort: Effort) {
         let with = |plan: &FaultPlan, calls| FaultPlan {
             calls: Some(calls),
             ..plan.clone()
         };
         let calls = |plan: &FaultPlan| plan.calls.clone().unwrap_or_default();
-        self.leave_out(courses, calls, with);
+        self.leave_out(effort, calls, with);
     }
 
     /// Leaves out as much of a list as possible: all of it, halves, quarters, and so on.
     fn leave_out<T: Clone>(
         &mut self,
-        courses: u32,
+        effort: Effort,
         list: impl Fn(&FaultPlan) -> Vec<T>,
         with: impl Fn(&FaultPlan, Vec<T>) -> FaultPlan,
     ) {
         let mut length = list(&self.plan).len();
-        while length > 0 {
+        while length > 0 && list(&self.plan).len() / length <= effort.parts {
             let mut at = 0;
             loop {
                 let all = list(&self.plan);
-                let starts = (at..all.len()).step_by(length).take(WIDTH);
-                let mut plans = Vec::new();
-                for from in starts {
+                let without = |from: usize| {
                     let rest = all[..from].iter().chain(all.iter().skip(from + length));
-                    let plan = with(&self.plan, rest.cloned().collect());
-                    plans.extend((0..courses).map(|course| FaultPlan {
-                        luck: plan.luck + course,
-                        ..plan.clone()
-                    }));
-                }
+                    with(&self.plan, rest.cloned().collect())
+                };
+                let plans: Vec<_> = (at..all.len())
+                    .step_by(length)
+                    .take(WIDTH)
+                    .map(without)
+                    .collect();
                 if plans.is_empty() {
                     break;
                 }
                 // What comes behind the part that is gone has its place now.
-                let passed = self.attempt(plans).map_or(WIDTH, |n| n / courses as usize);
-                at += passed * length;
+                at += self.attempt_with(effort.courses, plans).unwrap_or(WIDTH) * length;
             }
             length /= 2;
         }
     }
 
-    fn leave_out_nodes(&mut self) {
+    fn leave_out_twists(&mut self) {
+        for twist in [Twist::TinyLimits, Twist::LongWaits, Twist::OddRequests] {
+            let mut plan = self.plan.clone();
+            plan.twists.retain(|other| *other != twist);
+            self.attempt(vec![plan]);
+        }
+    }
+
+    fn leave_out_nodes(&mut self, courses: u32) {
         let least = self.plan.spares + 1;
         let plans: Vec<_> = (least..self.plan.nodes)
             .map(|nodes| among(&self.plan, nodes))
             .collect();
-        self.attempt(plans);
+        self.attempt_with(courses.max(EFFORTS[1].courses), plans);
         if self.plan.spares > 0 {
             let members = self.plan.nodes - self.plan.spares;
             let plan = FaultPlan {
@@ -212,7 +289,11 @@ impl Story<'_, '_> {
             |plan| plan.clocks.fill(Default::default()),
             |plan| plan.outcasts.clear(),
             |plan| plan.upgrade = false,
-            |plan| plan.drift_bound_ppm = usual_drift_bound(),
+            |plan| {
+                plan.drift_bound_ppm = plan
+                    .drift_bound_ppm
+                    .min(most_drift(plan).max(usual_drift_bound()))
+            },
             |plan| plan.network.loss = 0.0,
             |plan| plan.network.duplication = 0.0,
             |plan| plan.network.order = PacketOrder::Sent,
@@ -313,6 +394,16 @@ impl Story<'_, '_> {
     }
 }
 
+/// The largest drift of any clock. Nodes that are told a lower bound fail without a bug.
+fn most_drift(plan: &FaultPlan) -> u32 {
+    let of_faults = plan.faults.iter().filter_map(|fault| match fault.kind {
+        FaultKind::ClockDrift { drift_ppm, .. } => Some(drift_ppm),
+        _ => None,
+    });
+    let all = of_faults.chain(plan.clocks.iter().map(|clock| clock.drift_ppm));
+    all.map(i32::unsigned_abs).max().unwrap_or(0)
+}
+
 /// The plan for the first of its nodes alone.
 fn among(plan: &FaultPlan, nodes: u32) -> FaultPlan {
     let mut plan = plan.clone();
@@ -364,7 +455,9 @@ fn targets_mut(kind: &mut FaultKind) -> Vec<&mut Vec<Target>> {
         | FaultKind::LoseDisk { targets, .. }
         | FaultKind::ClockStep { targets, .. }
         | FaultKind::ClockDrift { targets, .. } => vec![targets],
-        FaultKind::Ambush { .. } => Vec::new(),
+        FaultKind::Ambush { .. } | FaultKind::LateNews | FaultKind::CutCandidates { .. } => {
+            Vec::new()
+        }
     }
 }
 

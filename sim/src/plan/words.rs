@@ -56,6 +56,11 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             *lives_ns as f64 / 1e9,
             *down_ns as f64 / 1e9
         ),
+        Strike::LateNews => "leaders hear nothing of later terms".into(),
+        Strike::CutCandidates { cut_ns } => format!(
+            "candidates are cut off at their first vote ({:.3} s each)",
+            *cut_ns as f64 / 1e9
+        ),
         Strike::Kill(of) | Strike::PowerCut(of) | Strike::Pause(of) | Strike::SyncError(of) => {
             names(of)
         }

@@ -88,6 +88,7 @@ impl Room {
                 Services,
                 Node,
                 Sim,
+                Scenarios,
                 Record,
             ],
             Benches => &[

@@ -46,6 +46,9 @@ impl fmt::Display for Brief<'_> {
         for (label, items) in lines.iter().filter(|(_, items)| !items.is_empty()) {
             write!(f, "{}", wrapped(&format!("{label:<10}"), items, WIDTH))?;
         }
+        for search in &outcome.searches {
+            writeln!(f, "{search}")?;
+        }
         writeln!(f, "{:<10}  {}", "open", self.page())?;
         for (n, (command, what)) in self.next().iter().enumerate() {
             let label = if n == 0 { "next" } else { "" };

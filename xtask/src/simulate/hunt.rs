@@ -1,7 +1,7 @@
 //! Many seeds, on all processors, and a sample of them twice.
 
 use super::outcome::{Determinism, Divergence, Folder, Outcome};
-use super::{Arguments, Place, one};
+use super::{Arguments, Place, Search, one};
 use crate::worker::{AfterFailure, Job, Order, Worker};
 use crate::{Output, XtaskError, cargo, crew};
 use holdfast_record::{Lane, SeedRecord};
@@ -19,6 +19,8 @@ const LARGEST_JOB: u64 = 500;
 const LARGEST_TIMED_JOB: u64 = 4;
 /// Of the time of a place, the part in which a sample runs again: one in so many seeds.
 const AGAIN: u32 = 5;
+/// The part of the time of a place in which plans are varied: one in so many.
+const VARIED: u32 = 3;
 /// Among how many of the first seeds the one is chosen that gets a page although nothing broke.
 const SHOWN_OF: usize = 50;
 
@@ -58,15 +60,56 @@ impl<'a> Hunt<'a> {
             let left = end.map(|end| end.saturating_duration_since(here));
             // What a place leaves over is for those after it.
             let time = left.map(|left| left / (places.len() - n) as u32);
-            let share = self.share(place, time)?;
+            let varies = place.info.varies && self.arguments.minutes.is_some();
+            let varied = time.filter(|_| varies).map(|time| time / VARIED);
+            let share = self.share(place, time.map(|time| time - varied.unwrap_or_default()))?;
             let (records, determinism) = self.place(place, &share)?;
+            let failed = match varied {
+                Some(time) => self.vary(place, &records, time, &mut outcome)?,
+                None => None,
+            };
             let told = told(place, &records, here.elapsed());
             outcome.add(place, records, self.arguments.mutant.is_none());
             outcome.determinism.push(determinism);
             self.page(place, &mut outcome)?;
             self.output.note(&told);
+            if let Some(plan) = failed {
+                self.output.note("a varied plan FAILED");
+                one::failed_variant(self.worker, place, &plan, &mut outcome)?;
+            }
         }
         outcome.finish(began.elapsed())
+    }
+
+    /// Varies the plans that reached rare states, unless a seed has failed. Returns a plan that fails.
+    fn vary(
+        &self,
+        place: &Place,
+        records: &[SeedRecord],
+        time: Duration,
+        outcome: &mut Outcome,
+    ) -> Result<Option<String>, XtaskError> {
+        let is_clean = records.iter().all(|record| record.failure.is_none());
+        let Some(search) = Search::of(records).filter(|_| is_clean) else {
+            return Ok(None);
+        };
+        let spinner = self.output.spinner(&format!(
+            "{} {}, varied plans",
+            place.scenario, place.info.lane
+        ));
+        let varied = self.worker.vary(
+            &self.job(place, 0..0, Order::Up),
+            records,
+            time,
+            self.parallel,
+        )?;
+        spinner.finish_and_clear();
+        outcome.searches.push(Search {
+            variants: varied.runs,
+            new_states: varied.new_states,
+            ..search
+        });
+        Ok(varied.failed)
     }
 
     fn share(&self, place: &Place, time: Option<Duration>) -> Result<Share, XtaskError> {
@@ -275,7 +318,7 @@ fn comparable(record: &SeedRecord) -> serde_json::Map<String, serde_json::Value>
 
 impl Place {
     /// Whether a record is of this place.
-    pub(super) fn holds(&self, scenario: &str, lane: Lane) -> bool {
+    pub(crate) fn holds(&self, scenario: &str, lane: Lane) -> bool {
         self.scenario == scenario && self.info.lane == lane
     }
 }

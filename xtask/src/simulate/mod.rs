@@ -8,11 +8,13 @@ mod brief;
 mod hunt;
 mod one;
 mod outcome;
+mod search;
 mod smaller;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
 pub use outcome::{Broken, Determinism, Divergence, Folder, Outcome, Page, Unreached};
+pub use search::Search;
 pub use smaller::Smaller;
 
 use crate::worker::Worker;
@@ -37,7 +39,8 @@ pub struct Arguments {
     /// How many seeds to run in each lane [default: what the scenario asks for]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: Option<u64>,
-    /// Run for so many minutes, or a time such as 90s or 2h, shared equally among scenarios and lanes; with --seeds, stop at whatever comes first
+    /// Run for so many minutes, or a time such as 90s or 2h, shared equally among scenarios and lanes; with --seeds, stop at whatever comes first.
+    /// In the fast lane of raft-kv, up to half of the runs then vary the plans that reached rare states
     #[arg(long, visible_alias = "time", value_name = "M", value_parser = minutes)]
     pub minutes: Option<f64>,
     /// The first seed
@@ -230,7 +233,7 @@ fn replay(scenario: &str, lane: Option<Lane>, plan: &Path, mutant: Option<&str>)
 }
 
 /// The command that runs one seed again.
-fn reproduce(scenario: &str, lane: Lane, seed: u64, mutant: Option<&str>) -> String {
+pub(crate) fn reproduce(scenario: &str, lane: Lane, seed: u64, mutant: Option<&str>) -> String {
     let mutant = mutant.map(|m| format!(" --mutant {m}")).unwrap_or_default();
     format!("cargo xtask simulate {scenario} --lane {lane} --seed {seed}{mutant}")
 }

@@ -90,6 +90,44 @@ pub(super) fn replay(
     outcome.finish(began.elapsed())
 }
 
+/// Adds a varied plan that failed to an outcome, with its page and its smallest story.
+pub(super) fn failed_variant(
+    worker: &Worker,
+    place: &Place,
+    plan: &str,
+    outcome: &mut Outcome,
+) -> Result<(), XtaskError> {
+    let (scenario, lane, mutant) = (&place.scenario, place.info.lane, outcome.mutant.clone());
+    let name = format!("{scenario}-{lane}-varied");
+    let file = format!("{name}.plan.json");
+    let shown = outcome.folder.write(&file, plan.as_bytes())?;
+    let (path, timeline) = (outcome.folder.path(&file), timeline_file()?);
+    let record = worker.replay(
+        scenario,
+        Some(lane),
+        mutant.as_deref(),
+        &path,
+        timeline.path(),
+    )?;
+    let again = super::replay(scenario, None, &shown, mutant.as_deref());
+    if record.failure.is_none() {
+        let problem = "failed once, and passed the second time".into();
+        return Err(XtaskError::Worker {
+            command: again,
+            problem,
+        });
+    }
+    outcome.write_page(
+        &name,
+        &record,
+        read_timeline(timeline.path())?.as_ref(),
+        &again,
+    )?;
+    outcome.add_records(vec![record]);
+    outcome.failures.last_mut().expect("it failed").reproduce = again;
+    outcome.make_smaller(worker, place, Some(&path))
+}
+
 /// The scenario that a plan was drawn for. The rest of the plan is the worker's to read.
 fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let what = format!("read the plan {}", plan.display());

@@ -2,7 +2,7 @@
 
 use super::brief::Brief;
 use super::smaller::{Smaller, smaller};
-use super::{Place, reproduce};
+use super::{Place, Search, reproduce};
 use crate::XtaskError;
 use crate::worker::{Cause, Source, Worker};
 use holdfast_record::{Lane, SeedRecord, Timeline};
@@ -86,6 +86,8 @@ pub struct Outcome {
     pub determinism: Vec<Determinism>,
     /// Marks that no seed reached, of those that a scenario declares.
     pub unreached: Vec<Unreached>,
+    /// The guided searches of a timed run.
+    pub searches: Vec<Search>,
     /// The pages that were written.
     pub pages: Vec<Page>,
     /// The run in numbers.
@@ -185,6 +187,7 @@ impl Outcome {
             failures: Vec::new(),
             determinism: Vec::new(),
             unreached: Vec::new(),
+            searches: Vec::new(),
             pages: Vec::new(),
             summary: Summary::default(),
             records: Vec::new(),
@@ -210,6 +213,11 @@ impl Outcome {
                 });
             }
         }
+        self.add_records(records);
+    }
+
+    /// Takes in more records of a place that was added.
+    pub(super) fn add_records(&mut self, records: Vec<SeedRecord>) {
         for record in &records {
             let Some(failure) = &record.failure else {
                 continue;
@@ -343,6 +351,9 @@ impl fmt::Display for Outcome {
         writeln!(f, "{}", self.summary)?;
         for determinism in &self.determinism {
             writeln!(f, "{determinism}")?;
+        }
+        for search in &self.searches {
+            writeln!(f, "{search}")?;
         }
         self.tell_unreached(f)?;
         self.tell_failures(f)?;

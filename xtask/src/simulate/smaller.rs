@@ -3,15 +3,12 @@
 use super::one::{read_timeline, timeline_file};
 use super::outcome::Outcome;
 use crate::XtaskError;
-use crate::worker::{Cause, Worker};
+use crate::worker::{Cause, SHRINK_SECONDS, Worker};
 use holdfast_record::TimelineEvent;
 use holdfast_reports::story::{story, turning};
 use serde::Serialize;
 use std::fmt;
 use std::path::PathBuf;
-
-/// The longest time for shrinking one failure, in seconds.
-const SECONDS: u64 = 30;
 
 /// A shrunk run. Pairs of numbers are before and after shrinking.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -36,7 +33,7 @@ pub(super) fn smaller(
     name: &str,
     outcome: &mut Outcome,
 ) -> Result<Option<Smaller>, XtaskError> {
-    let Some(shrunk) = worker.shrink(cause, SECONDS) else {
+    let Some(shrunk) = worker.shrink(cause, SHRINK_SECONDS) else {
         return Ok(None);
     };
     let is_smaller = |(before, after): (usize, usize)| after < before;

@@ -7,6 +7,7 @@
 mod explore;
 mod runner;
 mod shrink;
+mod vary;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use holdfast_record::Lane;
@@ -46,6 +47,8 @@ enum Command {
         #[arg(long, default_value_t = 30)]
         seconds: u64,
     },
+    /// Vary the plans of seeds that reached rare states.
+    Vary(vary::VaryArgs),
     /// Serve a page on which somebody plays a run, goes back, and breaks things.
     Explore {
         #[command(flatten)]
@@ -128,6 +131,7 @@ fn dispatch(command: Command) -> Result<(), String> {
         Command::Shrink { run, seconds } => {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
         }
+        Command::Vary(args) => print_line(&vary::vary(&args)?),
         Command::Explore { run, port, folder } => explore::explore(&run, port, &folder),
     }
 }

@@ -5,7 +5,7 @@ use super::{
     runner::{Runner, Source, plan_of},
 };
 use holdfast_record::{
-    Failure,
+    Failure, TimelineEvent,
     worker::{Shrunk, TurnInfo},
 };
 use holdfast_sim::{
@@ -13,6 +13,7 @@ use holdfast_sim::{
     plan::{FaultPlan, shrink, turn},
 };
 use std::{
+    collections::BTreeSet,
     sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
@@ -20,6 +21,8 @@ use std::{
 /// A trial may take so many times as long as the run that failed, and so many seconds more.
 const SLOWER: f64 = 3.0;
 const LEAST_SECONDS: f64 = 2.0;
+/// The properties that say that the system did not recover.
+const RECOVERY: [&str; 2] = ["liveness", "convergence"];
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(8);
 
@@ -45,12 +48,18 @@ pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
             let seconds = limit.min(left.as_secs_f64()).ceil() as u64;
             let record = runner.run(Source::Plan(&plans[place]), seconds).ok()?;
             let broken = record.failure?;
-            broken.is_like(&failure).then_some(broken.at_ns)
+            // Without time to recover, a correct system does not recover either.
+            let is_fair =
+                plans[place].liveness_ns > 0 || !RECOVERY.contains(&broken.property.as_str());
+            (is_fair && broken.is_like(&failure)).then_some(broken.at_ns)
         })
     });
+    let cpu_ms = cpu_ms().unwrap_or(0);
     let turn = turning_point(&runner, &small, &failure, (limit, until), &runs);
     Ok(Shrunk {
         turn,
+        cpu_ms,
+        struck_nodes: struck_nodes(&runner, &small, limit)?,
         faults: (plan.faults.len(), small.faults.len()),
         calls: (
             calls.len(),
@@ -59,6 +68,26 @@ pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
         plan: small.to_json(),
         runs: runs.into_inner(),
     })
+}
+
+/// Counts the nodes that the faults of a plan name when it runs.
+fn struck_nodes(runner: &Runner, plan: &FaultPlan, limit: f64) -> Result<usize, String> {
+    let (_, timeline) = runner.describe(Source::Plan(plan), 2 * limit.ceil() as u64)?;
+    let struck = timeline.events.into_iter().flat_map(|event| match event {
+        TimelineEvent::Fault { lanes, .. } => lanes,
+        _ => Vec::new(),
+    });
+    Ok(BTreeSet::from_iter(struck.filter(|lane| *lane < plan.nodes)).len())
+}
+
+/// The CPU time of this process and its ended children, in milliseconds.
+fn cpu_ms() -> Option<u64> {
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // Fields 14 to 17 of proc_pid_stat(5), in hundredths of a second. The name, field 2, may have spaces.
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(4);
+    times
+        .map(|ticks| Some(ticks.parse::<u64>().ok()? * 10))
+        .sum()
 }
 
 /// Finds the turning point of a failure. Each trial may take `limit` seconds. Returns `None` if none is found in time.

@@ -12,11 +12,7 @@ mod life;
 mod people;
 mod stage;
 
-use crate::{
-    Outcome, Run, Source,
-    cluster::name,
-    record::cpu_ns,
-};
+use crate::{Outcome, Run, Source, cluster::name, record::cpu_ns};
 use choose::Chosen;
 use holdfast_record::Lane;
 use holdfast_sim::{

@@ -181,7 +181,8 @@ async fn alone(scene: &Scene<'_>, recovery: &Recovery, others: &[u32]) {
     let end = world.horizon() + Duration::from_nanos(world.plan().liveness_ns) + LAST_PART;
     let has_time = world.now() + 3 * scene.bound() < end;
     // Only then they have had the time to hear that they were left behind.
-    if recovery.is_late && recovery.is_away && has_time && !stay_away(scene, survivor, others).await {
+    if recovery.is_late && recovery.is_away && has_time && !stay_away(scene, survivor, others).await
+    {
         return;
     }
     others.iter().for_each(|node| scene.start_empty(*node));

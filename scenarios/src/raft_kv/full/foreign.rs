@@ -68,7 +68,8 @@ async fn lose_disk(scene: &Scene<'_>, member: u32) {
     let read = cluster.get(KEY, None, Consistency::Linearizable).await;
     let read = read.map(|read| read.and_then(|reply| reply.pair.value));
     if !matches!(&read, Ok(Some(read)) if *read == Value::from("acknowledged")) {
-        let message = format!("it tells {read:?} of what was acknowledged before an old disk returned");
+        let message =
+            format!("it tells {read:?} of what was acknowledged before an old disk returned");
         return scene.fail("linearizability", message, member);
     }
     scene.start_empty(member);

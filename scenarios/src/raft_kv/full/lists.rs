@@ -58,7 +58,11 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     let others: Vec<u32> = nodes.filter(|node| *node != member).collect();
     let cluster = scene.client(&others, Retry::For(scene.bound()));
     if let Err(error) = cluster.put(KEY, "first", Condition::None).await {
-        return scene.fail("liveness", format!("the cluster takes no write: {error}"), others[0]);
+        return scene.fail(
+            "liveness",
+            format!("the cluster takes no write: {error}"),
+            others[0],
+        );
     }
     scene.stage.tell_members(member, Some(Vec::new()));
     if is_alone {
@@ -69,7 +73,8 @@ async fn begin_beside(scene: &Scene<'_>, member: u32, is_alone: bool) {
     let beside = scene.client(&[member], Retry::Never);
     for _ in 0..LOOKS {
         if beside.put(KEY, "beside", Condition::None).await.is_ok() {
-            let message = "it has lost its disk, and takes a write beside the cluster that it belongs to";
+            let message =
+                "it has lost its disk, and takes a write beside the cluster that it belongs to";
             return scene.fail("linearizability", message.into(), member);
         }
         host.sleep(scene.election_timeout / 2).await;
@@ -98,11 +103,18 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
             replaces: None,
         };
         if let Err(error) = cluster.add_member(&request).await {
-            return scene.fail("liveness", format!("its new address is refused: {error}"), *node);
+            return scene.fail(
+                "liveness",
+                format!("its new address is refused: {error}"),
+                *node,
+            );
         }
     }
     let endpoint = &scene.endpoints[member as usize];
-    let moved = cluster.status(endpoint).await.map_or(0, |status| status.last_index);
+    let moved = cluster
+        .status(endpoint)
+        .await
+        .map_or(0, |status| status.last_index);
     let until = host.now().saturating_add(PATIENCE);
     let has_snapshot = async || {
         let status = cluster.status(endpoint).await;
@@ -121,13 +133,18 @@ async fn find_others(scene: &Scene<'_>, member: u32) {
         world.restart(*node);
     }
     if let Err(error) = cluster.put(KEY, "without it", Condition::None).await {
-        return scene.fail("liveness", format!("the others do not go on: {error}"), member);
+        return scene.fail(
+            "liveness",
+            format!("the others do not go on: {error}"),
+            member,
+        );
     }
     scene.stage.tell_members(member, Some(vec![member]));
     world.restart(member);
     let returned = scene.client(&[member], Retry::For(PATIENCE));
     if let Err(error) = returned.get(KEY, None, Consistency::Linearizable).await {
-        let message = format!("it does not find the others, of which the cluster has told it: {error}");
+        let message =
+            format!("it does not find the others, of which the cluster has told it: {error}");
         return scene.fail("liveness", message, member);
     }
     if scene.converges(&cluster).await {

@@ -224,7 +224,10 @@ async fn simulate(
         true => never_answered(&history),
         false => None,
     };
-    if let Some(message) = unanswered.or_else(|| unserved(&history, settled)) {
+    let has_recovered = world.plan().liveness_ns > 0;
+    if let Some(message) =
+        unanswered.or_else(|| unserved(&history, settled).filter(|_| has_recovered))
+    {
         world.fail("liveness", message, None);
     }
     let mut watches = Vec::new();
@@ -326,7 +329,10 @@ async fn live(
     stops: Arc<Vec<Notify>>,
 ) {
     let outside = stage.world.clone();
-    config.cluster.peers.retain(|peer, _| stage.is_told(node, *peer as u32 - 1));
+    config
+        .cluster
+        .peers
+        .retain(|peer, _| stage.is_told(node, *peer as u32 - 1));
     let life = Life::begin(&outside, node);
     loop {
         let running = match Node::start_with(host.clone(), config.clone(), rig.clone()).await {

@@ -14,10 +14,11 @@ use holdfast_node::{
     config::NodeConfig,
     http::ProblemKind,
 };
-use holdfast_record::TimelineEvent;
+use holdfast_record::{PlannedCall, TimelineEvent};
 use holdfast_sim::{
     check::kv::{Answer, Call, Operation},
     draw::{Domain, Draws},
+    plan::Calls,
 };
 use std::{ops::Range, sync::Arc, time::Duration};
 use tokio::sync::Notify;
@@ -139,9 +140,29 @@ pub(super) async fn ask(
     };
     let who = (number, plan.nodes + number);
     let mut history = Vec::new();
+    let (mut planned, mut drawn) = (Calls::new(&plan), 0);
     while !stage.world.is_quiescing() {
-        let pause = generator.pause(PAUSE_NS);
+        let now = stage.world.now().as_nanos() as u64;
+        let mut pause = generator.pause(PAUSE_NS);
+        if let Some(next) = planned.take(number) {
+            // The calls that the plan leaves out are drawn, so that the rest stay what they were.
+            for _ in drawn..next.number {
+                generator.call();
+                generator.pause(PAUSE_NS);
+            }
+            (drawn, pause) = (next.number, next.at_ns.saturating_sub(now));
+        } else if planned.are_planned() {
+            // After the last fault, every client has to be served.
+            pause += plan.horizon_ns.saturating_sub(now);
+        }
+        let made = PlannedCall {
+            at_ns: now + pause,
+            client: number,
+            number: drawn,
+        };
+        drawn += 1;
         host.sleep(Duration::from_nanos(pause)).await;
+        stage.world.timeline(|_, recording| recording.called(made));
         let asked = generator.call();
         let Some(operation) = call(&stage, &client, by, who, asked).await else {
             continue;

@@ -45,7 +45,8 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
                 };
                 let role = reply.members.iter().find(|one| one.node == node);
                 let role = role.map(|one| one.role.to_string());
-                if reply.leader == Some(reply.node) && !reply.changing && role.as_deref() == wanted {
+                if reply.leader == Some(reply.node) && !reply.changing && role.as_deref() == wanted
+                {
                     return true;
                 }
             }
@@ -54,7 +55,11 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
         false
     };
     if !is_done(None).await {
-        return scene.fail("liveness", "it is still a member after its removal".into(), member);
+        return scene.fail(
+            "liveness",
+            "it is still a member after its removal".into(),
+            member,
+        );
     }
     let request = MemberRequest {
         node,
@@ -62,13 +67,25 @@ pub(super) async fn go_on(scene: &Scene<'_>, member: u32) {
         replaces: None,
     };
     if let Err(error) = cluster.add_member(&request).await {
-        return scene.fail("liveness", format!("it cannot be added again: {error}"), member);
+        return scene.fail(
+            "liveness",
+            format!("it cannot be added again: {error}"),
+            member,
+        );
     }
     if !is_done(Some("voter")).await {
-        return scene.fail("liveness", "it does not vote after it was added again".into(), member);
+        return scene.fail(
+            "liveness",
+            "it does not vote after it was added again".into(),
+            member,
+        );
     }
     if let Err(error) = cluster.put(KEY, "with all members", Condition::None).await {
-        return scene.fail("liveness", format!("the cluster takes no write: {error}"), member);
+        return scene.fail(
+            "liveness",
+            format!("the cluster takes no write: {error}"),
+            member,
+        );
     }
     if scene.converges(&cluster).await {
         world.mark("member-taken-back");

@@ -95,7 +95,9 @@ impl Stage {
     /// Returns true if a node that starts now is told that the other one is a member.
     pub(super) fn is_told(&self, node: u32, other: u32) -> bool {
         let lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
-        lists.get(&node).is_none_or(|members| members.contains(&other))
+        lists
+            .get(&node)
+            .is_none_or(|members| members.contains(&other))
     }
 
     /// Who looks on at node `node`.

@@ -6,7 +6,7 @@ use holdfast_raft::{Config, Membership};
 use holdfast_replica::{Mutant, Settings};
 use holdfast_sim::{
     draw::{Domain, Draws},
-    plan::FaultPlan,
+    plan::{FaultPlan, Twist},
 };
 
 const MS: u64 = 1_000_000;
@@ -21,6 +21,8 @@ const REST: u64 = u64::MAX - 2;
 const RESTING: f64 = 1.0 / 8.0;
 /// The entity that decides whether there are transactions, and how much watches are told at once.
 const TRANSACTIONS: u64 = u64::MAX - 3;
+/// The entity that draws tiny limits.
+const TINY: u64 = u64::MAX - 4;
 /// The share of seeds with transactions that put several keys.
 const TRANSACTING: f64 = 1.0 / 4.0;
 /// Most events that a watcher is told at once, where nothing else is drawn.
@@ -135,9 +137,47 @@ pub fn choose(plan: &FaultPlan, mutant: Option<Mutant>) -> Chosen {
         true => with_long_values(chosen, &mut draws),
         false => chosen,
     };
+    let chosen = with_twists(chosen, plan);
     match plan.tight {
         true => with_low_limits(chosen),
         false => chosen,
+    }
+}
+
+fn with_twists(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
+    if plan.has(Twist::TinyLimits) {
+        draw_tiny_limits(&mut chosen, plan.seed);
+    } else if plan.has(Twist::LongWaits) {
+        // With tiny queues, requests that wait so long would keep all others out after the last fault.
+        chosen.settings.request_timeout = 10_000 * MS;
+    }
+    if plan.has(Twist::ShortValues) {
+        chosen.lengths.share = 0.0;
+    }
+    chosen
+}
+
+/// Draws about half of the limits anew, from the least that works.
+fn draw_tiny_limits(chosen: &mut Chosen, seed: u64) {
+    let mut draws = Draws::new(seed, Domain::Workload, TINY);
+    let mut tiny = |usual: u64, least: u64, most: u64| {
+        let drawn = draws.magnitude(least, most);
+        if draws.chance(0.5) { drawn } else { usual }
+    };
+    let settings = &mut chosen.settings;
+    let raft = &mut settings.raft;
+    raft.max_uncommitted_bytes = tiny(raft.max_uncommitted_bytes, 1, 1 << 13);
+    raft.max_apply_bytes = tiny(raft.max_apply_bytes, 1, 256);
+    raft.max_pending_reads = tiny(raft.max_pending_reads as u64, 1, 16) as usize;
+    settings.max_pending = tiny(settings.max_pending as u64, 1, 16) as usize;
+    settings.max_command_bytes = tiny(settings.max_command_bytes as u64, 256, 1 << 13) as usize;
+    settings.keep_entries = tiny(settings.keep_entries + 1, 1, 4) - 1;
+    settings.hold_bytes = tiny(settings.hold_bytes, 1, 1 << 10);
+    chosen.segment_bytes = tiny(chosen.segment_bytes, 512, 1 << 12);
+    // A snapshot with long values has megabytes.
+    if chosen.lengths == Lengths::SHORT {
+        settings.snapshot_entries = tiny(settings.snapshot_entries, 2, 100);
+        settings.snapshot_bytes = tiny(settings.snapshot_bytes, 256, 1 << 16);
     }
 }
 

@@ -1,28 +1,24 @@
 //! `raft-kv` in the fast lane.
 
 use super::{
-    NAME, Story,
-    panics::without_panic,
+    requests::Requests,
     settings::{Chosen, WATCH_LIMIT, choose},
     workload::{self, Generator},
 };
-use crate::{
-    BLACK_BOX, Outcome, Planted, Run,
-    record::{failure, record},
-};
 use bytes::Bytes;
 use holdfast_kv::{KeyRange, Kv, KvCommand, KvError, KvOutcome};
-use holdfast_record::Lane;
+use holdfast_record::{SeedRecord, Timeline};
 use holdfast_replica::Consistency;
 use holdfast_sim::{
     check::{
         Violation,
         explained::explained,
         kv::{self, Change, Watch},
+        panics::without_panic,
     },
     draw::{Domain, Draws},
     fast::{self, ClientOptions, Cluster, Setup, Workload},
-    plan::FaultPlan,
+    plan::{FaultPlan, Twist},
 };
 use std::{fmt, num::NonZeroU64};
 
@@ -34,16 +30,54 @@ const MS: u64 = 1_000_000;
 /// calls a second.
 const PAUSE_PER_CLIENT: u64 = 7 * MS;
 
-/// Runs a plan and judges the run.
-pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
-    let chosen = choose(&plan, run.mutant.and_then(|planted| planted.replica()));
-    let workload = KvWorkload::new(plan.seed, &chosen);
-    let mut record = record(NAME, Lane::Fast, &plan);
+/// How to run a plan.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Options {
+    /// A bug to plant in the replicas.
+    pub mutant: Option<holdfast_replica::Mutant>,
+    /// A bug to plant in the store.
+    pub kv_mutant: Option<holdfast_kv::Mutant>,
+    /// The properties that count; `None`: all.
+    pub heeded: Option<&'static [&'static str]>,
+    /// Whether to record a timeline.
+    pub timeline: bool,
+}
+
+/// The end of a run.
+#[derive(Debug)]
+pub struct Ended {
+    /// The first property that broke, and when.
+    pub broken: Option<(u64, Violation)>,
+    /// The timeline, if it was asked for.
+    pub timeline: Option<Timeline>,
+}
+
+/// Runs a plan, judges the run, and writes its counts into `record`.
+pub fn run(plan: FaultPlan, run: &Options, record: &mut SeedRecord) -> Ended {
+    let chosen = choose(&plan, run.mutant);
+    let mean_pause = PAUSE_PER_CLIENT * u64::from(chosen.clients);
+    if plan.has(Twist::OddRequests) {
+        let workload = Requests::new(&plan, &chosen, mean_pause);
+        // It judges each answer as it comes.
+        return run_with(plan, run, record, chosen, workload, |_| Ok(()));
+    }
+    let workload = KvWorkload::new(plan.seed, &chosen, mean_pause);
+    run_with(plan, run, record, chosen, workload, judge)
+}
+
+fn run_with<W: Workload<Machine = Kv>>(
+    plan: FaultPlan,
+    run: &Options,
+    record: &mut SeedRecord,
+    chosen: Chosen,
+    workload: W,
+    judge: fn(&Cluster<W>) -> Result<(), Violation>,
+) -> Ended {
     let setup = Setup {
         settings: chosen.settings,
         segment_bytes: chosen.segment_bytes,
         snapshot_chunk_bytes: chosen.snapshot_chunk_bytes,
-        machine: Kv::new().with_mutant(run.mutant.and_then(Planted::kv)),
+        machine: Kv::new().with_mutant(run.kv_mutant),
         clients: ClientOptions {
             clients: chosen.clients,
             attempt_timeout: 1_000 * MS,
@@ -57,8 +91,8 @@ pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
     };
     let written = run.timeline.then(|| setup.plan.to_json());
     let mut cluster = Cluster::new(setup, workload, run.timeline);
-    if run.black_box {
-        cluster.heed_only(BLACK_BOX);
+    if let Some(heeded) = run.heeded {
+        cluster.heed_only(heeded);
     }
     let ended = without_panic(|| {
         cluster.run();
@@ -81,22 +115,25 @@ pub fn run(plan: FaultPlan, run: &Run) -> Outcome {
         .map(|(kind, count)| (kind.to_string(), *count))
         .collect();
     record.marks = cluster.marks().counts();
+    record.states = cluster.states().clone();
     record.trace_hash = format!("{:016x}", cluster.hash());
-    record.failure = cluster.violation().map(failure);
+    let broken = cluster.violation().cloned();
     let timeline = written.and_then(|plan| cluster.finish_timeline(plan));
-    Outcome { record, timeline }
+    Ended { broken, timeline }
 }
 
 /// What must hold of a run that has come to its end.
 fn judge(cluster: &Cluster<KvWorkload>) -> Result<(), Violation> {
-    let story = story(cluster);
-    story.check()?;
-    explained(&story.history, &story.changes)?;
-    cluster.workload().check_watches()
+    let (history, workload) = (history(cluster), cluster.workload());
+    kv::witness(&history, &workload.changes)?;
+    kv::linearizable(&history)?;
+    kv::watches(&workload.watches(), &workload.changes)?;
+    explained(&history, &workload.changes)?;
+    workload.check_watches()
 }
 
-/// What the run tells of the store; watches and compactions are not in the history of operations.
-fn story(cluster: &Cluster<KvWorkload>) -> Story {
+/// The operations of the run, without watches and compactions.
+fn history(cluster: &Cluster<KvWorkload>) -> Vec<kv::Operation> {
     let history = cluster.history().iter().filter_map(|operation| {
         let KvCall::Kv(call) = &operation.call else {
             return None;
@@ -113,17 +150,12 @@ fn story(cluster: &Cluster<KvWorkload>) -> Story {
             returned,
         })
     });
-    let workload = cluster.workload();
-    Story {
-        history: history.collect(),
-        watches: workload.watches(),
-        changes: workload.changes.clone(),
-    }
+    history.collect()
 }
 
 /// What a client of the fast lane asks.
 #[derive(Clone, Debug, Hash)]
-pub enum KvCall {
+enum KvCall {
     /// Something for the history.
     Kv(kv::Call),
     /// What has happened since the client's watch was last told?
@@ -140,7 +172,7 @@ pub enum KvCall {
 
 /// What it is told.
 #[derive(Clone, Debug, Hash)]
-pub enum KvAnswer {
+enum KvAnswer {
     /// The outcome of a call of the history.
     Kv(kv::Answer),
     /// What happened.
@@ -195,7 +227,7 @@ struct Actor {
 
 /// What all clients do, and what the committed log did.
 #[derive(Clone)]
-pub struct KvWorkload {
+struct KvWorkload {
     actors: Vec<Actor>,
     mean_pause: u64,
     watch_limit: usize,
@@ -207,7 +239,7 @@ pub struct KvWorkload {
 }
 
 impl KvWorkload {
-    fn new(seed: u64, chosen: &Chosen) -> Self {
+    fn new(seed: u64, chosen: &Chosen, mean_pause: u64) -> Self {
         let actor = |client: u32| {
             let mut draws = Draws::new(seed, Domain::Workload, u64::from(client) + (1 << 32));
             Actor {
@@ -221,7 +253,7 @@ impl KvWorkload {
         };
         KvWorkload {
             actors: (0..chosen.clients).map(actor).collect(),
-            mean_pause: PAUSE_PER_CLIENT * u64::from(chosen.clients),
+            mean_pause,
             watch_limit: chosen.watch_limit,
             changes: Vec::new(),
             collected: 1,
@@ -258,7 +290,8 @@ impl KvWorkload {
     }
 }
 
-pub(super) fn watch_from(from: u64) -> Watch {
+/// A watch that has seen nothing yet.
+pub fn watch_from(from: u64) -> Watch {
     Watch {
         from,
         seen: Vec::new(),
@@ -405,11 +438,7 @@ impl Workload for KvWorkload {
 }
 
 /// The changes from a revision on, and where to go on.
-pub(super) fn changes_since(
-    machine: &Kv,
-    from: u64,
-    limit: usize,
-) -> Result<(Vec<Change>, u64), KvError> {
+pub fn changes_since(machine: &Kv, from: u64, limit: usize) -> Result<(Vec<Change>, u64), KvError> {
     let mut changes = Vec::new();
     let next = machine.visit_events(&KeyRange::all(), from, limit, |revision, key, value| {
         changes.push(workload::change(revision, key, value));

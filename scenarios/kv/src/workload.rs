@@ -89,7 +89,11 @@ pub fn value_number(bytes: &[u8]) -> Option<Value> {
     let (digits, rest) = bytes.split_at_checked(VALUE_DIGITS)?;
     let value = read_digits(digits)?;
     let is_whole = bytes.len() == value_length(value);
-    (is_whole && rest.iter().all(|byte| *byte == filling(value))).then_some(value)
+    // Without an early exit, this loop takes many bytes at a time.
+    let wrong = rest
+        .iter()
+        .fold(0, |wrong, byte| wrong | (byte ^ filling(value)));
+    (is_whole && wrong == 0).then_some(value)
 }
 
 fn value_length(value: Value) -> usize {

@@ -1,6 +1,6 @@
 //! A core that fails an assertion ends its run and nothing else: what it said becomes a violation.
 
-use holdfast_sim::check::Violation;
+use super::Violation;
 use std::{
     cell::RefCell,
     panic::{self, AssertUnwindSafe},
@@ -14,7 +14,7 @@ thread_local! {
 
 /// Runs `run`. A panic becomes a violation of `no-panic`, and whatever `run` was changing stays as it was at that
 /// moment: enough to be looked at, not to go on with.
-pub(crate) fn without_panic(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), Violation> {
+pub fn without_panic(run: impl FnOnce() -> Result<(), Violation>) -> Result<(), Violation> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let usual = panic::take_hook();

@@ -1,0 +1,87 @@
+//! Varies the plans of seeds that reached rare states, until one fails or the time is over.
+
+use super::{
+    RunArgs,
+    runner::{Runner, Source},
+};
+use holdfast_record::{Lane, SeedRecord, worker::Varied};
+use holdfast_scenarios::find;
+use holdfast_sim::{plan::FaultPlan, search::Corpus};
+use std::{
+    path::PathBuf,
+    sync::Mutex,
+    time::{Duration, Instant},
+};
+
+/// The CPU seconds after which a run is taken to hang.
+const HANGS: u64 = 300;
+
+#[derive(clap::Args)]
+pub struct VaryArgs {
+    #[command(flatten)]
+    run: RunArgs,
+    /// The records of the seeds, as a JSON array. There are no more variants than records.
+    #[arg(long)]
+    records: PathBuf,
+    /// For how long new runs may begin.
+    #[arg(long)]
+    millis: u64,
+    /// How many run at a time.
+    #[arg(long, default_value_t = 1)]
+    jobs: usize,
+}
+
+pub fn vary(args: &VaryArgs) -> Result<Varied, String> {
+    let until = Instant::now() + Duration::from_millis(args.millis);
+    let records = std::fs::read(&args.records).map_err(|error| error.to_string())?;
+    let records: Vec<SeedRecord> =
+        serde_json::from_slice(&records).map_err(|error| error.to_string())?;
+    let runner = Runner::new(&args.run)?;
+    let shared = Mutex::new((corpus(&args.run, &records)?, Varied::default()));
+    let lock = || shared.lock().expect("no thread panics with it");
+    let next = || {
+        let (corpus, varied) = &mut *lock();
+        if varied.failed.is_some() || varied.runs == records.len() as u64 || Instant::now() >= until
+        {
+            return None;
+        }
+        corpus.variant().inspect(|_| varied.runs += 1)
+    };
+    let work = || {
+        while let Some(plan) = next() {
+            let record = runner.run(Source::Plan(&plan), HANGS);
+            let (corpus, varied) = &mut *lock();
+            match record {
+                Ok(record) if record.failure.is_none() => {
+                    varied.new_states += corpus.add(plan, &record.states) as u64
+                }
+                // A run that dies has found something, too.
+                _ => varied.failed = Some(plan.to_json()),
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..args.jobs.max(1) {
+            scope.spawn(work);
+        }
+    });
+    Ok(lock().1.clone())
+}
+
+fn corpus(args: &RunArgs, records: &[SeedRecord]) -> Result<Corpus, String> {
+    let lane = args.lane.unwrap_or(Lane::Fast);
+    let menu = find(&args.scenario).and_then(|scenario| scenario.menu(lane));
+    let menu = menu.ok_or_else(|| format!("the plans of `{}` cannot be varied", args.scenario))?;
+    let mut corpus = Corpus::new(
+        menu.clone(),
+        records.first().map_or(0, |record| record.seed),
+    );
+    for record in records {
+        let plan = FaultPlan {
+            lane,
+            ..FaultPlan::draw(record.seed, &menu)
+        };
+        corpus.add(plan, &record.states);
+    }
+    Ok(corpus)
+}

@@ -1,0 +1,245 @@
+//! Sends and delivers the messages of nodes and clients.
+
+use super::{
+    client::Reply,
+    cluster::{Cluster, Event, Parcel, ParcelBody},
+    node::Waiting,
+    spoilers::Fate,
+    words,
+    workload::Workload,
+};
+use crate::check::Violation;
+use holdfast_record::TimelineEvent;
+use holdfast_replica::{Consistency, Message, RequestId};
+
+/// Messages after which a run is taken to have lost itself: ordinary ones have half a million at most.
+const MOST_MESSAGES: u64 = 5_000_000;
+
+impl<W: Workload> Cluster<W> {
+    pub(super) fn send(
+        &mut self,
+        from: u32,
+        to: u32,
+        bytes: usize,
+        body: ParcelBody<W::Call, W::Answer>,
+    ) {
+        let deliveries = self.links.transmit(self.now, from, to, bytes as u64);
+        let arrivals = deliveries.times();
+        let late = match &body {
+            ParcelBody::Peer(message) => self.late_until(message),
+            _ => None,
+        };
+        let first = arrivals.first().map(|first| late.unwrap_or(0).max(*first));
+        if late.is_some() {
+            self.mark("order-came-late");
+        }
+        let now = self.now;
+        self.trace.timeline(|t| {
+            t.push(TimelineEvent::Message {
+                at: now,
+                from,
+                to,
+                arrives: first,
+                label: words::message(&body),
+            });
+        });
+        // Clients talk over connections, which lose nothing but themselves and repeat nothing.
+        let connected = !matches!(body, ParcelBody::Peer(_));
+        // When the faults have ended none of them goes on by what it had sent on its way.
+        if let [_, second] = arrivals
+            && !connected
+            && *second < self.setup.plan.horizon_ns
+        {
+            self.mark("message-duplicated");
+            let body = body.clone();
+            self.heap
+                .push(*second, Event::Arrive(Parcel { from, to, body }));
+        }
+        if let Some(first) = first {
+            self.heap
+                .push(first, Event::Arrive(Parcel { from, to, body }));
+        }
+    }
+
+    pub(super) fn arrive(&mut self, parcel: Parcel<W::Call, W::Answer>) {
+        let (from, to) = (parcel.from, parcel.to);
+        if self.spoilers.are_on(self.now)
+            && let ParcelBody::Peer(message) = &parcel.body
+        {
+            match self.spoil(to, message) {
+                Fate::Handled => {}
+                Fate::Lost => return,
+                Fate::HeldUntil(at) => return self.heap.push(at, Event::Arrive(parcel)),
+            }
+        }
+        match parcel.body {
+            ParcelBody::Peer(message) => {
+                self.trace
+                    .record(self.now, to, 1, u64::from(from), digest(&message));
+                self.meet(from, to);
+                let now = self.now;
+                let node = &mut self.nodes[to as usize];
+                let mono = node.clock.monotonic(now).as_nanos();
+                let wall = node.clock.wall(now).as_nanos();
+                if let Some(running) = &mut node.running {
+                    self.counts.messages += 1;
+                    running.replica.handle_message(mono, wall, message);
+                    self.drain(to);
+                    if self.counts.messages == MOST_MESSAGES {
+                        let message = format!(
+                            "{MOST_MESSAGES} messages: nodes answer each other without end"
+                        );
+                        self.violate(Violation::new("busy-loop", message));
+                    }
+                }
+            }
+            ParcelBody::Request {
+                attempt,
+                session,
+                call,
+            } => self.request(from, to, attempt, session, call),
+            ParcelBody::Reply { attempt, reply } => self.reply(to, attempt, reply),
+        }
+    }
+
+    fn request(
+        &mut self,
+        from: u32,
+        to: u32,
+        attempt: u64,
+        session: Option<holdfast_replica::Session>,
+        call: W::Call,
+    ) {
+        let client = from - self.setup.plan.nodes;
+        self.trace
+            .record(self.now, to, 2, u64::from(client), attempt);
+        let now = self.now;
+        let node = &mut self.nodes[to as usize];
+        let mono = node.clock.monotonic(now).as_nanos();
+        let wall = node.clock.wall(now).as_nanos();
+        let Some(running) = &mut node.running else {
+            return;
+        };
+        let mut floor = 0;
+        let asked = match self.workload.command(&call) {
+            Some(payload) => running
+                .replica
+                .propose(mono, wall, [(session, payload)])
+                .remove(0),
+            None => {
+                let consistency = self.workload.consistency(&call);
+                if consistency == Consistency::Linearizable {
+                    floor = self.reference.applied();
+                }
+                running.replica.read(mono, consistency)
+            }
+        };
+        match asked {
+            Ok(request) => {
+                let waiting = Waiting {
+                    client: from,
+                    attempt,
+                    call,
+                    floor,
+                };
+                running.waiting.insert(request.number, waiting);
+            }
+            Err(rejection) => {
+                let reply = Reply::Rejected(rejection);
+                self.send(to, from, 64, ParcelBody::Reply { attempt, reply });
+            }
+        }
+        self.drain(to);
+    }
+
+    /// A node answers the client behind `request`.
+    pub(super) fn answer(
+        &mut self,
+        node: u32,
+        request: RequestId,
+        outcome: Result<Option<&holdfast_replica::Outcome>, holdfast_replica::Rejection>,
+    ) {
+        let running = self.nodes[node as usize].running.as_mut();
+        let running = running.expect("a running node answers");
+        let Some(waiting) = running.waiting.remove(&request.number) else {
+            return;
+        };
+        let Waiting {
+            client,
+            attempt,
+            call,
+            floor,
+        } = waiting;
+        let applied = running.replica.state().applied();
+        if matches!(outcome, Ok(None)) && applied < floor {
+            let message = format!(
+                "{call:?} is answered from the state after entry {applied}; when it was asked, {floor} were committed"
+            );
+            return self.violate(Violation::new("read-recency", message).at(node));
+        }
+        let reply = match outcome {
+            Err(rejection) => Reply::Rejected(rejection),
+            Ok(None) => {
+                let machine = running.replica.state().machine();
+                Reply::Answer(self.workload.read(machine, &call))
+            }
+            Ok(Some(holdfast_replica::Outcome::NotKept)) => Reply::NotKept,
+            Ok(Some(outcome)) => match self.workload.answer(&call, outcome) {
+                Some(answer) => Reply::Answer(answer),
+                None => Reply::Nonsense(format!("{outcome:?}")),
+            },
+        };
+        self.send(node, client, 128, ParcelBody::Reply { attempt, reply });
+    }
+
+    pub(super) fn send_peer(&mut self, from: u32, to: u64, message: Message) {
+        if self.is_beyond(to as u32 - 1, &message) {
+            return;
+        }
+        let bytes = message.wire_bytes();
+        self.send(from, to as u32 - 1, bytes, ParcelBody::Peer(message));
+    }
+}
+
+/// A few words of a message that identify it, for the trace.
+fn digest(message: &Message) -> u64 {
+    use holdfast_raft::Body;
+    let mix = |a: u64, b: u64| a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b;
+    match message {
+        Message::Raft(message) => {
+            let body = match &message.body {
+                Body::Vote {
+                    last_index, pre, ..
+                } => mix(1 + u64::from(*pre), *last_index),
+                Body::VoteReply { granted, .. } => mix(3, u64::from(*granted)),
+                Body::Append {
+                    prev_index,
+                    commit,
+                    entries,
+                    ..
+                } => mix(mix(4, *prev_index), *commit) ^ entries.len() as u64,
+                Body::Appended { matched } => mix(5, *matched),
+                Body::AppendRejected { hint_index, .. } => mix(6, *hint_index),
+                Body::Heartbeat { commit, round } => mix(mix(7, *commit), *round),
+                Body::HeartbeatReply { round } => mix(8, *round),
+                Body::Snapshot { meta } => mix(9, meta.index),
+                Body::Propose { payloads, .. } => mix(10, payloads.len() as u64),
+                Body::ReadIndex { context, .. } => mix(11, *context),
+                Body::ReadIndexReply { context, index, .. } => mix(mix(12, *context), *index),
+                Body::TransferLeader { to } => mix(13, *to),
+                Body::TimeoutNow => 14,
+                Body::ProposalRefused { number, .. } => mix(17, *number),
+                Body::ReadRefused { context, .. } => mix(18, *context),
+                Body::Ask { incarnation } => mix(19, *incarnation),
+                Body::Answer {
+                    has_log, is_member, ..
+                } => mix(20, u64::from(*has_log) * 2 + u64::from(*is_member)),
+                Body::Admit { incarnation, .. } => mix(21, *incarnation),
+                Body::Rest { last, .. } => mix(22, *last),
+            };
+            mix(message.term, body)
+        }
+        Message::SnapshotChunk { offset, term, .. } => mix(mix(15, *offset), *term),
+        Message::SnapshotReceived { received, .. } => mix(16, *received),
+    }
+}

@@ -1,0 +1,109 @@
+//! Faults that read Raft's messages, to strike at moments that chance rarely hits.
+
+use super::{
+    cluster::{Cluster, Event},
+    workload::Workload,
+};
+use crate::{
+    link::Disturbance,
+    plan::{MAX_NODES, Strike},
+};
+use holdfast_raft::{Body, Role};
+use holdfast_record::TimelineEvent;
+use holdfast_replica::Message;
+
+/// The number of the disturbance that cuts off node 0 as a candidate: above those of faults, below those of outcasts.
+const CANDIDATES: u32 = u32::MAX - 2 * MAX_NODES;
+
+/// The state of these faults. Times are simulated nanoseconds.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Spoilers {
+    news_held_until: u64,
+    candidates_cut_until: u64,
+    cut_ns: u64,
+    /// The candidates that are cut off now.
+    cut_off: Vec<u32>,
+}
+
+impl Spoilers {
+    pub fn begin(&mut self, strike: &Strike, until: u64) {
+        match strike {
+            Strike::CutCandidates { cut_ns } => {
+                self.candidates_cut_until = self.candidates_cut_until.max(until);
+                self.cut_ns = *cut_ns;
+            }
+            _ => self.news_held_until = self.news_held_until.max(until),
+        }
+    }
+
+    /// Whether any message may be spoiled at this time.
+    pub fn are_on(&self, now: u64) -> bool {
+        now < self.news_held_until.max(self.candidates_cut_until)
+    }
+}
+
+/// The fate of a message that has reached its node.
+pub(super) enum Fate {
+    Handled,
+    Lost,
+    HeldUntil(u64),
+}
+
+impl<W: Workload> Cluster<W> {
+    pub(super) fn spoil(&mut self, to: u32, message: &Message) -> Fate {
+        // Votes that were under way are lost, too.
+        if self.spoilers.cut_off.contains(&to) {
+            return Fate::Lost;
+        }
+        let (Message::Raft(message), Some(running)) = (message, &self.nodes[to as usize].running)
+        else {
+            return Fate::Handled;
+        };
+        let raft = running.replica.raft();
+        let is_vote = matches!(
+            message.body,
+            Body::VoteReply {
+                pre: false,
+                granted: true
+            }
+        );
+        match raft.role() {
+            Role::Leader
+                if message.term > raft.term() && self.now < self.spoilers.news_held_until =>
+            {
+                self.mark("news-came-late");
+                return Fate::HeldUntil(self.spoilers.news_held_until);
+            }
+            Role::Candidate if is_vote && self.now < self.spoilers.candidates_cut_until => {
+                self.cut_off(to)
+            }
+            _ => {}
+        }
+        Fate::Handled
+    }
+
+    fn cut_off(&mut self, node: u32) {
+        let at = self.now;
+        let until = (at + self.spoilers.cut_ns).min(self.spoilers.candidates_cut_until);
+        self.spoilers.cut_off.push(node);
+        let side = vec![node];
+        self.links
+            .disturb(CANDIDATES + node, Disturbance::Partition { side });
+        self.heap.push(until, Event::Reconnect { node });
+        self.count_fault("cut_candidates");
+        self.trace.timeline(|t| {
+            t.push(TimelineEvent::Fault {
+                at,
+                until: Some(until),
+                lanes: vec![node],
+                fault: "cut_candidates".into(),
+                detail: format!("node {} gets its first vote, and is cut off", node + 1),
+            });
+        });
+    }
+
+    pub(super) fn reconnect(&mut self, node: u32) {
+        self.spoilers.cut_off.retain(|other| *other != node);
+        self.links.heal(CANDIDATES + node);
+    }
+}

@@ -1,0 +1,113 @@
+//! The state of a whole cluster: as one number for the search, and as a table for people.
+
+use super::{cluster::Cluster, node::Node, workload::Workload};
+use holdfast_raft::{Raft, Role};
+use std::collections::BTreeMap;
+
+/// The bits of a state's number above those for running nodes.
+const DOWN: u32 = 1 << 24;
+const REGROUPING: u32 = 1 << 25;
+/// How many of a log's last terms the table shows.
+const TERMS: usize = 4;
+
+impl<W: Workload> Cluster<W> {
+    /// The states that the cluster was in, each with the first time. A state says which kinds of node there are: by role, by
+    /// whether their term is the newest, and by how their log relates to the committed one.
+    pub fn states(&self) -> &BTreeMap<u32, u64> {
+        &self.states
+    }
+
+    pub(super) fn count_state(&mut self) {
+        let rafts = self
+            .nodes
+            .iter()
+            .map(|node| Some(node.running.as_ref()?.replica.raft()));
+        let newest = rafts.clone().flatten().map(Raft::term).max().unwrap_or(0);
+        let kinds = rafts.map(|raft| raft.map_or(DOWN, |raft| 1 << self.kind(raft, newest)));
+        let is_regrouping = self.reference.members().has_work(self.reference.group());
+        let state = kinds.fold(u32::from(is_regrouping) * REGROUPING, |all, kind| {
+            all | kind
+        });
+        self.states.entry(state).or_insert(self.now);
+    }
+
+    /// The kind of a running node, below 24.
+    fn kind(&self, raft: &Raft, newest_term: u64) -> u32 {
+        let role = match raft.role() {
+            Role::Follower => 0,
+            Role::PreCandidate | Role::Candidate => 1,
+            Role::Leader => 2,
+        };
+        let (committed, term) = (self.reference.applied(), self.reference.applied_term());
+        let log = match raft.term_at(committed) {
+            None => 0,
+            Some(own) if own != term => 1,
+            Some(_) if raft.last_index() == committed => 2,
+            Some(_) => 3,
+        };
+        role * 8 + log * 2 + u32::from(raft.term() < newest_term)
+    }
+
+    /// All nodes side by side. The first row has the headings.
+    pub(super) fn side_by_side(&self) -> Vec<Vec<String>> {
+        let headings = [
+            "node",
+            "role",
+            "term",
+            "vote",
+            "committed",
+            "applied",
+            "log",
+            "on its disk",
+        ];
+        let mut rows = vec![headings.map(String::from).to_vec()];
+        rows.extend(
+            (1..)
+                .zip(&self.nodes)
+                .map(|(number, node)| row(number, node)),
+        );
+        rows
+    }
+}
+
+fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
+    let vote = |vote: Option<u64>| vote.map_or("nobody".into(), |id| format!("node {id}"));
+    let mut row = vec![format!("node {number}")];
+    row.extend(
+        match node.running.as_ref().map(|running| running.replica.raft()) {
+            None => ["down", "", "", "", "", ""].map(String::from),
+            Some(raft) => [
+                super::words::role(raft.role()).into(),
+                raft.term().to_string(),
+                vote(raft.vote()),
+                raft.commit().to_string(),
+                raft.applied().to_string(),
+                log(raft),
+            ],
+        },
+    );
+    let (term, voted) = (node.durable.term, vote(node.durable.vote));
+    row.push(format!(
+        "term {term}, vote for {voted}, log to {}",
+        node.promised
+    ));
+    row
+}
+
+/// The end of a log, term by term: `1..7 of term 1, 8..9 of term 3`.
+fn log(raft: &Raft) -> String {
+    let entries: Vec<_> = raft.entries(0, raft.last_index()).collect();
+    let terms = entries.chunk_by(|a, b| a.term == b.term);
+    let mut parts = Vec::from_iter(
+        (raft.first_index() > 1).then(|| format!("snapshot to {}", raft.first_index() - 1)),
+    );
+    parts.extend(terms.map(|of| {
+        format!(
+            "{}..{} of term {}",
+            of[0].index,
+            of[of.len() - 1].index,
+            of[0].term
+        )
+    }));
+    parts[parts.len().saturating_sub(TERMS)..].join(", ")
+}

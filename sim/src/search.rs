@@ -1,0 +1,102 @@
+//! Guided search: keeps the plans that reached rare states, and varies them from the moment at which they did.
+
+use crate::{
+    draw::{Domain, Draws},
+    plan::{FaultPlan, Menu},
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// How many states are drawn to choose the rarest of.
+const CANDIDATES: usize = 8;
+
+/// One plan for each state that any run has reached.
+#[derive(Clone, Debug)]
+pub struct Corpus {
+    menu: Menu,
+    draws: Draws,
+    /// The place of each state in `kept`.
+    places: BTreeMap<u32, usize>,
+    kept: Vec<Kept>,
+}
+
+/// The plan that reached a state soonest.
+#[derive(Clone, Debug)]
+struct Kept {
+    plan: Arc<FaultPlan>,
+    at_ns: u64,
+    /// How many runs reached the state, or were varied from it.
+    uses: u64,
+}
+
+impl Corpus {
+    /// An empty corpus, whose variants are drawn from `menu` with `seed`.
+    pub fn new(menu: Menu, seed: u64) -> Self {
+        Corpus {
+            menu,
+            draws: Draws::new(seed, Domain::Branch, 0),
+            places: BTreeMap::new(),
+            kept: Vec::new(),
+        }
+    }
+
+    /// Takes in a run with its states and their first times. Returns how many of them are new.
+    pub fn add(&mut self, plan: FaultPlan, states: &BTreeMap<u32, u64>) -> usize {
+        let (plan, before) = (Arc::new(plan), self.kept.len());
+        for (&state, &at_ns) in states {
+            let place = *self.places.entry(state).or_insert(self.kept.len());
+            if place == self.kept.len() {
+                self.kept.push(Kept {
+                    plan: plan.clone(),
+                    at_ns,
+                    uses: 0,
+                });
+            }
+            let kept = &mut self.kept[place];
+            kept.uses += 1;
+            if at_ns < kept.at_ns {
+                (kept.plan, kept.at_ns) = (plan.clone(), at_ns);
+            }
+        }
+        self.kept.len() - before
+    }
+
+    /// A plan that leads to a rare state and goes on in a new way; `None` if the corpus is empty.
+    pub fn variant(&mut self) -> Option<FaultPlan> {
+        let count = self.kept.len();
+        let drawn =
+            (0..CANDIDATES * count.min(1)).map(|_| self.draws.range(0, count as u64) as usize);
+        // No fault can follow a state that came after the horizon.
+        let rank = |kept: &Kept| (kept.at_ns >= kept.plan.horizon_ns, kept.uses);
+        let rarest = drawn.min_by_key(|place| rank(&self.kept[*place]))?;
+        let kept = &mut self.kept[rarest];
+        kept.uses += 1;
+        Some(kept.plan.vary(&self.menu, kept.at_ns, self.draws.bits()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variants_share_the_way_to_the_rarest_state() {
+        const AT: u64 = 20_000_000_000;
+        let menu = Menu::new("search");
+        let mut corpus = Corpus::new(menu.clone(), 1);
+        assert_eq!(corpus.variant(), None);
+        for seed in 0..100 {
+            let new = corpus.add(FaultPlan::draw(seed, &menu), &[(1, 5)].into());
+            assert_eq!(new, usize::from(seed == 0));
+        }
+        let rare = FaultPlan::draw(100, &menu);
+        assert_eq!(corpus.add(rare.clone(), &[(1, 5), (2, AT)].into()), 1);
+        let shared = rare.faults.partition_point(|fault| fault.at_ns <= AT);
+        assert!(shared > 0);
+        for _ in 0..10 {
+            let variant = corpus.variant().expect("there are plans");
+            assert_eq!((variant.seed, variant.check()), (100, Ok(())));
+            assert_eq!(variant.faults[..shared], rare.faults[..shared]);
+            assert_ne!(variant.faults[shared..], rare.faults[shared..]);
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The guided part of a timed run, and how much a longer one would still find.
+
+use holdfast_record::{Lane, SeedRecord};
+use holdfast_reports::table::grouped;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The states that seeds and varied plans reached in one place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Search {
+    /// The scenario.
+    pub scenario: String,
+    /// The lane.
+    pub lane: Lane,
+    /// The number of random seeds.
+    pub seeds: u64,
+    /// The number of states that they reached.
+    pub states: u64,
+    /// The number of seeds that reached a state which no other did. Their share estimates the chance that the next seed is new.
+    pub unique_seeds: u64,
+    /// The number of varied plans that ran.
+    pub variants: u64,
+    /// The number of states that only they reached.
+    pub new_states: u64,
+}
+
+impl Search {
+    /// Counts the states of the seeds of one place. Returns `None` if they name none.
+    pub(super) fn of(records: &[SeedRecord]) -> Option<Self> {
+        let first = records.iter().find(|record| !record.states.is_empty())?;
+        let mut reached: BTreeMap<u32, u64> = BTreeMap::new();
+        for state in records.iter().flat_map(|record| record.states.keys()) {
+            *reached.entry(*state).or_default() += 1;
+        }
+        let is_unique =
+            |record: &&SeedRecord| record.states.keys().any(|state| reached[state] == 1);
+        Some(Search {
+            scenario: first.scenario.clone(),
+            lane: first.lane,
+            seeds: records.len() as u64,
+            states: reached.len() as u64,
+            unique_seeds: records.iter().filter(is_unique).count() as u64,
+            variants: 0,
+            new_states: 0,
+        })
+    }
+}
+
+impl fmt::Display for Search {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [seeds, states, variants, new] =
+            [self.seeds, self.states, self.variants, self.new_states].map(grouped);
+        let share = 100.0 * self.unique_seeds as f64 / self.seeds as f64;
+        writeln!(
+            f,
+            "{:<10}  {} {}: {seeds} seeds reached {states} states of the cluster, and {variants} varied plans {new} more;",
+            "still new", self.scenario, self.lane
+        )?;
+        write!(
+            f,
+            "{:<10}  about {share:.0} % of further seeds would reach one that these seeds did not",
+            ""
+        )
+    }
+}
