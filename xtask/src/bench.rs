@@ -9,10 +9,14 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 14] = [
+pub const BENCHES: [(&str, &str); 15] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
+    ),
+    (
+        "echo",
+        "the simulated network: round trips per CPU second, beside bare madsim and turmoil",
     ),
     (
         "log",
@@ -71,7 +75,7 @@ pub const BENCHES: [(&str, &str); 14] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -137,6 +141,12 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
 /// The programs that measure this together.
 fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, XtaskError> {
+    if name == "echo" {
+        // As a release, in which all three simulators and tokio are optimised alike.
+        let options = ["--features", "rivals", "--release"];
+        let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
+        return Ok(vec![Worker::new(echo)]);
+    }
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],
         // They start a node.
