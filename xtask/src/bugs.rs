@@ -3,13 +3,15 @@
 //! Each bug of the zoo is documented in some other system and planted in ours behind a run-time switch. A simulator that
 //! does not find one of them within its seeds has a hole, and its tests prove less than they seem to.
 
-use crate::worker::{AfterFailure, Job, Order, Worker};
-use crate::{Output, Verdict, XtaskError, cargo, crew};
-use holdfast_record::Failure;
-use holdfast_record::worker::MutantInfo;
-use holdfast_reports::table::{Align, Table, grouped};
+mod hunter;
+mod table;
+
+use crate::worker::Worker;
+use crate::{Output, Verdict, XtaskError, cargo, crew, simulate};
+use holdfast_record::Lane;
+use holdfast_record::worker::{MutantInfo, Shrunk};
+use hunter::Hunter;
 use serde::Serialize;
-use std::fmt;
 use std::path::Path;
 
 /// Plant documented bugs of other systems one at a time, and tell which seed finds each
@@ -17,14 +19,28 @@ use std::path::Path;
 /// Runs seeds 0, 1, 2, ... in the lane of its scenario for each bug until a property breaks, and again with only those properties
 /// that are seen from outside: in what clients were told, in what replicas applied, in silence. A seed that kills its
 /// worker has found the bug, too. Fails (exit code 1) if one is not found by any property.
-#[derive(Clone, Debug, clap::Args)]
+///
+/// A seed has reached a bug if its trace differs from the one without the bug. A bug that is never reached needs other faults or
+/// requests; one that is reached and not found may need another check.
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct Arguments {
+    /// Only the bugs of this scenario
+    pub scenario: Option<String>,
+    /// Only those of this lane: `fast` or `full`
+    #[arg(long, value_name = "LANE")]
+    pub lane: Option<Lane>,
     /// Only this one, by name or number
     #[arg(long, value_name = "NAME")]
     pub mutant: Option<String>,
     /// How many seeds to try for each
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
+    /// Do not hunt again from outside, which takes most of the time
+    #[arg(long)]
+    pub no_outside: bool,
+    /// Shrink each failure, and tell how much is left
+    #[arg(long)]
+    pub shrink: bool,
     /// How many workers to run at a time [default: one a processor]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
@@ -52,12 +68,17 @@ pub struct Hunt {
     pub bug: MutantInfo,
     /// How many seeds were run, the one that found it included.
     pub seeds_tried: u64,
+    /// The first seed whose trace differs from the one without the bug.
+    pub reached: Option<u64>,
     /// Where it was found, if it was.
     pub found: Option<Found>,
     /// Where it was found when only properties counted that are seen from outside.
     pub found_from_outside: Option<Found>,
     /// The command that runs the seed again.
     pub reproduce: Option<String>,
+    /// The shrunk run, if it was asked for and its plan passes without the bug.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smallest: Option<Shrunk>,
 }
 
 /// The first seed that found a bug.
@@ -85,42 +106,39 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
 /// Runs the command with a worker that is there.
 pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskError> {
-    let bugs = chosen(worker.mutants()?, arguments.mutant.as_deref())?;
-    let job = |bug: &MutantInfo, black_box| Job {
-        scenario: bug.scenario.clone(),
-        lane: bug.lane,
-        seeds: 0..arguments.seeds,
-        order: Order::Up,
-        mutant: Some(bug.name.clone()),
-        black_box,
-        after_failure: AfterFailure::Stop,
-    };
-    // Each bug is hunted twice: the first half of the jobs by all properties, the second from outside.
-    let count = bugs.len();
-    let by_all = bugs.iter().map(|bug| job(bug, false));
-    let from_outside = bugs.iter().map(|bug| job(bug, true));
-    let jobs: Vec<Job> = by_all.chain(from_outside).collect();
-    let mut tried = vec![0; jobs.len()];
-    let mut hunts: Vec<Hunt> = bugs.into_iter().map(Hunt::new).collect();
-
-    let output = Output::of(arguments.json);
-    let bar = output.bar(jobs.len() as u64, "hunts");
+    let mut bugs = chosen(worker.mutants()?, arguments.mutant.as_deref())?;
+    let places = simulate::places(
+        &worker.scenarios()?,
+        arguments.scenario.as_deref(),
+        arguments.lane,
+    )?;
+    bugs.retain(|bug| {
+        places
+            .iter()
+            .any(|place| place.holds(&bug.scenario, bug.lane))
+    });
+    if bugs.is_empty() {
+        return Err(XtaskError::Usage(
+            "no such bug is planted in that scenario and lane".into(),
+        ));
+    }
+    let (output, count) = (Output::of(arguments.json), bugs.len() as u64);
+    let hunter = Hunter::new(worker, arguments);
+    let bar = output.bar(count, "bugs");
     let parallel = arguments.jobs.unwrap_or_else(cargo::processors);
-    crew::run(worker, jobs, parallel, |place, record| {
-        tried[place] += 1;
-        let (hunt, is_from_outside) = (&mut hunts[place % count], place >= count);
-        if !is_from_outside {
-            hunt.seeds_tried += 1;
-        }
-        let failed = record.failure.is_some();
-        if let Some(failure) = record.failure {
-            hunt.was_found(record.seed, failure, is_from_outside);
-        }
-        if failed || tried[place] == arguments.seeds {
-            bar.inc(1);
-        }
+    let mut hunts = crew::map(&bugs, parallel, |bug| {
+        hunter.hunt(bug).inspect(|_| bar.inc(1))
     })?;
     bar.finish_and_clear();
+    if arguments.shrink {
+        // One after the other, since each takes all processors.
+        let bar = output.bar(count, "smallest stories");
+        for hunt in &mut hunts {
+            hunt.smallest = hunter.smallest(hunt)?;
+            bar.inc(1);
+        }
+        bar.finish_and_clear();
+    }
     Ok(Report {
         found: hunts.iter().filter(|hunt| hunt.found.is_some()).count(),
         planted: hunts.len(),
@@ -147,129 +165,4 @@ fn chosen(all: Vec<MutantInfo>, name: Option<&str>) -> Result<Vec<MutantInfo>, X
         return Err(XtaskError::Usage(problem));
     }
     Ok(wanted)
-}
-
-impl Hunt {
-    fn new(bug: MutantInfo) -> Self {
-        Hunt {
-            bug,
-            seeds_tried: 0,
-            found: None,
-            found_from_outside: None,
-            reproduce: None,
-        }
-    }
-
-    fn was_found(&mut self, seed: u64, failure: Failure, is_from_outside: bool) {
-        let found = Some(Found {
-            seed,
-            property: failure.property,
-            message: failure.message,
-        });
-        if is_from_outside {
-            self.found_from_outside = found;
-            return;
-        }
-        let MutantInfo {
-            scenario,
-            name,
-            lane,
-            ..
-        } = &self.bug;
-        self.reproduce = Some(format!(
-            "cargo xtask simulate {scenario} --lane {lane} --seed {seed} --mutant {name}"
-        ));
-        self.found = found;
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        use Align::{Left, Right};
-        let mut table = Table::new(&[
-            ("", Left),
-            ("planted bug", Left),
-            ("found by seed", Right),
-            ("seeds tried", Right),
-            ("what broke", Left),
-            ("from outside", Right),
-            ("what broke", Left),
-            ("seen in", Left),
-        ]);
-        for Hunt {
-            bug,
-            seeds_tried,
-            found,
-            found_from_outside,
-            ..
-        } in &self.hunts
-        {
-            let seed = |found: &Option<Found>, none: &str| {
-                let seed = found.as_ref().map(|found| found.seed.to_string());
-                seed.unwrap_or_else(|| none.to_owned())
-            };
-            let what_broke =
-                |found: &Option<Found>| found.as_ref().map_or("-".into(), Found::what_broke);
-            table.row(vec![
-                bug.id.clone(),
-                bug.name.clone(),
-                seed(found, "NOT FOUND"),
-                grouped(*seeds_tried),
-                what_broke(found),
-                seed(found_from_outside, "not found"),
-                what_broke(found_from_outside),
-                cut(&bug.source, 30),
-            ]);
-        }
-        write!(f, "{table}")?;
-        for hunt in self.hunts.iter().filter(|hunt| hunt.found.is_none()) {
-            let MutantInfo {
-                id,
-                name,
-                description,
-                ..
-            } = &hunt.bug;
-            writeln!(f, "NOT FOUND: {id} {name}: {description}")?;
-        }
-        let verdict = if self.found == self.planted {
-            "PASSED"
-        } else {
-            "FAILED"
-        };
-        writeln!(
-            f,
-            "bugs: {verdict}, {} of {} found",
-            self.found, self.planted
-        )?;
-        if let Some(again) = self.hunts.iter().find_map(|hunt| hunt.reproduce.as_ref()) {
-            writeln!(f, "see one: {again}")?;
-        }
-        Ok(())
-    }
-}
-
-impl Found {
-    /// The property; for a panic, what it said.
-    fn what_broke(&self) -> String {
-        if self.property != "no-panic" {
-            return self.property.clone();
-        }
-        // Behind "the worker died" and the place of the panic comes its message.
-        let mut lines = self
-            .message
-            .lines()
-            .skip_while(|line| !line.contains("panicked at"));
-        let panic = lines.nth(1).or(self.message.lines().last()).unwrap_or("");
-        cut(&format!("panic: {panic}"), 36)
-    }
-}
-
-/// A text that is at most `longest` characters long.
-fn cut(text: &str, longest: usize) -> String {
-    if text.chars().count() <= longest {
-        return text.to_string();
-    }
-    let mut short: String = text.chars().take(longest - 1).collect();
-    short.push('…');
-    short
 }

@@ -17,6 +17,7 @@ fn hunt(mutant: Option<&str>) -> Result<Report, XtaskError> {
         seeds: 30,
         jobs: Some(2),
         json: true,
+        ..Arguments::default()
     };
     run_with(&worker, &arguments)
 }
@@ -43,14 +44,16 @@ fn each_bug_is_hunted_until_its_first_seed() {
             "R1 in 8 seeds: linearizability by seed 7; from outside: seed 27",
             "R2 in 6 seeds: no-panic by seed 5; from outside: seed 5",
             "R3 in 30 seeds: -; from outside: -",
+            "R4 in 30 seeds: -; from outside: -",
         ]
     );
-    assert_eq!((report.found, report.planted), (2, 3));
+    assert_eq!((report.found, report.planted), (2, 4));
     let text = report.to_string();
     for needed in [
         "panic: an assertion of seed 5 ",
-        "NOT FOUND: R3 hidden: x",
-        "bugs: FAILED, 2 of 3 found",
+        "NOT FOUND: R3 hidden: x\n  never reached",
+        "NOT FOUND: R4 quiet: x\n  not checked: it changes the run of seed 12,",
+        "bugs: FAILED, 2 of 4 found",
         "see one: cargo xtask simulate breaks --lane fast --seed 7 --mutant easy",
     ] {
         assert!(text.contains(needed), "{needed:?} is not in\n{text}");

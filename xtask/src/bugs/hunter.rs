@@ -1,0 +1,119 @@
+//! Runs seeds with a planted bug, and compares them with the same seeds without it.
+
+use super::{Arguments, Found, Hunt};
+use crate::worker::{AfterFailure, Cause, Job, Order, SHRINK_SECONDS, Source, Worker};
+use crate::{XtaskError, simulate::reproduce};
+use holdfast_record::worker::{MutantInfo, Shrunk};
+use holdfast_record::{Lane, SeedRecord};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Mutex;
+
+pub(super) struct Hunter<'a> {
+    worker: &'a Worker,
+    arguments: &'a Arguments,
+    /// Trace hashes without a bug, by scenario, lane and seed.
+    clean: Mutex<BTreeMap<(String, Lane, u64), String>>,
+}
+
+impl<'a> Hunter<'a> {
+    pub fn new(worker: &'a Worker, arguments: &'a Arguments) -> Self {
+        Hunter {
+            worker,
+            arguments,
+            clean: Mutex::default(),
+        }
+    }
+
+    pub fn hunt(&self, bug: &MutantInfo) -> Result<Hunt, XtaskError> {
+        let records = self.records(&job(bug, 0..self.arguments.seeds))?;
+        let found = failure(&records);
+        let mut found_from_outside = None;
+        // A seed that breaks no property breaks none that is seen from outside.
+        if let Some(found) = found.as_ref().filter(|_| !self.arguments.no_outside) {
+            let job = Job {
+                black_box: true,
+                ..job(bug, found.seed..self.arguments.seeds)
+            };
+            found_from_outside = failure(&self.records(&job)?);
+        }
+        Ok(Hunt {
+            bug: bug.clone(),
+            seeds_tried: records.len() as u64,
+            reached: self.reached(bug, &records)?,
+            reproduce: found
+                .as_ref()
+                .map(|found| reproduce(&bug.scenario, bug.lane, found.seed, Some(&bug.name))),
+            found,
+            found_from_outside,
+            smallest: None,
+        })
+    }
+
+    /// Shrinks the run that found a bug. A plan that also fails without the bug does not count.
+    pub fn smallest(&self, Hunt { bug, found, .. }: &Hunt) -> Result<Option<Shrunk>, XtaskError> {
+        let cause = found.as_ref().map(|found| Cause {
+            scenario: bug.scenario.clone(),
+            lane: bug.lane,
+            mutant: Some(bug.name.clone()),
+            source: Source::Seed(found.seed),
+        });
+        match cause.and_then(|cause| self.worker.shrink(&cause, SHRINK_SECONDS)) {
+            Some(shrunk) if self.worker.passes(&bug.scenario, &shrunk.plan)? => Ok(Some(shrunk)),
+            _ => Ok(None),
+        }
+    }
+
+    fn reached(&self, bug: &MutantInfo, records: &[SeedRecord]) -> Result<Option<u64>, XtaskError> {
+        for record in records {
+            if record.failure.is_some() || record.trace_hash != self.clean_hash(bug, record.seed)? {
+                return Ok(Some(record.seed));
+            }
+        }
+        Ok(None)
+    }
+
+    fn clean_hash(&self, bug: &MutantInfo, seed: u64) -> Result<String, XtaskError> {
+        let clean = || self.clean.lock().expect("no thread panics with it");
+        let key = (bug.scenario.clone(), bug.lane, seed);
+        if let Some(hash) = clean().get(&key) {
+            return Ok(hash.clone());
+        }
+        let job = Job {
+            mutant: None,
+            ..job(bug, seed..seed + 1)
+        };
+        let hash = self.records(&job)?.remove(0).trace_hash;
+        clean().insert(key, hash.clone());
+        Ok(hash)
+    }
+
+    fn records(&self, job: &Job) -> Result<Vec<SeedRecord>, XtaskError> {
+        let mut records = Vec::new();
+        self.worker.run(job, |record| records.push(record))?;
+        Ok(records)
+    }
+}
+
+fn job(bug: &MutantInfo, seeds: Range<u64>) -> Job {
+    Job {
+        scenario: bug.scenario.clone(),
+        lane: bug.lane,
+        seeds,
+        order: Order::Up,
+        mutant: Some(bug.name.clone()),
+        black_box: false,
+        after_failure: AfterFailure::Stop,
+    }
+}
+
+/// The failure that ended a job.
+fn failure(records: &[SeedRecord]) -> Option<Found> {
+    let last = records.last()?;
+    let failure = last.failure.clone()?;
+    Some(Found {
+        seed: last.seed,
+        property: failure.property,
+        message: failure.message,
+    })
+}

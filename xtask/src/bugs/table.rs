@@ -1,0 +1,123 @@
+//! The report of `cargo xtask bugs` as text.
+
+use super::{Found, Hunt, Report};
+use holdfast_reports::table::{Align, Table, grouped};
+use std::fmt;
+
+/// A column's heading and alignment, and its cell for a hunt. A column without any cell is left out.
+type Column = (&'static str, Align, fn(&Hunt) -> Option<String>);
+
+const COLUMNS: [Column; 13] = {
+    use Align::{Left, Right};
+    [
+        ("", Left, |h| Some(h.bug.id.clone())),
+        ("planted bug", Left, |h| Some(h.bug.name.clone())),
+        ("reached by seed", Right, |h| {
+            Some(h.reached.map_or("never".into(), |seed| seed.to_string()))
+        }),
+        ("found by seed", Right, |h| {
+            Some(
+                h.found
+                    .as_ref()
+                    .map_or("NOT FOUND".into(), |f| f.seed.to_string()),
+            )
+        }),
+        ("seeds tried", Right, |h| Some(grouped(h.seeds_tried))),
+        ("what broke", Left, |h| Some(h.found.as_ref()?.what_broke())),
+        ("from outside", Right, |h| {
+            Some(h.found_from_outside.as_ref()?.seed.to_string())
+        }),
+        ("what broke", Left, |h| {
+            Some(h.found_from_outside.as_ref()?.what_broke())
+        }),
+        ("faults", Right, |h| {
+            Some(h.smallest.as_ref()?.faults.1.to_string())
+        }),
+        ("nodes", Right, |h| {
+            Some(h.smallest.as_ref()?.struck_nodes.to_string())
+        }),
+        ("calls", Right, |h| {
+            Some(
+                h.smallest
+                    .as_ref()
+                    .filter(|s| s.calls.0 > 0)?
+                    .calls
+                    .1
+                    .to_string(),
+            )
+        }),
+        ("CPU s", Right, |h| {
+            Some(format!("{:.1}", h.smallest.as_ref()?.cpu_ms as f64 / 1e3))
+        }),
+        ("seen in", Left, |h| Some(cut(&h.bug.source, 30))),
+    ]
+};
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let has_cells = |(.., cell): &&Column| self.hunts.iter().any(|hunt| cell(hunt).is_some());
+        let columns: Vec<&Column> = COLUMNS.iter().filter(has_cells).collect();
+        let headings: Vec<_> = columns
+            .iter()
+            .map(|(heading, align, _)| (*heading, *align))
+            .collect();
+        let mut table = Table::new(&headings);
+        for hunt in &self.hunts {
+            let cells = columns
+                .iter()
+                .map(|(.., cell)| cell(hunt).unwrap_or_else(|| "-".into()));
+            table.row(cells.collect());
+        }
+        write!(f, "{table}")?;
+        for Hunt { bug, reached, .. } in self.hunts.iter().filter(|hunt| hunt.found.is_none()) {
+            writeln!(f, "NOT FOUND: {} {}: {}", bug.id, bug.name, bug.description)?;
+            match reached {
+                Some(seed) => writeln!(
+                    f,
+                    "  not checked: it changes the run of seed {seed}, and no property breaks"
+                )?,
+                None => writeln!(f, "  never reached: every run is the same as without it")?,
+            }
+        }
+        let verdict = if self.found == self.planted {
+            "PASSED"
+        } else {
+            "FAILED"
+        };
+        writeln!(
+            f,
+            "bugs: {verdict}, {} of {} found",
+            self.found, self.planted
+        )?;
+        if let Some(again) = self.hunts.iter().find_map(|hunt| hunt.reproduce.as_ref()) {
+            writeln!(f, "see one: {again}")?;
+        }
+        Ok(())
+    }
+}
+
+impl Found {
+    /// The property; for a panic, what it said.
+    fn what_broke(&self) -> String {
+        if self.property != "no-panic" {
+            return self.property.clone();
+        }
+        // Behind "the worker died" and the place of the panic comes its message.
+        let mut lines = self
+            .message
+            .lines()
+            .skip_while(|line| !line.contains("panicked at"));
+        let panic = lines.nth(1).or(self.message.lines().last()).unwrap_or("");
+        cut(&format!("panic: {panic}"), 36)
+    }
+}
+
+/// A text that is at most `longest` characters long.
+fn cut(text: &str, longest: usize) -> String {
+    if text.chars().count() <= longest {
+        return text.to_string();
+    }
+    let mut short: String = text.chars().take(longest - 1).collect();
+    short.push('…');
+    short
+}
