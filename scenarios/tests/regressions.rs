@@ -1,4 +1,5 @@
-//! Every plan in `regressions/` that is named after a planted bug finds it, and finds nothing where nothing is planted.
+//! Every plan in `regressions/` that is named after a planted bug finds it, and finds nothing where nothing is planted. All other plans
+//! there pass.
 //!
 //! Plans are kept as they were drawn, but for `applied-index-apart`: its moment is rare, so it has more power cuts. Each can also
 //! be given to `cargo xtask simulate --replay`. No plan says what befalls an overlay, or what comes after the last fault: such
@@ -106,4 +107,23 @@ fn each_plan_or_seed_finds_its_bug_and_nothing_else() {
             .collect()
     });
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn plans_of_mended_bugs_pass() {
+    let folder = std::fs::read_dir(file("seeds").with_file_name("")).expect("a folder");
+    for path in folder.map(|entry| entry.expect("a file").path()) {
+        if path == file("seeds") || mutants().iter().any(|planted| file(planted.name) == path) {
+            continue;
+        }
+        let plan = FaultPlan::load(&path).unwrap_or_else(|error| panic!("{error}"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
+        let output = command
+            .args(["run", &plan.scenario, "--replay"])
+            .arg(&path)
+            .output();
+        let record: SeedRecord =
+            serde_json::from_slice(&output.expect("the worker starts").stdout).expect("one record");
+        assert_eq!(record.failure, None, "{}", path.display());
+    }
 }

@@ -24,11 +24,16 @@ use holdfast_sim::plan::{FaultPlan, Menu, Recipe, Twist};
 pub struct RaftKv;
 
 const NAME: &str = "raft-kv";
+/// In the full lane, one in so many seeds has no faults.
+const CALM: u64 = 8;
 
 impl RaftKv {
     /// What befalls the replicas in a seed.
     pub fn plan(lane: Lane, seed: u64) -> FaultPlan {
-        FaultPlan::draw(seed, &menu(lane))
+        match lane == Lane::Full && seed % CALM == CALM - 1 {
+            true => calm(seed),
+            false => FaultPlan::draw(seed, &menu(lane)),
+        }
     }
 }
 
@@ -58,7 +63,7 @@ impl Scenario for RaftKv {
     }
 
     fn menu(&self, lane: Lane) -> Option<Menu> {
-        Some(menu(lane))
+        (lane == Lane::Fast).then(|| menu(lane))
     }
 
     fn run(&self, run: &Run) -> Outcome {
@@ -75,6 +80,13 @@ impl Scenario for RaftKv {
         outcome.record.cpu_ns = cpu_ns() - began;
         outcome
     }
+}
+
+/// The first seconds of a new cluster, without faults. Only then can a run demand an answer to every request.
+fn calm(seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
+    (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);
+    plan
 }
 
 /// What may befall the replicas.

@@ -48,7 +48,9 @@ impl<W: Workload> Cluster<W> {
     /// Schedules the next call of a client that is free: after a drawn pause, or as the plan says.
     pub(super) fn schedule_call(&mut self, client: u32, attempt: u64) {
         let at = match (self.calls.next(client), self.calls.are_planned()) {
-            (Some(next), _) if !self.quiescing => next.at_ns.max(self.now),
+            (Some(next), _) if !self.quiescing => {
+                next.at_ns.min(self.quiesces_at() + 1).max(self.now)
+            }
             // In the end it asks until it knows what it has to.
             (None, true) if !self.quiescing => self.quiesces_at() + 1,
             _ => self.lull_ends_at() + self.workload.pause(client),

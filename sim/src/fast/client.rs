@@ -95,8 +95,8 @@ impl<W: Workload> Client<W> {
     pub fn describe(&self) -> String {
         match &self.state {
             ClientState::Idle => "between calls".into(),
-            ClientState::Waiting(pending) => format!("about to try again: {:?}", pending.call),
-            ClientState::Asking(pending) => format!("asking: {:?}", pending.call),
+            ClientState::Waiting(pending) => format!("about to try again: {}", pending.call),
+            ClientState::Asking(pending) => format!("asking: {}", pending.call),
             ClientState::Finished => "finished".into(),
         }
     }
@@ -184,7 +184,7 @@ impl<W: Workload> Client<W> {
         pending.maybe_applied |= !definite;
         // Without a session a second attempt could apply the command a second time.
         let may_retry = !pending.maybe_applied || self.session.is_some();
-        if may_retry && pending.attempts_left > 0 {
+        if may_retry && rejection != Some(Rejection::TooLarge) && pending.attempts_left > 0 {
             self.state = ClientState::Waiting(pending);
             return Next::Retry;
         }

@@ -488,7 +488,7 @@ impl<W: Workload> Cluster<W> {
         }
         // An attempt that its client has given up may be answered with anything; this one may not.
         if let Reply::Nonsense(outcome) = &reply {
-            let message = format!("{:?} was answered with {outcome}", pending.call);
+            let message = format!("{} was answered with {outcome}", pending.call);
             return self.violate(Violation::new("session", message));
         }
         self.attempt_ended(client, Some(reply));

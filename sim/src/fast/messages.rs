@@ -173,7 +173,7 @@ impl<W: Workload> Cluster<W> {
         let applied = running.replica.state().applied();
         if matches!(outcome, Ok(None)) && applied < floor {
             let message = format!(
-                "{call:?} is answered from the state after entry {applied}; when it was asked, {floor} were committed"
+                "{call} is answered from the state after entry {applied}; when it was asked, {floor} were committed"
             );
             return self.violate(Violation::new("read-recency", message).at(node));
         }

@@ -13,6 +13,8 @@ use holdfast_replica::{Consistency, GroupCommand};
 
 /// How many election timeouts after the last fault a call must find a leader.
 const ELECTIONS: u64 = 5;
+/// How many calls are drawn at most to get one of the kind that a client still owes.
+const CLOSING_DRAWS: u32 = 100;
 
 /// The entity of [`Domain::Scenario`] that orders leadership to be handed over; clients are numbered from zero.
 const ADMINISTRATOR: u64 = 1 << 40;
@@ -60,15 +62,31 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    /// What `client` asks before it stops: until it has written and read, anything; then what its workload still has
-    /// to know. It goes from node to node, since one of those that stay unwell may answer and know nothing new.
+    /// The next call of a client that is about to stop: the write and the read that it still owes, then what its workload has to
+    /// know. It asks the healthy nodes in turn, since an outcast may be silent or know nothing new.
     pub(super) fn closing_call(&mut self, client: u32) -> Option<W::Call> {
+        let (nodes, last) = (self.setup.plan.nodes, self.clients[client as usize].node);
+        let mut turns = (1..=nodes).map(|step| (last + step) % nodes);
+        let next = turns.find(|node| self.is_in_core(*node));
         let state = &mut self.clients[client as usize];
-        state.node += 1;
-        match state.has_written && state.has_read {
-            true => self.workload.closing(client),
-            false => Some(self.workload.call(client)),
+        state.node = next.expect("outcasts are a minority");
+        if state.has_written && state.has_read {
+            return self.workload.closing(client);
         }
+        let mut call = self.workload.call(client);
+        for _ in 0..CLOSING_DRAWS {
+            let is_owed = match self.workload.is_command(&call) {
+                true => !state.has_written,
+                false => {
+                    !state.has_read && self.workload.consistency(&call) == Consistency::Linearizable
+                }
+            };
+            if is_owed {
+                break;
+            }
+            call = self.workload.call(client);
+        }
+        Some(call)
     }
 
     /// After the faults have stopped: in the core one leader and equal states, and every client got its answers.
@@ -90,7 +108,7 @@ impl<W: Workload> Cluster<W> {
             if !matches!(client.state, ClientState::Finished) {
                 let message = format!(
                     "client {} still waits for an answer long after the last fault: {}",
-                    client.id,
+                    client.id + 1,
                     client.describe()
                 );
                 return self.violate(Violation::new("liveness", message));

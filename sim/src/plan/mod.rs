@@ -222,6 +222,20 @@ impl FaultPlan {
         json
     }
 
+    /// The plan as JSON with one line for each field, fault and call.
+    pub fn to_short_json(&self) -> String {
+        let mut short = String::new();
+        for line in self.to_json().lines() {
+            match line {
+                "{" => short.push('{'),
+                "}" | "    {" | "  ]" | "  ]," => short.extend(["\n", line]),
+                _ if line.starts_with("  \"") => short.extend(["\n", line]),
+                _ => short.extend([" ", line.trim_start()]),
+            }
+        }
+        short + "\n"
+    }
+
     /// Reads a plan from JSON and checks it. `file` is what errors call it.
     pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
         let plan: FaultPlan =

@@ -543,6 +543,9 @@ mod tests {
             [7, 9]
         );
         assert!(small.horizon_ns < SECOND, "{small:?}");
+        let json = small.to_short_json();
+        assert!(json.lines().count() < 30, "{json}");
+        assert_eq!(FaultPlan::from_json("small", &json).ok(), Some(small));
         assert!(runs < 1_500, "{runs}");
     }
 

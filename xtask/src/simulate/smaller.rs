@@ -56,6 +56,8 @@ pub(super) fn smaller(
     let Some(mut drawn) = read_timeline(timeline.path())? else {
         return Ok(None);
     };
+    // As short as it came, since the page saves it again.
+    drawn.plan = shrunk.plan;
     if let Some(turn) = &shrunk.turn {
         drawn.events.push(turning(turn));
         drawn.events.sort_by_key(TimelineEvent::at);
@@ -82,6 +84,10 @@ impl fmt::Display for Smaller {
         for line in &self.story {
             writeln!(f, "  | {line}")?;
         }
-        write!(f, "  run that again: {}", self.reproduce)
+        writeln!(f, "  run that again: {}", self.reproduce)?;
+        write!(
+            f,
+            "  keep it: copy that plan to scenarios/regressions, and `cargo xtask test` runs it"
+        )
     }
 }

@@ -65,7 +65,7 @@ pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
             calls.len(),
             small.calls.as_ref().map_or(calls.len(), Vec::len),
         ),
-        plan: small.to_json(),
+        plan: small.to_short_json(),
         runs: runs.into_inner(),
     })
 }

@@ -220,14 +220,14 @@ async fn simulate(
     operator.await;
     let timeout = Duration::from_nanos(chosen.settings.raft.election_timeout);
     let settled = (world.horizon() + timeout * SETTLING).as_nanos() as u64;
-    let unanswered = match world.plan().faults.is_empty() {
+    let plan = world.plan();
+    let unanswered = match plan.faults.is_empty() && plan.network.loss == 0.0 {
         true => never_answered(&history),
         false => None,
     };
-    let has_recovered = world.plan().liveness_ns > 0;
-    if let Some(message) =
-        unanswered.or_else(|| unserved(&history, settled).filter(|_| has_recovered))
-    {
+    // Clients with planned calls may make none after the last fault. The judge does.
+    let all_ask = plan.liveness_ns > 0 && plan.calls.is_none();
+    if let Some(message) = unanswered.or_else(|| unserved(&history, settled).filter(|_| all_ask)) {
         world.fail("liveness", message, None);
     }
     let mut watches = Vec::new();

@@ -152,8 +152,7 @@ pub(super) async fn ask(
             }
             (drawn, pause) = (next.number, next.at_ns.saturating_sub(now));
         } else if planned.are_planned() {
-            // After the last fault, every client has to be served.
-            pause += plan.horizon_ns.saturating_sub(now);
+            break;
         }
         let made = PlannedCall {
             at_ns: now + pause,
