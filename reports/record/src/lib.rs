@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 mod portrait;
+pub mod text;
 pub mod worker;
 
 pub use portrait::{Moment, Portrait, PortraitNode, Walk, WalkStep};

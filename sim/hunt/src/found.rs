@@ -55,7 +55,7 @@ impl Found {
         let folder = folder.as_ref();
         std::fs::create_dir_all(folder)?;
         let plan = folder.join(self.file());
-        std::fs::write(&plan, self.plan.to_json())?;
+        std::fs::write(&plan, self.plan.to_short_json())?;
         std::fs::write(plan.with_extension("html"), self.page_in(folder))?;
         Ok(plan)
     }

@@ -27,6 +27,8 @@ const MAX_EVENTS: u64 = 20_000_000;
 const SHRINKING: Duration = Duration::from_secs(20);
 /// The time limit for finding the turning point.
 const TURNING: Duration = Duration::from_secs(10);
+/// The time between two lines of progress.
+const PROGRESS: Duration = Duration::from_secs(5);
 /// The environment variable with a plan to run instead of seeds.
 const PLAN: &str = "HOLDFAST_PLAN";
 
@@ -61,7 +63,16 @@ where
     let hunter = Hunter::new(scenario);
     let count = usize::try_from(seeds.end.saturating_sub(seeds.start)).unwrap_or(usize::MAX);
     let plan = |place: usize| FaultPlan::draw(seeds.start + place as u64, menu);
-    let (place, failure) = first(count, |place| hunter.broken(plan(place)))?;
+    let told = Mutex::new(now());
+    let (place, failure) = first(count, |place| {
+        if let Ok(mut told) = told.lock()
+            && now() >= *told + PROGRESS
+        {
+            *told = now();
+            eprintln!("{}: {place} of {count} seeds", menu.scenario);
+        }
+        hunter.broken(plan(place))
+    })?;
     let plan = plan(place);
     let smaller = hunter.smaller(&plan, &failure, &menu.node_counts);
     Some(hunter.found(&plan, smaller))
@@ -164,7 +175,7 @@ where
         let failure = record.failure.clone().expect("it breaks each time");
         let mut timeline = ended.timeline.expect("it was asked for");
         if let Some(turn) = self.turn(&smaller, &failure) {
-            timeline.events.push(turning(&turn));
+            timeline.events.insert(0, turning(&turn));
             timeline.events.sort_by_key(TimelineEvent::at);
         }
         Found {

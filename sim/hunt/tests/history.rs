@@ -152,7 +152,7 @@ fn what_is_no_history_is_refused_with_its_line() {
         ("{\"process\": 0}\n", "line 1: `type` is missing"),
         ("\n{\"process\": 0,, }\n", "line 2: column 15"),
         (
-            "{\"process\":0,\"type\":\"ok\",\"f\":\"read\"}",
+            "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1}",
             "ends a call that it has not made",
         ),
         (
@@ -220,4 +220,34 @@ fn one_old_answer_among_many_is_found() {
     let wrong = judged(&orderly(Some(15_001)));
     assert!(wrong.level < Some(Level::Strict), "{wrong}");
     assert!(wrong.why.len() < 10, "{wrong}");
+}
+
+#[test]
+fn names_times_keys_and_fractions_count() {
+    let operation = |fields: &str, time: u32| {
+        let event = |kind, time| format!("{{\"type\": \"{kind}\", \"time\": {time}, {fields}}}\n");
+        event("invoke", time) + &event("ok", time + 1)
+    };
+    let write = operation(
+        r#""process": "a", "f": "write", "key": "x", "value": 3"#,
+        10,
+    );
+    for (key, value, time, holds) in [
+        ("x", "null", 20, false),
+        ("x", "null", 0, true),
+        ("y", "null", 20, true),
+        ("x", "3.0", 20, true),
+    ] {
+        let fields = format!(r#""process": 0, "f": "read", "key": "{key}", "value": {value}"#);
+        let judgement = judged(&(write.clone() + &operation(&fields, time)));
+        assert_eq!(
+            judgement.level == Some(Level::Strict),
+            holds,
+            "{fields} at {time}"
+        );
+    }
+    let said = read(&write.replace("value", "val"))
+        .unwrap_err()
+        .to_string();
+    assert!(said.starts_with("line 1: `value` is missing"), "{said}");
 }

@@ -83,3 +83,10 @@ fn what_is_no_node_is_told() {
         "{chatty}"
     );
 }
+
+#[test]
+fn an_answer_of_the_wrong_type_fails() {
+    if let Some((said, has_passed)) = play(&["--workload=echo", "--log-stderr"], "parrot") {
+        assert!(!has_passed && said.contains("not with `echo_ok`"), "{said}");
+    }
+}

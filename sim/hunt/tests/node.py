@@ -1,6 +1,7 @@
 """A node of Maelstrom's protocol, for tests: it floods what is broadcast, and passes keys on to the service `lin-kv`.
 
 With the argument `forgetful` it sends each message once, whatever becomes of it; with `alone` it keeps keys for itself.
+With `parrot` it answers an echo with the wrong type.
 """
 import json
 import sys
@@ -56,6 +57,8 @@ for line in sys.stdin:
                 threading.Thread(target=tell_again, daemon=True).start()
         elif kind == "echo":
             answer = {"echo": body["echo"]}
+            if how == "parrot":
+                answer["type"] = "echo"
         elif kind in ("broadcast", "flood"):
             if kind == "flood":
                 send(source, {"type": "heard", "message": body["message"]})

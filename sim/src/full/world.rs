@@ -146,7 +146,10 @@ impl World {
     ) {
         let (number, first, clients) =
             self.with(|core| (core.nodes.len() as u32, core.plan.nodes, core.clients));
-        assert!(number >= first, "machines are created before clients");
+        assert!(
+            number >= first,
+            "the plan is for {first} machines, and {number} were created before the first client: see `Menu::node_counts`"
+        );
         assert!(
             number - first < clients,
             "the settings are for {clients} clients: `{name}` is one more"

@@ -5,7 +5,8 @@
     reason = "a tool reads the file that it is told to"
 )]
 
-use holdfast_hunt::history::{Level, judge, read};
+use holdfast_hunt::history::{Level, Outcome, judge, read};
+use holdfast_record::text::decode;
 use std::{io::Read, process::ExitCode};
 
 const USAGE: &str = "judge FILE [LEVEL]\n\nFILE has one event a line, in JSON or EDN; `-` is standard input. Levels: linearizable, sessions, \
@@ -43,30 +44,13 @@ fn run(file: Option<&str>, level: Option<&str>) -> Result<bool, String> {
     if operations.is_empty() {
         return Err(format!("{file}: no client asks for anything in it"));
     }
+    if operations.iter().all(|one| one.outcome != Outcome::Done) {
+        return Err(format!(
+            "{file}: no call ends with `ok`, so there is nothing to judge"
+        ));
+    }
     let judged = judge(&operations);
     let judgement = judged.map_err(|malformed| format!("{file}, {malformed}"))?;
     print!("{judgement}");
     Ok(judgement.level.is_some_and(|holds| holds >= level))
-}
-
-/// The text of a file in UTF-8, or in UTF-16 with a mark that says so.
-fn decode(bytes: Vec<u8>) -> Result<String, String> {
-    let wide = |order: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes[2..]
-            .chunks_exact(2)
-            .map(|pair| order([pair[0], pair[1]]))
-            .collect();
-        String::from_utf16(&units)
-            .map_err(|_| "which begins as UTF-16 and does not go on so".to_owned())
-    };
-    match &bytes[..] {
-        [0xff, 0xfe, ..] => return wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => return wide(u16::from_be_bytes),
-        _ => {}
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let good = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
-        format!("line {line}: not UTF-8")
-    })
 }

@@ -2,7 +2,7 @@
 //!
 //! A history is a text as Jepsen and Maelstrom write it, with one event a line: `{"process": 0, "type": "invoke", "f": "write",
 //! "value": 3}`, and later a line with `"type": "ok"`, `"fail"` (it has not happened) or `"info"` (nobody knows). EDN does, too.
-//! Lines stand in the order of time. See [`judge`] for what clients may do.
+//! Lines stand in the order of time, unless they have a `time`. See [`judge`] for what clients may do.
 
 mod edn;
 mod graph;

@@ -2,7 +2,7 @@
 
 use super::edn;
 use serde_json::{Value, value::RawValue};
-use std::{collections::BTreeMap, fmt};
+use std::{cmp::Ordering, collections::BTreeMap, fmt};
 
 /// A line that says nothing that can be judged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +60,8 @@ pub struct Operation {
     pub lines: (usize, Option<usize>),
 }
 
-/// Reads a history. Events of others than clients, as Jepsen's nemesis, are left out.
+/// Reads a history. Events of the process `nemesis` are left out, and other names get the next free numbers. If every event has a
+/// number in `time`, that decides their order. A `key` names the register.
 ///
 /// # Errors
 /// When a line cannot be understood, or a client answers what it was not asked.
@@ -68,10 +69,7 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut operations: Vec<Operation> = Vec::new();
     let mut open: BTreeMap<i64, usize> = BTreeMap::new();
-    for (time, (line, event)) in events(text)?.into_iter().enumerate() {
-        let Some(event) = Event::of(line, &event)? else {
-            continue;
-        };
+    for (time, (line, event)) in client_events(text)?.into_iter().enumerate() {
         let Some(outcome) = event.outcome else {
             if open.insert(event.process, operations.len()).is_some() {
                 let problem = format!(
@@ -118,6 +116,41 @@ pub fn read(text: &str) -> Result<Vec<Operation>, Malformed> {
         }
     }
     Ok(operations)
+}
+
+/// The events of clients with their lines, in the order of time.
+fn client_events(text: &str) -> Result<Vec<(usize, Event)>, Malformed> {
+    let all = events(text)?;
+    let numbers = all
+        .iter()
+        .filter_map(|(_, event)| field(event, "process")?.as_i64());
+    let free = numbers.max().map_or(0, |most| most.saturating_add(1));
+    let mut names = BTreeMap::new();
+    let mut number = |name: &str| {
+        let next = free.saturating_add(names.len() as i64);
+        *names.entry(name.to_owned()).or_insert(next)
+    };
+    let mut events = Vec::new();
+    for (line, event) in all {
+        events.extend(Event::of(line, &event, &mut number)?.map(|event| (line, event)));
+    }
+    if events.iter().all(|(_, event)| event.time.is_some()) {
+        events.sort_by(|(_, a), (_, b)| a.time.partial_cmp(&b.time).unwrap_or(Ordering::Equal));
+    }
+    Ok(events)
+}
+
+fn field<'a>(event: &'a Value, name: &str) -> Option<&'a Value> {
+    event.get(name).or_else(|| event.get(format!(":{name}")))
+}
+
+/// A value in which 3.0 is 3.
+fn plain(value: &Value) -> Value {
+    match (value, value.as_f64()) {
+        (Value::Array(items), _) => items.iter().map(plain).collect(),
+        (_, Some(number)) if number.fract() == 0.0 && number.abs() < 1e15 => (number as i64).into(),
+        _ => value.clone(),
+    }
 }
 
 /// Whether an answer can be one to a question: it says the same, but for what was read.
@@ -190,19 +223,24 @@ struct Event {
     process: i64,
     f: String,
     value: Value,
+    time: Option<f64>,
     /// `None`: it is a call.
     outcome: Option<Outcome>,
 }
 
 impl Event {
-    fn of(line: usize, event: &Value) -> Result<Option<Event>, Malformed> {
-        let Value::Object(fields) = event else {
+    fn of(
+        line: usize,
+        event: &Value,
+        number: &mut dyn FnMut(&str) -> i64,
+    ) -> Result<Option<Event>, Malformed> {
+        if !event.is_object() {
             return Err(Malformed::new(
                 line,
                 "an event is an object with `process`, `type` and `f`",
             ));
-        };
-        let field = |name: &str| fields.get(name).or_else(|| fields.get(&format!(":{name}")));
+        }
+        let field = |name: &str| field(event, name);
         let text = |name: &str| {
             let text = field(name).and_then(Value::as_str);
             text.map(|text| text.trim_start_matches(':').to_owned())
@@ -210,7 +248,10 @@ impl Event {
         };
         let process = match field("process") {
             Some(Value::Number(number)) if number.is_i64() => number.as_i64().unwrap_or(0),
-            Some(Value::String(_)) => return Ok(None),
+            Some(Value::String(name)) if name.trim_start_matches(':') == "nemesis" => {
+                return Ok(None);
+            }
+            Some(Value::String(name)) => number(name),
             _ => {
                 return Err(Malformed::new(
                     line,
@@ -228,10 +269,31 @@ impl Event {
                 return Err(Malformed::new(line, problem));
             }
         };
+        let f = text("f")?;
+        // A read has its value in the answer, all others in the call.
+        let has_value = outcome == (f == "read").then_some(Outcome::Done);
+        let value = match (field("value").map(plain), field("key")) {
+            (None, _) if has_value && ["read", "write", "cas", "txn"].contains(&f.as_str()) => {
+                return Err(Malformed::new(
+                    line,
+                    "`value` is missing; `null` stands for none",
+                ));
+            }
+            (value, Some(key))
+                if f != "txn"
+                    && (has_value
+                        || outcome.is_none()
+                        || value.as_ref().is_some_and(|v| !v.is_null())) =>
+            {
+                vec![plain(key), value.unwrap_or_default()].into()
+            }
+            (value, _) => value.unwrap_or_default(),
+        };
         Ok(Some(Event {
             process,
-            f: text("f")?,
-            value: field("value").cloned().unwrap_or(Value::Null),
+            f,
+            value,
+            time: field("time").and_then(Value::as_f64),
             outcome,
         }))
     }

@@ -44,9 +44,16 @@ fn run(mut arguments: impl Iterator<Item = String>) -> Result<Result<String, Str
             settings.arguments = arguments.by_ref().collect();
             break;
         }
-        let value = arguments
-            .next()
-            .ok_or_else(|| format!("{argument} needs a value\n{USAGE}"))?;
+        // Nodes always write to this program's standard error.
+        if argument == "--log-stderr" {
+            continue;
+        }
+        let (argument, value) = match argument.split_once('=') {
+            Some((flag, value)) => (flag.to_owned(), Some(value.to_owned())),
+            None => (argument, arguments.next()),
+        };
+        let value =
+            value.ok_or_else(|| format!("{argument} is not known, or needs a value\n{USAGE}"))?;
         let number = || {
             let number = value.parse::<f64>().ok().filter(|number| *number >= 0.0);
             number.ok_or_else(|| format!("{argument}: {value} is no number"))

@@ -203,7 +203,9 @@ impl Network {
                     }
                     Ok(Heard::End(node)) => return Err(self.ended(node)),
                     Err(_) => {
-                        return Err(format!("{silent} nodes do not answer `{kind}` within 10 s"));
+                        return Err(format!(
+                            "{silent} of the nodes gave no answer to `{kind}` within 10 s: is each line flushed, and has it `in_reply_to`?"
+                        ));
                     }
                 }
             }
@@ -408,6 +410,12 @@ impl Network {
         }
         let client = to - nodes;
         let waits = self.clients[client as usize].waits;
+        if message.body["in_reply_to"].is_null() {
+            return Err(format!(
+                "an answer of {} has no `in_reply_to`: {}",
+                message.src, message.body
+            ));
+        }
         // An answer to what the client has given up comes too late.
         let Some((_, place)) = waits.filter(|(number, _)| message.body["in_reply_to"] == *number)
         else {
@@ -426,7 +434,10 @@ impl Network {
                     message.src, message.body
                 ));
             }
-            _ => Answer::Done(message.body),
+            _ => {
+                check_answer(&operation.asked, &message)?;
+                Answer::Done(message.body)
+            }
         };
         if !matches!(operation.answer, Answer::Unknown) {
             operation.ended = Some(self.events);
@@ -474,6 +485,20 @@ impl Node {
         // One that has ended is found out by its silence.
         let _ = writeln!(self.input, "{line}");
     }
+}
+
+/// Checks that an answer has the type and the fields that its request asks for.
+fn check_answer(asked: &Value, Message { src, body, .. }: &Message) -> Result<(), String> {
+    let expected = format!("{}_ok", asked["type"].as_str().unwrap_or_default());
+    if body["type"] != *expected {
+        return Err(format!(
+            "{src} answers {asked} with {body}, and not with `{expected}`"
+        ));
+    }
+    if asked["type"] == "read" && asked.get("key").is_some() && body.get("value").is_none() {
+        return Err(format!("an answer of {src} has no `value`: {body}"));
+    }
+    Ok(())
 }
 
 pub fn node_name(node: u32) -> String {

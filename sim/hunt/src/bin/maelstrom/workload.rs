@@ -112,6 +112,14 @@ impl Workload {
         if done == 0 {
             return Err(format!("none of {} operations was done", operations.len()));
         }
+        let is_read = |one: &&Operation| one.asked["type"] == "read";
+        let mut reads = operations.iter().filter(is_read).peekable();
+        // Code 20 says that the key does not exist, which is an answer.
+        if reads.peek().is_some()
+            && !reads.any(|one| matches!(one.answer, Answer::Done(_) | Answer::Refused(20)))
+        {
+            return Err("no read was answered, so nothing can be judged".into());
+        }
         let said = match self {
             Workload::Echo => echoes(operations)?,
             Workload::UniqueIds => unique(operations)?,
