@@ -18,7 +18,7 @@ Examples:
   cargo xtask chaos raft-kv --time 5m
   cargo xtask chaos --nodes 5 --seed 7
 
-Needs `ip` (iproute2) and `unshare` (util-linux), and a system that lets its users make namespaces.")]
+Needs `ip` (iproute2), `setpriv` and `unshare` (util-linux), and a system that lets its users make namespaces.")]
 pub struct Arguments {
     /// What runs
     #[arg(default_value = "raft-kv", value_parser = ["raft-kv"])]
@@ -29,7 +29,7 @@ pub struct Arguments {
     /// How many nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     pub nodes: u64,
-    /// Decides which faults come
+    /// Draws faults and calls. Runs still differ, since faults follow the leader, in real time
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
 }
@@ -62,7 +62,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         _ => {}
     }
-    let mut command = Command::new("unshare");
+    // The first process of a namespace ignores Ctrl+C. So all of it is killed when this process ends, however it does.
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL", "unshare"]);
     if !rustix::process::geteuid().is_root() {
         command.args(["--user", "--map-root-user"]);
     }
@@ -77,7 +79,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .args(["--nodes", &arguments.nodes.to_string()])
         .args(["--seed", &arguments.seed.to_string()])
         .status()
-        .map_err(XtaskError::io("start `unshare` (Debian: util-linux)"))?;
+        .map_err(XtaskError::io("start `setpriv` (Debian: util-linux)"))?;
     match status.code() {
         Some(0) => Ok(Verdict::Passed),
         Some(1) => Ok(Verdict::Failed),
