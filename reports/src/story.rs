@@ -10,6 +10,21 @@ const LONGEST: usize = 300;
 /// The delay from which a message counts as late, in nanoseconds.
 const LATE_NS: u64 = 50_000_000;
 
+/// The beginnings of the notes that belong to a story.
+const NOTES: [&str; 7] = [
+    "the power cut",
+    HANDOVER,
+    ORDERED,
+    "commits new members",
+    "installed a snapshot",
+    "is upgraded",
+    "shut node",
+];
+const HANDOVER: &str = "hands leadership";
+const ORDERED: &str = "was told to campaign";
+/// How many lines stay of a row of changes of the leader.
+const LEADER_LINES: usize = 6;
+
 /// The beginning of the note at a run's turning point.
 const TURN: &str = "from here on it cannot be avoided";
 
@@ -68,7 +83,8 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
     }
     lines.sort_by_key(|(at, ..)| *at);
     let end = end.map_or(u64::MAX, |end| timeline.events[end].at());
-    let in_time = lines.into_iter().filter(|(at, ..)| *at <= end);
+    lines.retain(|(at, ..)| *at <= end);
+    let in_time = fold_leaders(&lines).into_iter();
     let mut told: Vec<(bool, String)> = in_time
         .map(|(at, is_message, sentence)| {
             (
@@ -95,6 +111,28 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
         );
     }
     told
+}
+
+/// Keeps only the last lines of a long row of changes of the leader.
+fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
+    let is_change = |line: &str| {
+        [" leads (term", HANDOVER, ORDERED]
+            .iter()
+            .any(|words| line.contains(words))
+    };
+    let mut folded = Vec::new();
+    for row in lines.chunk_by(|a, b| is_change(&a.2) && is_change(&b.2)) {
+        let (early, last) = row.split_at(row.len().saturating_sub(LEADER_LINES));
+        folded.extend(early.first().map(|(at, ..)| {
+            (
+                *at,
+                false,
+                "leaders change, and nothing else happens".into(),
+            )
+        }));
+        folded.extend_from_slice(last);
+    }
+    folded
 }
 
 /// Describes one event. Returns `None` for details, which the page draws.
@@ -130,7 +168,9 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
             ),
             None => format!("{}: {label}, without an answer", name(*lane)),
         },
-        TimelineEvent::Note { lane, label, .. } if label.starts_with("the power cut") => {
+        TimelineEvent::Note { lane, label, .. }
+            if NOTES.iter().any(|note| label.starts_with(note)) =>
+        {
             format!("{}: {label}", name(*lane))
         }
         TimelineEvent::Note { label, .. } if label.starts_with(TURN) => label.clone(),
@@ -174,7 +214,8 @@ fn happens(fault: &str, detail: &str, lasts: Option<f64>) -> String {
         .unwrap_or_default();
     match fault {
         "kill" => format!("{detail}: killed, and down{lasts}"),
-        "power_cut" => format!("{detail}: without power{lasts}"),
+        "power_cut" => format!("{detail}: without power{lasts}, at once or at a disk operation"),
+        "lose_disk" => format!("{detail}, and is down{lasts}"),
         "pause" => format!("{detail}: frozen{lasts}"),
         "partition" | "bridge" | "isolate" => format!("the network is cut{lasts}: {detail}"),
         "sync_error" => format!("{detail}: the next sync fails"),
@@ -236,10 +277,15 @@ mod tests {
             [
                 "   0.100 s  node 1 leads (term 1)",
                 "   0.150 s  client 1: put key 1, without an answer",
-                "   0.200 s  node 2: without power for 0.500 s",
+                "   0.200 s  node 2: without power for 0.500 s, at once or at a disk operation",
                 "   0.900 s  durable-promise breaks on node 2: its vote is gone",
             ]
         );
+        let elections = Timeline {
+            events: vec![timeline.events[0].clone(); 20],
+            ..timeline.clone()
+        };
+        assert_eq!(story(&elections).len(), LEADER_LINES + 1);
         let long = Timeline {
             events: timeline.events[..4]
                 .iter()

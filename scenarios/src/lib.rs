@@ -153,6 +153,11 @@ pub trait Scenario: Sync {
         None
     }
 
+    /// How many clients there are for a plan's calls to name.
+    fn planned_clients(&self, _lane: Lane, _plan: &FaultPlan) -> u32 {
+        0
+    }
+
     /// Makes a run. In the full lane a process makes one run only.
     fn run(&self, run: &Run) -> Outcome;
 }

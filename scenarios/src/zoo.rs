@@ -212,16 +212,16 @@ pub const MUTANTS: &[Planted] = {
             "H2" "commit-hint-ahead-of-disk" "holdfast-raft" Replica(Mutant::Raft(R::CommitHintAheadOfDisk)),
                 "this project, before its first release",
                 "the commit index written with the vote is ahead of the log on disk: a torn tail passes for damage";
-            "M1" "empty-disk-votes" "holdfast-raft" Replica(Mutant::Raft(R::EmptyDiskVotes)),
+            "M21" "empty-disk-votes" "holdfast-raft" Replica(Mutant::Raft(R::EmptyDiskVotes)),
                 "etcd-io/etcd, --initial-cluster-state new on a member that had data; this project, found by an operator",
                 "a replica that has lost its disk votes as if it had never voted";
-            "M2" "admitted-at-once" "holdfast-raft" Replica(Mutant::Raft(R::AdmittedAtOnce)),
+            "M22" "admitted-at-once" "holdfast-raft" Replica(Mutant::Raft(R::AdmittedAtOnce)),
                 "Viewstamped Replication Revisited, section 4.3: recovery before the log is whole",
                 "a replica that has lost its disk is admitted before others have all that it had acknowledged";
-            "M3" "changes-overlap" "holdfast-raft" Replica(Mutant::Raft(R::ChangesOverlap)),
+            "M23" "changes-overlap" "holdfast-raft" Replica(Mutant::Raft(R::ChangesOverlap)),
                 "Ongaro, raft-dev 2015: bug in single-server membership changes",
                 "a change of the group begins before the one before is applied";
-            "M4" "change-forgotten" "holdfast-raft" Replica(Mutant::Raft(R::ChangeForgotten)),
+            "M24" "change-forgotten" "holdfast-raft" Replica(Mutant::Raft(R::ChangeForgotten)),
                 "this project, found by this simulator",
                 "a replica that starts again goes by a group that was left for certain";
             "M5" "founders-in-snapshot" "holdfast-replica" Replica(Mutant::FoundersInSnapshot),

@@ -139,3 +139,22 @@ fn varied_plans_reach_states_that_their_seeds_did_not() {
             .is_some()
     );
 }
+
+#[test]
+fn a_plan_that_names_a_missing_client_is_refused() {
+    let mut plan = FaultPlan::quiet("raft-kv", 1, 3, 1_000_000_000);
+    plan.calls = Some(vec![holdfast_record::PlannedCall {
+        at_ns: 0,
+        client: 99,
+        number: 0,
+    }]);
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, plan.to_json()).expect("it is written");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_seeds"));
+    let output = command
+        .args(["run", "raft-kv", "--replay"])
+        .arg(file.path())
+        .output();
+    let said = output.expect("the worker starts").stderr;
+    assert!(String::from_utf8_lossy(&said).contains("calls[0].client: client 99"));
+}

@@ -127,3 +127,14 @@ fn plans_of_mended_bugs_pass() {
         assert_eq!(record.failure, None, "{}", path.display());
     }
 }
+
+#[test]
+fn no_two_planted_bugs_share_a_name_or_a_number() {
+    let mut seen = std::collections::BTreeSet::new();
+    for word in mutants()
+        .iter()
+        .flat_map(|planted| [planted.name, planted.id])
+    {
+        assert!(seen.insert(word), "{word}");
+    }
+}

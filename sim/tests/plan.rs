@@ -77,7 +77,7 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
             Box::new(|p| p.faults[1].at_ns = 5),
         ),
         (
-            "faults[1].at_ns: 10000000000 is not in the safety phase",
+            "faults[1].at_ns: 10000000000 is not in the safety phase, which ends at horizon_ns",
             Box::new(|p| p.faults[1].at_ns = 10 * SECOND),
         ),
         (
@@ -104,7 +104,11 @@ fn a_bad_plan_is_refused_with_the_field_and_the_reason() {
         ),
     ];
     for (expected, change) in cases {
-        assert_eq!(complaint(change), format!("p.json: {expected}"));
+        let said = complaint(change);
+        assert!(
+            said.starts_with(&format!("p.json: {expected} (line ")),
+            "{said}"
+        );
     }
 }
 
@@ -213,4 +217,38 @@ fn a_bridge_stands_beside_its_side_and_separates_somebody() {
         }
     }
     assert!(seen > 300, "{seen}");
+}
+
+#[test]
+fn a_mistake_is_told_with_line_and_field() {
+    let json = quiet().to_json();
+    let line = json
+        .lines()
+        .position(|line| line.contains("\"loss\""))
+        .expect("it is there")
+        + 1;
+    for (wrong, place) in [
+        ("7", format!("(line {line})")),
+        ("[]", format!("p.json:{line}:")),
+    ] {
+        let json = json.replace("\"loss\": 0.0", &format!("\"loss\": {wrong}"));
+        let said = FaultPlan::from_json("p.json", &json)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            said.contains("network.loss: ") && said.contains(&place),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_plan_is_read_as_editors_save_it() {
+    let text = format!("\u{feff}{}", quiet().to_json().replace('\n', "\r\n"));
+    let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for bytes in [text.as_bytes(), &wide] {
+        let mut file = tempfile::NamedTempFile::new().expect("a file");
+        std::io::Write::write_all(&mut file, bytes).expect("it is written");
+        assert_eq!(FaultPlan::load(file.path()).expect("a plan"), quiet());
+    }
 }

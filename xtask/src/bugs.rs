@@ -20,7 +20,7 @@ use std::path::Path;
 /// that are seen from outside: in what clients were told, in what replicas applied, in silence. A seed that kills its
 /// worker has found the bug, too. Fails (exit code 1) if one is not found by any property.
 ///
-/// A seed has reached a bug if its trace differs from the one without the bug. A bug that is never reached needs other faults or
+/// A seed has reached a bug if its trace differs from the one without the bug. A bug that is never reached needs more seeds, or other faults or
 /// requests; one that is reached and not found may need another check.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Arguments {

@@ -198,6 +198,9 @@ impl Worker {
         let (status, last_words) = process.finish();
         match record {
             Some(line) => parse(&command, &line),
+            None if !died(status) => Err(XtaskError::Usage(
+                last_words.trim_start_matches("seeds: ").into(),
+            )),
             // Whose seed and lane it was only the plan knows, and that is the worker's to read.
             None => Err(broken(&command, format!("died, {status}:\n{last_words}"))),
         }

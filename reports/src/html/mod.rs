@@ -154,7 +154,7 @@ fn side_by_side(rows: &[Vec<String>]) -> String {
 /// The run in sentences, if there are few.
 fn told(timeline: &Timeline) -> String {
     let story = story::story(timeline);
-    match story.len() <= story::SENTENCES {
+    match (1..=story::SENTENCES).contains(&story.len()) {
         true => format!(
             "<p>What happened:</p><pre>{}</pre>",
             escape(&story.join("\n"))
@@ -243,7 +243,7 @@ fn faults(record: &SeedRecord) -> u64 {
     let of_plan = record
         .faults
         .iter()
-        .filter(|(kind, _)| !kind.starts_with("packet_"));
+        .filter(|(kind, _)| !kind.starts_with("packet"));
     of_plan.map(|(_, count)| count).sum()
 }
 

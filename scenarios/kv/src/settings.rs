@@ -151,6 +151,9 @@ fn with_twists(mut chosen: Chosen, plan: &FaultPlan) -> Chosen {
         // With tiny queues, requests that wait so long would keep all others out after the last fault.
         chosen.settings.request_timeout = 10_000 * MS;
     }
+    if plan.has(Twist::NoHandovers) {
+        chosen.transfers_every = None;
+    }
     if plan.has(Twist::ShortValues) {
         chosen.lengths.share = 0.0;
     }

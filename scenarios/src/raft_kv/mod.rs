@@ -66,6 +66,13 @@ impl Scenario for RaftKv {
         (lane == Lane::Fast).then(|| menu(lane))
     }
 
+    fn planned_clients(&self, lane: Lane, plan: &FaultPlan) -> u32 {
+        match lane {
+            Lane::Fast => settings::choose(plan, None).clients,
+            Lane::Full => full::CLIENTS,
+        }
+    }
+
     fn run(&self, run: &Run) -> Outcome {
         let began = cpu_ns();
         let mut plan = match &run.source {
@@ -73,6 +80,10 @@ impl Scenario for RaftKv {
             Source::Plan(plan) => plan.clone(),
         };
         plan.lane = run.lane;
+        // Whole nodes are judged by asking them, so they always get time to recover.
+        if run.lane == Lane::Full && plan.liveness_ns == 0 {
+            plan.liveness_ns = menu(Lane::Full).liveness_ns;
+        }
         let mut outcome = match run.lane {
             Lane::Fast => in_fast_lane(plan, run),
             Lane::Full => full::run(plan, run),

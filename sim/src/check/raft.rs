@@ -76,11 +76,12 @@ impl RaftChecker {
             let (index, expected) = (at as Index + 1, self.applied[at].term);
             let found = term_at(index);
             if found != Some(expected) {
+                let found = found.map_or("none".into(), |term| format!("one of term {term}"));
                 return Err(Violation::new(
                     "leader-completeness",
                     format!(
                         "node {node} leads in term {term} without the committed entry {index} of term {expected}; \
-                         it has {found:?} there"
+                         it has {found} there"
                     ),
                 )
                 .at(node as u32 - 1));

@@ -68,10 +68,10 @@ impl fmt::Display for CutCounts {
             .map(|(count, what)| format!("{count} {what}"))
             .collect();
         match words.is_empty() {
-            true => f.write_str("the power cut took nothing"),
+            true => f.write_str("the power cut comes; the disk keeps all that had reached it"),
             false => write!(
                 f,
-                "the power cut took what was not synced: {}",
+                "the power cut comes, and takes what was not synced: {}",
                 words.join(", ")
             ),
         }

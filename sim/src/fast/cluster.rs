@@ -3,7 +3,6 @@ use super::{
     faults::Struck,
     node::Node,
     spoilers::Spoilers,
-    words,
     workload::{Operation, Workload},
 };
 use crate::{
@@ -16,7 +15,7 @@ use crate::{
     trace::{Trace, content_hash},
 };
 use holdfast_record::TimelineEvent;
-use holdfast_replica::{Event as ReplicaEvent, Message, Settings, State};
+use holdfast_replica::{Message, Settings, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a world is made of.
@@ -356,8 +355,9 @@ impl<W: Workload> Cluster<W> {
                 self.check_liveness();
             }
         }
-        self.history
-            .extend(self.clients.iter().filter_map(Client::unfinished));
+        for operation in Vec::from_iter(self.clients.iter().filter_map(Client::unfinished)) {
+            self.remember(operation);
+        }
         self.sum_up();
     }
 
@@ -534,24 +534,32 @@ impl<W: Workload> Cluster<W> {
                     content_hash(&operation.call),
                     content_hash(&answer),
                 );
-                self.trace.timeline(|t| {
-                    let answer = operation.returned.as_ref().map(|(_, answer)| answer);
-                    let answer = answer.map(|a| format!(" -> {a}")).unwrap_or_default();
-                    t.push(TimelineEvent::Operation {
-                        at: operation.called,
-                        until: operation.returned.as_ref().map(|(at, _)| *at),
-                        lane,
-                        label: format!("{}{answer}", operation.call),
-                    });
-                });
                 if let Some((_, answer)) = &operation.returned {
                     let checked = self.workload.check_answer(client, &operation.call, answer);
                     self.check(checked);
                 }
-                self.history.push(operation);
+                self.remember(operation);
             }
         }
         self.schedule_call(client, attempt);
+    }
+
+    /// Adds an operation to the history and to the timeline.
+    fn remember(&mut self, operation: Operation<W::Call, W::Answer>) {
+        let lane = self.setup.plan.nodes + operation.client;
+        self.trace.timeline(|t| {
+            let answer = operation
+                .returned
+                .as_ref()
+                .map(|(_, answer)| format!(" -> {answer}"));
+            t.push(TimelineEvent::Operation {
+                at: operation.called,
+                until: operation.returned.as_ref().map(|(at, _)| *at),
+                lane,
+                label: format!("{}{}", operation.call, answer.unwrap_or_default()),
+            });
+        });
+        self.history.push(operation);
     }
 
     /// Whether some client waits for the outcome of a command.
@@ -570,10 +578,11 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    pub(super) fn note_event(&mut self, node: u32, event: ReplicaEvent) {
+    /// Adds a note to the timeline, if there is one and `label` has something to say.
+    pub(super) fn note(&mut self, node: u32, label: impl FnOnce() -> Option<String>) {
         let at = self.now;
         self.trace.timeline(|t| {
-            if let Some(label) = words::event(&event) {
+            if let Some(label) = label() {
                 t.push(TimelineEvent::Note {
                     at,
                     lane: node,

@@ -339,7 +339,7 @@ impl<W: Workload> Cluster<W> {
             ReplicaEvent::DuplicateSuppressed { .. } => self.mark("duplicate-suppressed"),
             ReplicaEvent::Raft(event) => self.raft_event(node, event),
         }
-        self.note_event(node, event);
+        self.note(node, || super::words::event(&event));
     }
 
     fn raft_event(&mut self, node: u32, event: holdfast_raft::Event) {
@@ -417,10 +417,11 @@ impl<W: Workload> Cluster<W> {
         let term = raft.term();
         let entries = || raft.entries(from, index);
         let mut checked = self.checker.apply(u64::from(node) + 1, term, entries());
-        let mut has_grown = false;
+        let (mut has_grown, mut changed) = (false, None);
         for entry in entries() {
             if entry.index == self.reference.applied() + 1 {
-                if GroupChange::of(entry).is_some() {
+                if let Some(change) = GroupChange::of(entry) {
+                    changed = Some(change.configuration);
                     self.regrouped = self.now;
                 }
                 if let Applied::Here(_, Outcome::Applied(outcome)) = self.reference.apply(entry) {
@@ -429,6 +430,12 @@ impl<W: Workload> Cluster<W> {
                 has_grown = true;
             }
         }
+        self.note(node, || {
+            Some(format!(
+                "commits new members: {}",
+                super::words::members(&changed?)
+            ))
+        });
         if has_grown {
             self.workload.committed(self.reference.machine());
         }

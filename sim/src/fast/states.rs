@@ -58,6 +58,7 @@ impl<W: Workload> Cluster<W> {
             "committed",
             "applied",
             "log",
+            "members",
             "on its disk",
         ];
         let mut rows = vec![headings.map(String::from).to_vec()];
@@ -75,7 +76,7 @@ fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
     let mut row = vec![format!("node {number}")];
     row.extend(
         match node.running.as_ref().map(|running| running.replica.raft()) {
-            None => ["down", "", "", "", "", ""].map(String::from),
+            None => ["down", "", "", "", "", "", ""].map(String::from),
             Some(raft) => [
                 super::words::role(raft.role()).into(),
                 raft.term().to_string(),
@@ -83,6 +84,7 @@ fn row<W: Workload>(number: u32, node: &Node<W>) -> Vec<String> {
                 raft.commit().to_string(),
                 raft.applied().to_string(),
                 log(raft),
+                super::words::members(raft.configuration()),
             ],
         },
     );

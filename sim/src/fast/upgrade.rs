@@ -43,6 +43,7 @@ impl<W: Workload> Cluster<W> {
         let at = self.now + RESTART_NS;
         self.heap.push(at, Event::Restart { node });
         self.mark("upgraded");
+        self.note(node, || Some("is upgraded from version 1".into()));
     }
 
     /// Two nodes have met: those that run today's program know of each other that they support changes of the group.

@@ -105,3 +105,17 @@ pub(super) fn role(role: holdfast_raft::Role) -> &'static str {
         Role::Leader => "leader",
     }
 }
+
+/// The voters of a group, and its other members.
+pub(super) fn members(group: &holdfast_raft::Configuration) -> String {
+    let [voters, before] = group.halves();
+    let mut learners = group.members();
+    learners.retain(|id| !group.is_voter(*id));
+    let parts = [
+        ("voters", voters),
+        ("jointly with", before),
+        ("learners", &learners[..]),
+    ];
+    let parts = parts.iter().filter(|(_, ids)| !ids.is_empty());
+    Vec::from_iter(parts.map(|(what, ids)| format!("{what} {ids:?}"))).join(", ")
+}

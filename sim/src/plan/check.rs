@@ -18,6 +18,8 @@ pub const MAX_RUN_NS: u64 = 30 * 24 * 3_600 * 1_000_000_000;
 const MAX_DELAY_NS: u64 = 60_000_000_000;
 /// The latest duplicate, nanoseconds.
 const MAX_DUPLICATE_NS: u64 = 3_600_000_000_000;
+/// The highest number of a call: all before it have to be drawn.
+const MAX_CALL: u32 = 200_000;
 /// The slowest a disk gets.
 const MAX_FACTOR: u32 = 10_000;
 /// The largest step or offset of a wall clock: a year, nanoseconds.
@@ -59,9 +61,12 @@ pub enum PlanError {
 }
 
 impl PlanError {
-    pub(super) fn malformed(file: &str, error: &serde_json::Error) -> Self {
+    pub(super) fn malformed(file: &str, field: &str, error: &serde_json::Error) -> Self {
         let (line, column) = (error.line(), error.column());
-        let problem = error.to_string();
+        let problem = match field.trim_matches(['.', '?']) {
+            "" => error.to_string(),
+            field => format!("{field}: {error}"),
+        };
         let position = format!(" at line {line} column {column}");
         PlanError::Malformed {
             file: file.to_owned(),
@@ -162,6 +167,7 @@ impl FaultPlan {
             let field = |name| format!("calls[{place}].{name}");
             within(call.at_ns, latest, end, field("at_ns"))?;
             latest = call.at_ns;
+            within(call.number, 0, MAX_CALL, field("number"))?;
             let before = numbers.insert(call.client, call.number);
             demand(
                 before.is_none_or(|before| before < call.number),
@@ -230,7 +236,10 @@ impl FaultPlan {
             demand(
                 fault.at_ns < self.horizon_ns,
                 field("at_ns"),
-                format!("{} is not in the safety phase", fault.at_ns),
+                format!(
+                    "{} is not in the safety phase, which ends at horizon_ns",
+                    fault.at_ns
+                ),
             )?;
             if let Some(until) = fault.until_ns {
                 demand(

@@ -10,6 +10,7 @@ mod draw;
 mod fault;
 mod menu;
 mod profile;
+mod read;
 mod recipe;
 mod shrink;
 mod turn;
@@ -28,7 +29,6 @@ pub use twist::Twist;
 use crate::clock::ClockProfile;
 use holdfast_record::{Lane, PlannedCall};
 use serde::{Deserialize, Serialize};
-use std::path::Path;
 
 /// The version of the format that this build reads and writes.
 pub const PLAN_VERSION: u32 = 1;
@@ -228,38 +228,12 @@ impl FaultPlan {
         for line in self.to_json().lines() {
             match line {
                 "{" => short.push('{'),
-                "}" | "    {" | "  ]" | "  ]," => short.extend(["\n", line]),
+                "  ]" | "  ]," if short.ends_with('}') => short.extend(["\n", line]),
+                "}" | "    {" => short.extend(["\n", line]),
                 _ if line.starts_with("  \"") => short.extend(["\n", line]),
                 _ => short.extend([" ", line.trim_start()]),
             }
         }
         short + "\n"
-    }
-
-    /// Reads a plan from JSON and checks it. `file` is what errors call it.
-    pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
-        let plan: FaultPlan =
-            serde_json::from_str(json).map_err(|error| PlanError::malformed(file, &error))?;
-        match plan.check() {
-            Ok(()) => Ok(plan),
-            Err((field, problem)) => Err(PlanError::Invalid {
-                file: file.to_owned(),
-                field,
-                problem,
-            }),
-        }
-    }
-
-    /// Reads a plan from a file and checks it.
-    #[allow(
-        clippy::disallowed_methods,
-        reason = "plans are read before anything is simulated"
-    )]
-    pub fn load(path: &Path) -> Result<Self, PlanError> {
-        let file = path.display().to_string();
-        match std::fs::read_to_string(path) {
-            Ok(json) => FaultPlan::from_json(&file, &json),
-            Err(source) => Err(PlanError::Unreadable { file, source }),
-        }
     }
 }

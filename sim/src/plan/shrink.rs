@@ -37,6 +37,8 @@ const EFFORTS: [Effort; 5] = [
 ];
 /// How long a run goes on after its failure while it is shrunk, since a smaller one may fail a little later; nanoseconds.
 const SLACK_NS: u64 = 2_000_000_000;
+/// Faults are not made shorter than this, which stories would tell as no time; nanoseconds.
+const SHORTEST_NS: u64 = 1_000_000;
 /// Pauses that are longer than this are shortened, nanoseconds.
 const PAUSE_NS: u64 = 50_000_000;
 /// Times are rounded to the coarsest of these that leaves the failure as it is, nanoseconds.
@@ -75,11 +77,7 @@ pub fn shrink(
         );
     }
     story.end_early(SLACK_NS);
-    if story.plan.calls.is_some() && !story.plan.has(Twist::ShortValues) {
-        let mut plan = story.plan.clone();
-        plan.twists.push(Twist::ShortValues);
-        story.attempt(vec![plan]);
-    }
+    story.simplify_twists(1);
     for effort in EFFORTS {
         // So that few calls reach a limit, if one matters.
         story.attempt_with(
@@ -128,7 +126,7 @@ impl Story<'_, '_> {
             self.leave_out_faults(effort);
             self.leave_out_nodes(effort.courses);
             self.mend_surroundings();
-            self.leave_out_twists();
+            self.simplify_twists(effort.courses);
             self.end_early(SLACK_NS);
             // Tight times leave little room for other luck, so they come last.
             if !self.is_long() {
@@ -257,7 +255,14 @@ impl Story<'_, '_> {
         }
     }
 
-    fn leave_out_twists(&mut self) {
+    fn simplify_twists(&mut self, courses: u32) {
+        for twist in [Twist::ShortValues, Twist::NoHandovers] {
+            if self.plan.calls.is_some() && !self.plan.has(twist) {
+                let mut plan = self.plan.clone();
+                plan.twists.push(twist);
+                self.attempt_with(courses.max(2), vec![plan]);
+            }
+        }
         for twist in [Twist::TinyLimits, Twist::LongWaits, Twist::OddRequests] {
             let mut plan = self.plan.clone();
             plan.twists.retain(|other| *other != twist);
@@ -322,7 +327,7 @@ impl Story<'_, '_> {
                 fault.until_ns = fault
                     .kind
                     .lasts()
-                    .then_some(fault.at_ns + (lasts / part).max(1));
+                    .then_some(fault.at_ns + (lasts / part).max(lasts.min(SHORTEST_NS)));
                 plan
             };
             let plans = [16, 4, 2].map(shorter);

@@ -14,4 +14,6 @@ pub enum Twist {
     LongWaits,
     /// No value is longer than a few bytes. Shrinking tries this.
     ShortValues,
+    /// No operator hands leadership over. Shrinking tries this.
+    NoHandovers,
 }

@@ -34,11 +34,10 @@ pub fn strike(strike: &Strike, name: impl Fn(u32) -> String) -> String {
             Disturbance::OneWay { from, to } => {
                 format!("nothing gets from {} to {}", names(from), names(to))
             }
-            Disturbance::Hold { from, to, until } => format!(
-                "what {} sends to {} waits until {:.3} s",
+            Disturbance::Hold { from, to, .. } => format!(
+                "messages from {} to {} are held back",
                 names(from),
-                names(to),
-                *until as f64 / 1e9
+                names(to)
             ),
             Disturbance::Loss {
                 from,

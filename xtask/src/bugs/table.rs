@@ -33,7 +33,7 @@ const COLUMNS: [Column; 13] = {
         ("faults", Right, |h| {
             Some(h.smallest.as_ref()?.faults.1.to_string())
         }),
-        ("nodes", Right, |h| {
+        ("nodes struck", Right, |h| {
             Some(h.smallest.as_ref()?.struck_nodes.to_string())
         }),
         ("calls", Right, |h| {
@@ -74,9 +74,12 @@ impl fmt::Display for Report {
             match reached {
                 Some(seed) => writeln!(
                     f,
-                    "  not checked: it changes the run of seed {seed}, and no property breaks"
+                    "  not checked: it changes the run of seed {seed}, and no property breaks in these seeds"
                 )?,
-                None => writeln!(f, "  never reached: every run is the same as without it")?,
+                None => writeln!(
+                    f,
+                    "  never reached: every run is the same as without it; try more --seeds"
+                )?,
             }
         }
         let verdict = if self.found == self.planted {

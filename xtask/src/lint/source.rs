@@ -78,7 +78,7 @@ const LIFTED: [(&str, &str); 15] = [
     // Stands in for the system call that asks the kernel for entropy.
     ("sim/src/full/entropy.rs", "getrandom"),
     // Reads a plan for `--replay`, before anything is simulated.
-    ("sim/src/plan/mod.rs", "std::fs"),
+    ("sim/src/plan/read.rs", "std::fs"),
     // The worker reads plans and writes timelines.
     ("scenarios/src/bin", "*"),
     // The benchmarks measure real time on a real disk.

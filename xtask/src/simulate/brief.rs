@@ -74,7 +74,10 @@ impl Brief<'_> {
             h if h >= 48.0 => format!("{} simulated days", short(h / 24.0)),
             h => format!("{} simulated hours", short(h)),
         });
-        names.push(format!("{} operations", short(operations as f64)));
+        names.push(match operations {
+            0..1_000 => format!("{operations} operations"),
+            _ => format!("{} operations", short(operations as f64)),
+        });
         names
     }
 

@@ -134,6 +134,18 @@ pub fn run_with(
     arguments: &Arguments,
 ) -> Result<Outcome, XtaskError> {
     let scenarios = worker.scenarios()?;
+    if let (Some(name), Some(scenario)) = (&arguments.mutant, &arguments.scenario)
+        && let Some(bug) = worker
+            .mutants()?
+            .iter()
+            .find(|bug| [&bug.name, &bug.id].contains(&name))
+        && bug.scenario != *scenario
+    {
+        eprintln!(
+            "warning: {name} is a bug for {}, and may have no effect in {scenario}",
+            bug.scenario
+        );
+    }
     let folder = outcome::Folder::create(root, &run_name(arguments))?;
     if let Some(plan) = &arguments.replay {
         return one::replay(worker, &scenarios, arguments, plan, folder);
@@ -209,7 +221,7 @@ fn run_name(arguments: &Arguments) -> String {
         (None, Some(seed), _) => parts.push(format!("seed-{seed}")),
         (None, None, Some(seeds)) => parts.push(format!("{seeds}-seeds-from-{}", arguments.from)),
         (None, None, None) if arguments.minutes.is_some() => {
-            let minutes = arguments.minutes.unwrap_or_default();
+            let minutes = (arguments.minutes.unwrap_or_default() * 1e3).round() / 1e3;
             parts.push(format!("{minutes}-minutes-from-{}", arguments.from));
         }
         (None, None, None) if arguments.from > 0 => parts.push(format!("from-{}", arguments.from)),

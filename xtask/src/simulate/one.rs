@@ -5,7 +5,7 @@ use super::{Arguments, Place, known, reproduce};
 use crate::XtaskError;
 use crate::worker::{AfterFailure, Job, Order, Worker};
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_record::{SeedRecord, Timeline};
+use holdfast_record::{SeedRecord, Timeline, text::decode};
 use std::path::Path;
 use std::time::Instant;
 
@@ -131,8 +131,9 @@ pub(super) fn failed_variant(
 /// The scenario that a plan was drawn for. The rest of the plan is the worker's to read.
 fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let what = format!("read the plan {}", plan.display());
-    let text = std::fs::read_to_string(plan).map_err(XtaskError::io(what))?;
+    let bytes = std::fs::read(plan).map_err(XtaskError::io(what))?;
     let problem = |why: String| XtaskError::Usage(format!("{} {why}", plan.display()));
+    let text = decode(bytes).map_err(|why| problem(format!("is no text: {why}")))?;
     let json: serde_json::Value =
         serde_json::from_str(&text).map_err(|e| problem(format!("is not JSON: {e}")))?;
     let name = json.get("scenario").and_then(|name| name.as_str());

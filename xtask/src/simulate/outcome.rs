@@ -278,6 +278,12 @@ impl Outcome {
         };
         let name = format!("{}-{lane}-smaller", cause.scenario);
         let smaller = smaller(worker, &cause, &name, self)?;
+        if smaller.is_none() {
+            eprintln!(
+                "{} {lane} seed {seed} is not made smaller: it follows no fault plan, or its worker dies",
+                cause.scenario
+            );
+        }
         let mut failures = self.failures.iter_mut();
         let this = |b: &&mut Broken| place.holds(&b.scenario, b.lane) && b.seed == seed;
         failures.find(this).expect("it is there").smaller = smaller;

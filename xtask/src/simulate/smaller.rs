@@ -36,10 +36,6 @@ pub(super) fn smaller(
     let Some(shrunk) = worker.shrink(cause, SHRINK_SECONDS) else {
         return Ok(None);
     };
-    let is_smaller = |(before, after): (usize, usize)| after < before;
-    if !is_smaller(shrunk.faults) && !is_smaller(shrunk.calls) {
-        return Ok(None);
-    }
     let plan = outcome
         .folder
         .write(&format!("{name}.plan.json"), shrunk.plan.as_bytes())?;
@@ -59,7 +55,7 @@ pub(super) fn smaller(
     // As short as it came, since the page saves it again.
     drawn.plan = shrunk.plan;
     if let Some(turn) = &shrunk.turn {
-        drawn.events.push(turning(turn));
+        drawn.events.insert(0, turning(turn));
         drawn.events.sort_by_key(TimelineEvent::at);
     }
     outcome.write_page(name, &record, Some(&drawn), &reproduce)?;

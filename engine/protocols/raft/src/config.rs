@@ -109,15 +109,15 @@ pub enum Mutant {
     LeaseWithoutDriftMargin,
     /// The commit index that is persisted with term and vote goes beyond what is durable.
     CommitHintAheadOfDisk,
-    /// M1: a replica that has lost its disk votes as if it had never voted.
+    /// M21: a replica that has lost its disk votes as if it had never voted.
     EmptyDiskVotes,
-    /// M2: a replica that has lost its disk is admitted before the others have all that it had acknowledged.
+    /// M22: a replica that has lost its disk is admitted before the others have all that it had acknowledged.
     AdmittedAtOnce,
     /// While the group changes, a majority of the new voters commits alone.
     OldMajorityIgnored,
-    /// M3: a change of the group begins before the one before is applied.
+    /// M23: a change of the group begins before the one before is applied.
     ChangesOverlap,
-    /// M4: a replica that starts again goes by the group as of its snapshot, whatever its log says of later ones.
+    /// M24: a replica that starts again goes by the group as of its snapshot, whatever its log says of later ones.
     ChangeForgotten,
     /// R14: a leader keeps its lease after it has ordered another node to campaign.
     LeaseOutlivesOrder,

@@ -11,8 +11,13 @@ mod vary;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use holdfast_record::Lane;
-use holdfast_scenarios::{Outcome, Run, SCENARIOS, Scenario, Source, find, find_mutant, mutants};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use holdfast_scenarios::{
+    Outcome, Run, SCENARIOS, Scenario, Source, Switch, find, find_mutant, mutants,
+};
+use holdfast_sim::plan::FaultPlan;
+use rustix::process::{
+    Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
+};
 use std::{
     io::{self, Write},
     path::PathBuf,
@@ -132,7 +137,12 @@ fn dispatch(command: Command) -> Result<(), String> {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
         }
         Command::Vary(args) => print_line(&vary::vary(&args)?),
-        Command::Explore { run, port, folder } => explore::explore(&run, port, &folder),
+        Command::Explore { run, port, folder } => {
+            // The page ends with the command that started it.
+            set_parent_process_death_signal(Some(Signal::TERM))
+                .map_err(|error| error.to_string())?;
+            explore::explore(&run, port, &folder)
+        }
     }
 }
 
@@ -149,6 +159,10 @@ fn run(args: &RunArgs) -> Result<(), String> {
         None => None,
         Some(name) => Some(find_mutant(name).ok_or_else(|| format!("no planted bug `{name}`"))?),
     };
+    // A scenario's own numbers mean other bugs in another scenario.
+    let mutant = mutant.filter(|bug| {
+        bug.scenario == args.scenario || !matches!(bug.switch, Switch::OfScenario(_))
+    });
     if mutant.is_some() && !cfg!(debug_assertions) {
         return Err("planted bugs exist only in builds with debug assertions".into());
     }
@@ -170,6 +184,8 @@ fn run(args: &RunArgs) -> Result<(), String> {
     if let Some(path) = &args.replay {
         let plan = runner::load(path)?;
         let lane = args.lane.unwrap_or(plan.lane);
+        check_clients(&plan, scenario.planned_clients(lane, &plan))
+            .map_err(|problem| format!("{}: {problem}", path.display()))?;
         return report(scenario, &one(lane, Source::Plan(plan)), args).map(drop);
     }
     if let Some(seed) = args.seed {
@@ -194,6 +210,17 @@ fn run(args: &RunArgs) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
+    let mut calls = plan.calls.iter().flatten().enumerate();
+    match calls.find(|(_, call)| call.client >= clients) {
+        Some((place, call)) => Err(format!(
+            "calls[{place}].client: client {}, but this run has {clients} that a plan can name, counted from 0",
+            call.client
+        )),
+        None => Ok(()),
+    }
 }
 
 fn report(scenario: &dyn Scenario, run: &Run, args: &RunArgs) -> Result<Outcome, String> {

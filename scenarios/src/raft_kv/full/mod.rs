@@ -76,7 +76,7 @@ pub const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-const CLIENTS: u32 = 6;
+pub(super) const CLIENTS: u32 = 6;
 const WATCHERS: u32 = 4;
 /// How long one attempt of a client may take.
 const ATTEMPT: Duration = Duration::from_secs(1);
@@ -226,7 +226,7 @@ async fn simulate(
         false => None,
     };
     // Clients with planned calls may make none after the last fault. The judge does.
-    let all_ask = plan.liveness_ns > 0 && plan.calls.is_none();
+    let all_ask = plan.calls.is_none();
     if let Some(message) = unanswered.or_else(|| unserved(&history, settled).filter(|_| all_ask)) {
         world.fail("liveness", message, None);
     }

@@ -18,7 +18,7 @@ use holdfast_record::{PlannedCall, TimelineEvent};
 use holdfast_sim::{
     check::kv::{Answer, Call, Operation},
     draw::{Domain, Draws},
-    plan::Calls,
+    plan::{Calls, Twist},
 };
 use std::{ops::Range, sync::Arc, time::Duration};
 use tokio::sync::Notify;
@@ -344,7 +344,7 @@ pub(super) async fn operate(
         // To stop a node is a fault, too: there are none after the horizon, and none in a plan without faults.
         let is_safe = !plan.faults.is_empty() && world.now() + HANDS_OFF < world.horizon();
         let result = match action {
-            0..3 if is_safe => {
+            0..3 if is_safe && !plan.has(Twist::NoHandovers) => {
                 world.note(lane, || format!("hand leadership to node {}", node + 1));
                 let asked = client.transfer_leader(node + 1).await;
                 asked.map(|()| world.mark("transfer-accepted"))

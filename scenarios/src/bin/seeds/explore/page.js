@@ -69,6 +69,7 @@ function take(record, timeline) {
     end: plan.horizon_ns + plan.liveness_ns,
   };
   at("time").max = run.end;
+  at("failure").hidden = !run.failure;
   build();
 }
 
@@ -324,6 +325,7 @@ at("play").addEventListener("click", toggle);
 at("step").addEventListener("click", () => step(1));
 at("back").addEventListener("click", () => step(-1));
 at("start").addEventListener("click", () => go(0));
+at("failure").addEventListener("click", () => go(run.failure.at_ns));
 at("time").addEventListener("input", (event) => go(Number(event.target.value)));
 at("torn").addEventListener("change", (event) => {
   const cut = event.target.checked ? { ...usualCut, ...TORN } : usualCut;

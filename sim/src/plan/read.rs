@@ -1,0 +1,62 @@
+//! Reads plans, and names the line and the field of a mistake.
+
+use super::{FaultPlan, PlanError};
+use holdfast_record::text::decode;
+use serde_json::value::RawValue;
+use std::{collections::BTreeMap, io, path::Path};
+
+impl FaultPlan {
+    /// Reads a plan from JSON and checks it. `file` is what errors call it.
+    pub fn from_json(file: &str, json: &str) -> Result<Self, PlanError> {
+        let mut reader = serde_json::Deserializer::from_str(json);
+        let plan: FaultPlan = serde_path_to_error::deserialize(&mut reader).map_err(|error| {
+            PlanError::malformed(file, &error.path().to_string(), error.inner())
+        })?;
+        reader
+            .end()
+            .map_err(|error| PlanError::malformed(file, "", &error))?;
+        match plan.check() {
+            Ok(()) => Ok(plan),
+            Err((field, problem)) => Err(PlanError::Invalid {
+                file: file.to_owned(),
+                problem: format!("{problem} (line {})", line_of(json, &field)),
+                field,
+            }),
+        }
+    }
+
+    /// Reads a plan from a file and checks it.
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "plans are read before anything is simulated"
+    )]
+    pub fn load(path: &Path) -> Result<Self, PlanError> {
+        let file = path.display().to_string();
+        match std::fs::read(path).and_then(|bytes| decode(bytes).map_err(io::Error::other)) {
+            Ok(json) => FaultPlan::from_json(&file, &json),
+            Err(source) => Err(PlanError::Unreadable { file, source }),
+        }
+    }
+}
+
+/// The line of a field such as `faults[3].at_ns`, or of the nearest one around it.
+fn line_of(json: &str, field: &str) -> usize {
+    let mut value = json;
+    for step in field.split(['.', '[', ']']).filter(|step| !step.is_empty()) {
+        value = member(value, step).map_or(value, RawValue::get);
+    }
+    let offset = value.as_ptr() as usize - json.as_ptr() as usize;
+    json[..offset].matches('\n').count() + 1
+}
+
+fn member<'a>(json: &'a str, step: &str) -> Option<&'a RawValue> {
+    match step.parse::<usize>() {
+        Ok(place) => serde_json::from_str::<Vec<_>>(json)
+            .ok()?
+            .get(place)
+            .copied(),
+        Err(_) => serde_json::from_str::<BTreeMap<String, _>>(json)
+            .ok()?
+            .remove(step),
+    }
+}
