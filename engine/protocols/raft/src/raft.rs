@@ -617,7 +617,7 @@ impl Raft {
                     return;
                 }
                 if !pre {
-                    self.become_follower(now, message.term, None);
+                    self.enter_term_of_candidate(now, &message);
                 }
             } else if !matches!(
                 message.body,

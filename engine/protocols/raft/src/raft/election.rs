@@ -71,6 +71,19 @@ impl Raft {
         }
     }
 
+    /// Follows a candidate into its term. One whose log is behind does not set the election clock back (figure 2): with a faster
+    /// clock, it would keep the only node that can win from ever campaigning.
+    pub(super) fn enter_term_of_candidate(&mut self, now: Nanos, message: &Message) {
+        let is_behind = matches!(message.body, Body::Vote { last_index, last_term, .. }
+            if !self.log.is_up_to_date(last_index, last_term));
+        let kept =
+            (is_behind && self.role != Role::Leader).then_some((self.contact, self.patience));
+        self.become_follower(now, message.term, None);
+        if let Some(clock) = kept {
+            (self.contact, self.patience) = clock;
+        }
+    }
+
     pub(super) fn consider_vote(&mut self, now: Nanos, message: &Message) {
         let Body::Vote {
             last_index,
