@@ -60,7 +60,8 @@ impl<'a> Hunt<'a> {
             let left = end.map(|end| end.saturating_duration_since(here));
             // What a place leaves over is for those after it.
             let time = left.map(|left| left / (places.len() - n) as u32);
-            let varies = place.info.varies && self.arguments.minutes.is_some();
+            let varies =
+                place.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
             let varied = time.filter(|_| varies).map(|time| time / VARIED);
             let share = self.share(place, time.map(|time| time - varied.unwrap_or_default()))?;
             let (records, determinism) = self.place(place, &share)?;

@@ -43,6 +43,9 @@ pub struct Arguments {
     /// In the fast lane of raft-kv, up to half of the runs then vary the plans that reached rare states
     #[arg(long, visible_alias = "time", value_name = "M", value_parser = minutes)]
     pub minutes: Option<f64>,
+    /// Run seeds only. Which plans are varied depends on timing, so two runs that vary try different ones
+    #[arg(long)]
+    pub no_vary: bool,
     /// The first seed
     #[arg(long, value_name = "S", default_value_t = 0)]
     pub from: u64,
