@@ -93,7 +93,7 @@ fn in_full_lane() {
         world.machine("server", |host| async move {
             let mut listener = host.network.listen(ANY).await.expect("the port is free");
             while let Ok((stream, _)) = listener.accept().await {
-                host.spawn("echo", echo(stream));
+                host.spawn("echo", async { drop(echo(stream).await) });
             }
         });
         let client = |number| {
