@@ -2,9 +2,9 @@
 //! The first group knows which groups there are, and its members are the members of all.
 
 use crate::{
-    Cluster, Extras, Founding, GroupCommand, MemberRole, RecoveryId, Replica, ReplicaConfig,
-    ReplicaHandle, Settings, StartError, StateMachine, StoreError, StoreOptions, go_on_alone,
-    hints::PeerHints, reach, transport::PeerPort,
+    Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, RecoveryId, Replica,
+    ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, StoreError,
+    StoreOptions, go_on_alone, hints::PeerHints, reach, transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_raft::{Membership, NodeId};
@@ -41,6 +41,12 @@ pub(crate) struct Beside {
 }
 
 impl<S: StateMachine> ReplicaHandle<S> {
+    /// Tells whether the cluster has a group of this name, as a linearizable read would.
+    pub async fn has_group(&self, name: &str) -> Result<bool, RequestError> {
+        self.read(Consistency::Linearizable).await?;
+        Ok(self.cluster.borrow().groups.contains_key(name))
+    }
+
     /// The members and the groups of the cluster, as this group knows them. It must be the first.
     pub fn cluster(&self) -> watch::Receiver<Arc<Cluster>> {
         self.cluster.clone()

@@ -2,21 +2,23 @@ use crate::Whole;
 use crate::{
     Mutant,
     answer::{Answer, Entry, Stamp, all},
-    archive::{Archive, Shared},
+    archive::Archive,
     sessions::Sessions,
 };
 use bytes::Bytes;
-use holdfast_host::{Disk, OpenMode, UnixTime};
+use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
     Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, Transfer, TransferStatus,
 };
 use holdfast_raft::Index;
-use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldFile, SharedFiles};
-use holdfast_segments::{Options, SegmentsError, Version, note_damage, noted_damage, verify};
+use holdfast_replica::{
+    DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles,
+};
+use holdfast_segments::{Options, SegmentsError, Version, noted_damage};
 use std::{
     io::{self, Read, Write},
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 use tokio::sync::watch;
 
@@ -70,29 +72,7 @@ pub struct Books {
     options: BooksOptions,
     /// The version of the files that another replica is being sent.
     held: Option<Version>,
-    damage: Damage,
-}
-
-/// Damage that was found in a file, as it is noted for the next start.
-#[derive(Clone)]
-struct Damage {
-    directory: PathBuf,
-    /// False if it is not noted at all.
-    is_noted: bool,
-    found: Arc<OnceLock<String>>,
-}
-
-impl Damage {
-    /// Notes a damaged file, if the next start can mend it.
-    fn note(&self, disk: &mut dyn Disk, error: &SegmentsError) {
-        if let SegmentsError::Damaged { file, .. } = error
-            && self.is_noted
-            && note_damage(disk, &self.directory, file).unwrap_or(false)
-        {
-            let why = format!("ledger: {error}. The next start asks the other members for it");
-            let _ = self.found.set(why);
-        }
-    }
+    files: SegmentFiles,
 }
 
 /// A state as it was read from the disk.
@@ -121,10 +101,12 @@ impl Books {
         };
         let opened = Archive::open(disk, segments, options.mutant, read);
         let (archive, state) = opened?;
-        let damage = Damage {
+        let files = SegmentFiles {
+            owner: "ledger",
             directory: options.directory.clone(),
-            is_noted: options.mends && !Mutant::DamageNotNoted.is_in(options.mutant),
-            found: Arc::default(),
+            identity: options.identity,
+            mends: options.mends && !Mutant::DamageNotNoted.is_in(options.mutant),
+            damage: Arc::default(),
         };
         let mut books = Books {
             ledger: None,
@@ -135,7 +117,7 @@ impl Books {
             next_expiry: watch::Sender::new(0),
             options,
             held: None,
-            damage,
+            files,
         };
         books.take_over(state);
         Ok(books)
@@ -284,12 +266,7 @@ impl Books {
         read: impl FnOnce(&Ledger<Whole<'_>>) -> T,
     ) -> Result<T, DiskMachineError> {
         let found = self.work(disk, |ledger, _| read(ledger));
-        found.map_err(|error| self.fail(disk, error))
-    }
-
-    fn fail(&self, disk: &mut dyn Disk, error: SegmentsError) -> DiskMachineError {
-        self.damage.note(disk, &error);
-        fatal(error)
+        found.map_err(|error| self.files.fail(disk, &error))
     }
 
     /// The number of records that are in memory only.
@@ -354,7 +331,7 @@ impl DiskMachine for Books {
         let mut answers = Vec::with_capacity(commands.len());
         for command in commands {
             let answer = self.carry_out(disk, now, command);
-            let answer = answer.map_err(|error| self.fail(disk, error))?;
+            let answer = answer.map_err(|error| self.files.fail(disk, &error))?;
             let answer = postcard::to_stdvec(&answer).expect("answers encode");
             answers.push(answer.into());
             self.applied = command.index;
@@ -389,17 +366,8 @@ impl DiskMachine for Books {
         _: &Path,
     ) -> Result<HeldFile, DiskMachineError> {
         self.persist(disk, now)?;
-        let (version, parts) = self.archive.hold();
-        let (segments, damage) = (version.segments.clone(), self.damage.clone());
-        self.held = Some(version);
-        // Another member would take damaged files for good ones.
-        Ok(HeldFile::joined(parts).checked(move |disk| {
-            let mut all = segments.iter();
-            let checked = all.try_for_each(|segment| verify(disk, &damage.directory, *segment));
-            checked
-                .inspect_err(|error| damage.note(disk, error))
-                .is_ok()
-        }))
+        let version = self.held.insert(self.archive.current());
+        Ok(self.files.hold(version))
     }
 
     fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
@@ -416,10 +384,7 @@ impl DiskMachine for Books {
     ) -> Result<(), DiskMachineError> {
         self.held = None;
         let replaced = (|| {
-            let file = disk.open(source, OpenMode::Read)?;
-            let state = self.archive.replace(disk, file, read);
-            disk.close(file);
-            let state = state?;
+            let state = self.archive.replace(disk, &self.files, source, read)?;
             disk.remove(source)?;
             Ok(state)
         })();
@@ -429,14 +394,11 @@ impl DiskMachine for Books {
     }
 
     fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
-        Some(Arc::new(Shared {
-            directory: self.options.directory.clone(),
-            identity: self.options.identity,
-        }))
+        Some(Arc::new(self.files.clone()))
     }
 
     fn damage(&self) -> Option<String> {
-        self.damage.found.get().cloned()
+        self.files.damage.get().cloned()
     }
 
     fn content_hash(&mut self, _: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {

@@ -7,25 +7,22 @@ mod pairs;
 mod part;
 mod query;
 mod run;
-mod shared;
 mod whole;
 
 use crate::Mutant;
-use holdfast_host::{Disk, FileId};
+use holdfast_host::Disk;
 use holdfast_ledger::Memory;
 use holdfast_raft::Index;
-use holdfast_replica::HeldPart;
-use holdfast_segments::{
-    Manifest, Options, SegmentReader, Segments, SegmentsError, Version, Writer,
-};
+use holdfast_replica::SegmentFiles;
+use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Version, Writer};
 use merge::{JOINED, Merge};
 use part::{LastPage, Part, PartInfo};
 use run::{Builder, Kind, Run, RunInfo};
 use serde::{Deserialize, Serialize};
-pub(crate) use shared::Shared;
 use std::{
     cell::RefCell,
     io::{self, Read, Write},
+    path::Path,
 };
 pub use whole::Whole;
 
@@ -44,7 +41,6 @@ pub(crate) struct Archive {
     runs: Vec<Run>,
     merges: Vec<Merge>,
     last_page: RefCell<LastPage>,
-    identity: u64,
     mutant: Option<Mutant>,
 }
 
@@ -64,7 +60,6 @@ impl Archive {
         mutant: Option<Mutant>,
         read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
     ) -> Result<(Archive, Option<T>), SegmentsError> {
-        let identity = options.identity;
         let segments = Segments::open(disk, options)?;
         let mut archive = Archive {
             segments,
@@ -72,7 +67,6 @@ impl Archive {
             runs: Vec::new(),
             merges: Vec::new(),
             last_page: RefCell::default(),
-            identity,
             mutant,
         };
         let state = archive.load(disk, read)?;
@@ -235,17 +229,9 @@ impl Archive {
         Ok(())
     }
 
-    /// The version that was committed last, and the parts of a file with all of it. They stay as long as somebody has the version.
-    pub fn hold(&self) -> (Version, Vec<HeldPart>) {
-        let version = self.segments.current();
-        let manifest = version.encode(self.identity);
-        let mut parts = vec![
-            HeldPart::Bytes((manifest.len() as u64).to_le_bytes().to_vec()),
-            HeldPart::Bytes(manifest),
-        ];
-        let files = version.segments.iter();
-        parts.extend(files.map(|segment| HeldPart::File(self.segments.path(*segment))));
-        (version, parts)
+    /// The version that was committed last.
+    pub fn current(&self) -> Version {
+        self.segments.current()
     }
 
     /// Removes files that were held and are not needed any more.
@@ -253,31 +239,15 @@ impl Archive {
         self.segments.let_go(disk);
     }
 
-    /// Gives up everything for what is in the file, which another replica [held](Self::hold), and returns the state in it.
+    /// Gives up everything for what is in the file, which another replica held, and returns the state in it.
     pub fn replace<T>(
         &mut self,
         disk: &mut dyn Disk,
-        file: FileId,
+        files: &SegmentFiles,
+        source: &Path,
         read: impl FnOnce(Index, &mut dyn Read) -> Result<T, String>,
     ) -> Result<Option<T>, SegmentsError> {
-        let damaged = |why| SegmentsError::Damaged {
-            file: "of another replica".into(),
-            why,
-        };
-        let mut length = [0; 8];
-        holdfast_host::read_exact_at(disk, file, 0, &mut length)?;
-        let length = u64::from_le_bytes(length);
-        let mut at = length.saturating_add(8);
-        if at > disk.len(file)? {
-            return Err(damaged("it is cut short"));
-        }
-        let mut manifest = vec![0; length as usize];
-        holdfast_host::read_exact_at(disk, file, 8, &mut manifest)?;
-        let manifest = Manifest::decode(self.identity, &manifest).map_err(damaged)?;
-        for segment in &manifest.segments {
-            self.segments.copy(disk, file, at, *segment)?;
-            at += segment.file_bytes();
-        }
+        let manifest = files.receive(disk, &mut self.segments, source)?;
         self.close(disk);
         self.segments
             .commit(disk, manifest.segments, manifest.note)?;

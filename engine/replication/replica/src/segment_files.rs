@@ -1,0 +1,127 @@
+//! Sends, receives and watches the files of a disk machine that keeps its state in segments.
+//!
+//! A held file is the length of a manifest (8 bytes), the manifest, and the files of its segments.
+
+use crate::{DiskMachineError, HeldFile, HeldPart, KnownParts, SharedFiles};
+use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
+use holdfast_segments::{Manifest, Segment, Segments, SegmentsError, note_damage, verify};
+use std::{
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
+};
+
+const MAX_MANIFEST_BYTES: u64 = 64 << 20;
+
+/// The segments of a disk machine, as its replica and other members see them. Clones share the damage that was found.
+#[derive(Clone, Debug)]
+pub struct SegmentFiles {
+    /// The machine's name in messages.
+    pub owner: &'static str,
+    /// The folder of the segments.
+    pub directory: PathBuf,
+    /// The identity of the store.
+    pub identity: u64,
+    /// True if damaged files are noted, so that the next start fetches them.
+    pub mends: bool,
+    /// The first damage that was noted.
+    pub damage: Arc<OnceLock<String>>,
+}
+
+impl SegmentFiles {
+    /// Turns an error into the machine's, and notes a damaged file if the next start can mend it.
+    pub fn fail(&self, disk: &mut dyn Disk, error: &SegmentsError) -> DiskMachineError {
+        let told = format!("{}: {error}", self.owner);
+        if let SegmentsError::Damaged { file, .. } = error
+            && self.mends
+            && note_damage(disk, &self.directory, file).unwrap_or(false)
+        {
+            let why = format!("{told}. The next start asks the other members for it");
+            let _ = self.damage.set(why);
+        }
+        DiskMachineError(told)
+    }
+
+    /// Returns a file with everything in a version. The machine must keep the version until the file is released.
+    pub fn hold(&self, version: &Manifest) -> HeldFile {
+        let manifest = version.encode(self.identity);
+        let mut parts = vec![
+            HeldPart::Bytes((manifest.len() as u64).to_le_bytes().to_vec()),
+            HeldPart::Bytes(manifest),
+        ];
+        let (segments, files) = (version.segments.clone(), self.clone());
+        let path = |segment: &Segment| self.directory.join(segment.file_name());
+        parts.extend(segments.iter().map(path).map(HeldPart::File));
+        // Another member would take damaged files for good ones.
+        HeldFile::joined(parts).checked(move |disk| {
+            let mut all = segments.iter();
+            let checked = all.try_for_each(|segment| verify(disk, &files.directory, *segment));
+            checked.map_err(|error| files.fail(disk, &error)).is_ok()
+        })
+    }
+
+    /// Copies the segments out of a file that another member has [held](Self::hold). Returns the version to commit.
+    pub fn receive(
+        &self,
+        disk: &mut dyn Disk,
+        segments: &mut Segments,
+        source: &Path,
+    ) -> Result<Manifest, SegmentsError> {
+        let file = disk.open(source, OpenMode::Read)?;
+        let manifest = self.copy(disk, segments, file);
+        disk.close(file);
+        manifest
+    }
+
+    fn copy(
+        &self,
+        disk: &mut dyn Disk,
+        segments: &mut Segments,
+        file: FileId,
+    ) -> Result<Manifest, SegmentsError> {
+        let damaged = |why| SegmentsError::Damaged {
+            file: "of another replica".into(),
+            why,
+        };
+        let mut length = [0; 8];
+        read_exact_at(disk, file, 0, &mut length)?;
+        let length = u64::from_le_bytes(length);
+        let mut at = length.saturating_add(8);
+        if at > disk.len(file)? {
+            return Err(damaged("it is cut short"));
+        }
+        let mut manifest = vec![0; length as usize];
+        read_exact_at(disk, file, 8, &mut manifest)?;
+        let manifest = Manifest::decode(self.identity, &manifest).map_err(damaged)?;
+        for segment in &manifest.segments {
+            segments.copy(disk, file, at, *segment)?;
+            at += segment.file_bytes();
+        }
+        Ok(manifest)
+    }
+}
+
+impl SharedFiles for SegmentFiles {
+    fn path(&self, name: &str) -> Option<PathBuf> {
+        Segment::of_file(name, 0).map(|segment| self.directory.join(segment.file_name()))
+    }
+
+    /// Reads the beginning of what [`hold`](super::Archive::hold) returns.
+    fn parts_of(&self, begin: &[u8]) -> KnownParts {
+        let Some((length, rest)) = begin.split_first_chunk::<8>() else {
+            return KnownParts::Wanted(8);
+        };
+        let length = u64::from_le_bytes(*length).min(MAX_MANIFEST_BYTES);
+        let Some(manifest) = rest.get(..length as usize) else {
+            return KnownParts::Wanted(8 + length as usize);
+        };
+        let mut at = 8 + length;
+        // A damaged list is noticed by whoever uses the whole.
+        let manifest = Manifest::decode(self.identity, manifest).unwrap_or_default();
+        let parts = manifest.segments.iter().map(|segment| {
+            let range = at..at + segment.file_bytes();
+            at = range.end;
+            (range, self.directory.join(segment.file_name()))
+        });
+        KnownParts::Found(parts.collect())
+    }
+}
