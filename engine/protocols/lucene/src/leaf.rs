@@ -1,0 +1,212 @@
+//! The smallest parts of a query as they were written, and what analysis makes of them.
+
+use crate::{Case, End, Fuzzy, Occur, Operator, Pattern, Phrase, Query, Test};
+
+/// A part of a query without operators, before analysis.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Leaf {
+    /// One or more words.
+    Words(String),
+    /// Words in quotes, and their slop.
+    Phrase(String, u32),
+    /// The beginning of a word.
+    Prefix(String),
+    /// A pattern with `*` and `?`, which keeps its backslashes.
+    Wildcard(String),
+    /// A regular expression.
+    Regexp(String),
+    /// A word that may be misspelt.
+    Fuzzy(String, Fuzziness),
+    /// Everything between two values.
+    Range(End, End),
+}
+
+/// The amount by which a word may be misspelt.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Fuzziness {
+    /// So many edits.
+    Edits(u8),
+    /// This share of its characters must be right.
+    Similarity(f32),
+    /// One edit from the first length on, and two from the second.
+    ByLength(usize, usize),
+}
+
+impl Fuzziness {
+    /// Makes the condition for a term.
+    pub fn of(self, text: String) -> Fuzzy {
+        let length = text.chars().count();
+        let edits = match self {
+            Fuzziness::Edits(edits) => edits,
+            Fuzziness::Similarity(share) => ((1.0 - f64::from(share)) * length as f64) as u8,
+            Fuzziness::ByLength(one, two) => u8::from(length >= one) + u8::from(length >= two),
+        };
+        Fuzzy {
+            text,
+            edits: edits.min(2),
+            prefix: 0,
+            closest: None,
+        }
+    }
+}
+
+/// Turns the text of a query into the terms of a field.
+pub trait Analysis {
+    /// Cuts a text into terms, by rising position.
+    fn places(&self, text: &str) -> Vec<Place>;
+
+    /// Changes single characters, such as capitals, and nothing else. For patterns and ranges.
+    fn normalize(&self, text: &str) -> String;
+}
+
+/// A word of a text with its synonyms.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// Its position. A removed word leaves a gap.
+    pub position: u32,
+    /// The ways to say it; at least one.
+    pub wordings: Vec<Wording>,
+}
+
+/// One way to say what stands at a [`Place`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wording {
+    /// Its terms, each with its distance from the place; at least one.
+    pub terms: Vec<(u32, String)>,
+    /// The number of positions by which it is shorter than the longest wording.
+    pub slack: u32,
+}
+
+impl Place {
+    /// The sorted terms, if all wordings are single terms.
+    fn single_terms(&self) -> Option<Vec<String>> {
+        let terms = self
+            .wordings
+            .iter()
+            .map(|wording| match (&wording.terms[..], wording.slack) {
+                ([(0, term)], 0) => Some(term.clone()),
+                _ => None,
+            });
+        let mut terms: Vec<String> = terms.collect::<Option<_>>()?;
+        terms.sort();
+        terms.dedup();
+        Some(terms)
+    }
+
+    /// Matches any of its wordings in a field.
+    pub fn query(&self, field: &str) -> Query {
+        if let Some(terms) = self.single_terms() {
+            return terms_at(field, vec![(0, terms)], 0);
+        }
+        let phrases = self
+            .wordings
+            .iter()
+            .map(|wording| terms_at(field, wording.at(0).collect(), 0));
+        // The minimum tells this group from a list of words, of which more may be required.
+        Query::Bool {
+            clauses: phrases.map(|phrase| (Occur::Should, phrase)).collect(),
+            minimum: 1,
+        }
+    }
+}
+
+impl Wording {
+    fn at(&self, position: u32) -> impl Iterator<Item = (u32, Vec<String>)> {
+        self.terms
+            .iter()
+            .map(move |(step, term)| (position + step, vec![term.clone()]))
+    }
+}
+
+fn terms_at(field: &str, mut places: Vec<(u32, Vec<String>)>, slop: u32) -> Query {
+    let test = match &mut places[..] {
+        [(_, terms)] if terms.len() == 1 => Test::Term(terms.remove(0)),
+        [(_, terms)] => Test::Synonyms(std::mem::take(terms)),
+        _ => Test::Phrase(Phrase {
+            places,
+            slop,
+            ends_open: false,
+        }),
+    };
+    Query::Field(field.to_owned(), test)
+}
+
+/// Makes one phrase for each way through synonyms of several words.
+fn phrases(field: &str, places: &[Place], slop: u32) -> Result<Option<Query>, String> {
+    let mut ways = vec![(Vec::new(), 0)];
+    for place in places {
+        if let Some(terms) = place.single_terms() {
+            for (way, slack) in &mut ways {
+                way.push((place.position.saturating_sub(*slack), terms.clone()));
+            }
+            continue;
+        }
+        Query::check_clauses(ways.len() * place.wordings.len() * places.len())?;
+        for (way, slack) in std::mem::take(&mut ways) {
+            for wording in &place.wordings {
+                let longer = way
+                    .iter()
+                    .cloned()
+                    .chain(wording.at(place.position.saturating_sub(slack)));
+                ways.push((longer.collect(), slack + wording.slack));
+            }
+        }
+    }
+    let ways = ways.into_iter().filter(|(way, _)| !way.is_empty());
+    Ok(Query::joined(
+        Occur::Should,
+        ways.map(|(way, _)| terms_at(field, way, slop)).collect(),
+    ))
+}
+
+impl Leaf {
+    /// Makes the query for a field of text. `None`: analysis has left no term.
+    ///
+    /// # Errors
+    /// If a pattern is malformed, or synonyms make too many clauses.
+    pub fn on(
+        &self,
+        field: &str,
+        analysis: &dyn Analysis,
+        operator: Operator,
+    ) -> Result<Option<Query>, String> {
+        let end = |end: &End| End {
+            text: end.text.as_ref().map(|text| analysis.normalize(text)),
+            ..*end
+        };
+        let test = match self {
+            Leaf::Words(text) => {
+                let words = analysis
+                    .places(text)
+                    .iter()
+                    .map(|place| place.query(field))
+                    .collect();
+                return Ok(Query::joined(operator.occur(), words));
+            }
+            Leaf::Phrase(text, slop) => return phrases(field, &analysis.places(text), *slop),
+            Leaf::Prefix(text) => Test::Prefix(analysis.normalize(text)),
+            Leaf::Wildcard(text) => {
+                Test::Wildcard(normalize_unescaped(text, analysis), Case::Exact)
+            }
+            Leaf::Regexp(text) => {
+                let text = analysis.normalize(text);
+                Pattern::regexp(&text, Case::Exact)?;
+                Test::Regexp(text, Case::Exact)
+            }
+            Leaf::Fuzzy(text, fuzziness) => Test::Fuzzy(fuzziness.of(analysis.normalize(text))),
+            Leaf::Range(lower, upper) => Test::Range(end(lower), end(upper)),
+        };
+        Ok(Some(Query::Field(field.to_owned(), test)))
+    }
+}
+
+fn normalize_unescaped(mut text: &str, analysis: &dyn Analysis) -> String {
+    let mut normal = String::new();
+    while let Some(slash) = text.find('\\') {
+        let end = text.ceil_char_boundary(slash + 2);
+        normal.push_str(&analysis.normalize(&text[..slash]));
+        normal.push_str(&text[slash..end]);
+        text = &text[end..];
+    }
+    normal + &analysis.normalize(text)
+}

@@ -1,0 +1,250 @@
+//! Cuts the classic syntax into tokens. Where several kinds fit, the longest token wins.
+
+use crate::error::Fault;
+use std::ops::Range;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    And,
+    Or,
+    Not,
+    Plus,
+    Minus,
+    /// `+`, `-` or `!` before white space, which is a word.
+    Sign,
+    Open,
+    Close,
+    Colon,
+    Star,
+    /// `^` and a number.
+    Boost,
+    /// `~` and what follows.
+    Tilde,
+    Quoted,
+    Word,
+    Prefix,
+    Wildcard,
+    Regexp,
+    RangeOpen,
+    RangeClose,
+    End,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Token<'a> {
+    pub kind: Kind,
+    pub text: &'a str,
+    pub at: usize,
+}
+
+impl Token<'_> {
+    pub fn bytes(&self) -> Range<usize> {
+        self.at..self.at + self.text.len()
+    }
+
+    /// The text without its first and last character.
+    pub fn inner(&self) -> &str {
+        &self.text[1..self.text.len() - 1]
+    }
+}
+
+fn is_space(letter: char) -> bool {
+    matches!(letter, ' ' | '\t' | '\n' | '\r' | '\u{3000}')
+}
+
+/// Returns all tokens. The last one is [`Kind::End`].
+pub(crate) fn tokens(text: &str) -> Result<Vec<Token<'_>>, Fault> {
+    let (mut tokens, mut at, mut is_in_range) = (Vec::new(), 0, false);
+    while let Some(first) = text[at..].chars().next() {
+        let rest = &text[at..];
+        let (kind, length) = match is_in_range {
+            true => in_range(rest),
+            false if is_space(first) => (Kind::Word, 0),
+            false => outside_range(rest, at)?,
+        };
+        // In a range, only the blank ends a word, and other white space can begin one.
+        if is_space(first) && length <= first.len_utf8() {
+            at += first.len_utf8();
+            continue;
+        }
+        is_in_range = kind == Kind::RangeOpen || is_in_range && kind != Kind::RangeClose;
+        tokens.push(Token {
+            kind,
+            text: &rest[..length],
+            at,
+        });
+        at += length;
+    }
+    tokens.push(Token {
+        kind: Kind::End,
+        text: "",
+        at,
+    });
+    Ok(tokens)
+}
+
+fn in_range(rest: &str) -> (Kind, usize) {
+    if rest.starts_with([']', '}']) {
+        return (Kind::RangeClose, 1);
+    }
+    let word = rest.find([' ', ']', '}']).unwrap_or(rest.len());
+    match enclosed(rest, '"') {
+        Some(quoted) if quoted > 2 && quoted >= word => (Kind::Quoted, quoted),
+        _ => (Kind::Word, word),
+    }
+}
+
+fn outside_range(rest: &str, at: usize) -> Result<(Kind, usize), Fault> {
+    let fault = |message: &str| Fault::new(at, message);
+    Ok(match rest.as_bytes()[0] {
+        b'+' | b'-' | b'!' if rest[1..].starts_with(is_space) => (Kind::Sign, 1),
+        b'+' => (Kind::Plus, 1),
+        b'-' => (Kind::Minus, 1),
+        b'!' => (Kind::Not, 1),
+        b'(' => (Kind::Open, 1),
+        b')' => (Kind::Close, 1),
+        b':' => (Kind::Colon, 1),
+        b'[' | b'{' => (Kind::RangeOpen, 1),
+        b']' | b'}' => {
+            return Err(
+                fault("expected a word, and found the end of a range that was not opened")
+                    .escaping(),
+            );
+        }
+        b'~' => (Kind::Tilde, 1 + word_length(&rest[1..])),
+        b'^' => match number_length(&rest[1..]) {
+            0 => return Err(fault("expected a number after `^`").escaping()),
+            length => (Kind::Boost, 1 + length),
+        },
+        b'"' => match unescaped(&rest[1..], |letter| letter == '"') {
+            Some(length) => (Kind::Quoted, length + 2),
+            None => {
+                return Err(fault("expected a second `\"` that ends this phrase")
+                    .inserting(at + rest.len(), "\""));
+            }
+        },
+        b'/' => match enclosed(rest, '/') {
+            Some(length) => (Kind::Regexp, length),
+            None => {
+                return Err(
+                    fault("expected a second `/` that ends this regular expression").escaping(),
+                );
+            }
+        },
+        b'\\' if rest.len() == 1 => {
+            return Err(fault("expected a character after the backslash").escaping());
+        }
+        _ => word(rest),
+    })
+}
+
+fn word(rest: &str) -> (Kind, usize) {
+    let plain = word_length(rest);
+    let mut length = plain;
+    while rest[length..].starts_with(['*', '?']) {
+        length += 1 + word_length(&rest[length + 1..]);
+    }
+    let kind = match (&rest[..plain], &rest[plain..length]) {
+        ("AND" | "&&", "") => Kind::And,
+        ("OR" | "||", "") => Kind::Or,
+        ("NOT", "") => Kind::Not,
+        (_, "") => Kind::Word,
+        ("", "*") => Kind::Star,
+        (_, "*") => Kind::Prefix,
+        _ => Kind::Wildcard,
+    };
+    (kind, length)
+}
+
+fn word_length(text: &str) -> usize {
+    let ends = |letter| {
+        is_space(letter)
+            || matches!(
+                letter,
+                '!' | '('
+                    | ')'
+                    | ':'
+                    | '^'
+                    | '['
+                    | ']'
+                    | '"'
+                    | '{'
+                    | '}'
+                    | '~'
+                    | '*'
+                    | '?'
+                    | '\\'
+                    | '/'
+            )
+    };
+    unescaped(text, ends).unwrap_or(text.len())
+}
+
+fn number_length(text: &str) -> usize {
+    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    let whole = digits(text);
+    match text[whole..].strip_prefix('.').map(digits) {
+        Some(fraction) if whole > 0 && fraction > 0 => whole + 1 + fraction,
+        _ => whole,
+    }
+}
+
+/// Finds the first such character that no backslash escapes. A backslash at the end escapes nothing.
+pub(crate) fn unescaped(text: &str, mut is_sought: impl FnMut(char) -> bool) -> Option<usize> {
+    let mut letters = text.char_indices();
+    while let Some((at, letter)) = letters.next() {
+        let escapes = letter == '\\' && letters.next().is_some();
+        if !escapes && is_sought(letter) {
+            return Some(at);
+        }
+    }
+    None
+}
+
+/// The length of the longest text between two marks in which a backslash stands before every other mark.
+fn enclosed(text: &str, mark: char) -> Option<usize> {
+    let (inner, mut length) = (text.strip_prefix(mark)?, None);
+    for (at, _) in inner.match_indices(mark) {
+        length = Some(at + 2);
+        if !inner[..at].ends_with('\\') {
+            break;
+        }
+    }
+    length
+}
+
+/// Removes backslashes, and reads `\u0041` as a character. `at` is the place of the text in the query.
+pub(crate) fn unescape(text: &str, at: usize) -> Result<String, Fault> {
+    let (mut plain, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some(slash) = rest.find('\\') {
+        plain.push_str(&rest[..slash]);
+        rest = &rest[slash..];
+        // Two in a row may be the halves of one character.
+        let mut units = Vec::new();
+        while let Some(unit) = code_unit(rest) {
+            units.push(unit);
+            rest = &rest[6..];
+        }
+        if !units.is_empty() {
+            plain.push_str(&String::from_utf16_lossy(&units));
+            continue;
+        }
+        let fault = |message| Fault::new(at + text.len() - rest.len(), message).escaping();
+        match rest[1..].chars().next() {
+            None => return Err(fault("expected a character after the backslash")),
+            Some('u') => return Err(fault("expected four hexadecimal digits after `\\u`")),
+            Some(letter) => {
+                plain.push(letter);
+                rest = &rest[1 + letter.len_utf8()..];
+            }
+        }
+    }
+    Ok(plain + rest)
+}
+
+fn code_unit(text: &str) -> Option<u16> {
+    let digits = text.strip_prefix("\\u")?.get(..4)?;
+    u16::from_str_radix(digits, 16)
+        .ok()
+        .filter(|_| !digits.starts_with('+'))
+}

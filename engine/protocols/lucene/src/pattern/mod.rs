@@ -1,0 +1,303 @@
+//! Wildcards and Lucene's regular expressions, as automata that are built while they run.
+//!
+//! A state is the expression that the rest of a term must match (Brzozowski's derivative). That covers intersection and complement,
+//! which Lucene's dialect has and libraries lack, and it never backtracks.
+
+mod read;
+
+use std::collections::BTreeMap;
+
+/// The most states, and parts of states, that a pattern may need.
+pub const MAX_STATES: usize = 50_000;
+/// The longest pattern, in characters.
+const MAX_LENGTH: usize = 1000;
+/// The most alternatives in all states together.
+const MAX_PARTS: usize = 20 * MAX_STATES;
+/// The most levels of an expression.
+const MAX_LEVELS: usize = 1200;
+
+/// The treatment of capitals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Case {
+    /// They differ from small letters.
+    Exact,
+    /// They equal small letters.
+    Ignored,
+}
+
+/// The state of a [`Pattern`] after some characters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PatternState(u32);
+
+type Id = PatternState;
+const NEVER: Id = PatternState(0);
+const EMPTY: Id = PatternState(1);
+const ANYTHING: Id = PatternState(2);
+const ANY_LETTER: Id = PatternState(3);
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Node {
+    Empty,
+    Letters(char, char),
+    Then(Id, Id),
+    /// At least so many times, and at most so many.
+    Repeat(Id, u32, Option<u32>),
+    Either(Vec<Id>),
+    Not(Id),
+}
+
+#[derive(Debug)]
+struct State {
+    node: Node,
+    accepts: bool,
+    /// The depth of recursion that a step from here takes.
+    levels: usize,
+    /// The steps that were taken from here, by character.
+    steps: Vec<(char, Id)>,
+}
+
+/// Matches whole terms.
+#[derive(Debug)]
+pub struct Pattern {
+    states: Vec<State>,
+    known: BTreeMap<Node, Id>,
+    parts: usize,
+    start: Id,
+    case: Case,
+    is_exhausted: bool,
+}
+
+impl Pattern {
+    fn new(text: &str, case: Case) -> Result<Pattern, String> {
+        if text.chars().count() > MAX_LENGTH {
+            return Err(format!(
+                "the pattern has more than {MAX_LENGTH} characters, which is the limit"
+            ));
+        }
+        let mut pattern = Pattern {
+            states: Vec::new(),
+            known: BTreeMap::new(),
+            parts: 0,
+            start: NEVER,
+            case,
+            is_exhausted: false,
+        };
+        for node in [
+            Node::Either(Vec::new()),
+            Node::Empty,
+            Node::Not(NEVER),
+            Node::Letters('\0', char::MAX),
+        ] {
+            pattern.add(node);
+        }
+        Ok(pattern)
+    }
+
+    /// Reads a pattern in which `*` is any text, `?` is any character, and a backslash escapes.
+    pub fn wildcard(text: &str, case: Case) -> Result<Pattern, String> {
+        let (mut pattern, mut letters, mut parts) =
+            (Pattern::new(text, case)?, text.chars(), Vec::new());
+        while let Some(letter) = letters.next() {
+            parts.push(match letter {
+                '*' => ANYTHING,
+                '?' => ANY_LETTER,
+                '\\' => pattern.letter(letters.next().unwrap_or('\\')),
+                _ => pattern.letter(letter),
+            });
+        }
+        pattern.start = pattern.sequence(parts);
+        Ok(pattern)
+    }
+
+    /// Reads a regular expression in Lucene's dialect.
+    pub fn regexp(text: &str, case: Case) -> Result<Pattern, String> {
+        let mut pattern = Pattern::new(text, case)?;
+        let start = read::expression(&mut pattern, text);
+        pattern.start =
+            start.map_err(|fault| format!("in the regular expression /{text}/, {fault}"))?;
+        pattern.check().map(|()| pattern)
+    }
+
+    /// The state before the first character.
+    pub fn start(&self) -> PatternState {
+        self.start
+    }
+
+    /// True if a term may end here.
+    pub fn accepts(&self, state: PatternState) -> bool {
+        self.states[state.0 as usize].accepts
+    }
+
+    /// False if no further characters lead to a match.
+    pub fn can_accept(&self, state: PatternState) -> bool {
+        state != NEVER && !self.is_exhausted
+    }
+
+    /// True if the whole term matches.
+    pub fn matches(&mut self, term: &str) -> bool {
+        let state = term
+            .chars()
+            .fold(self.start, |state, letter| self.step(state, letter));
+        self.accepts(state)
+    }
+
+    /// Fails if the pattern has outgrown its bounds. Its answers are void then.
+    pub fn check(&self) -> Result<(), String> {
+        match self.is_exhausted {
+            true => Err(format!(
+                "the pattern is too complex: the limits are {MAX_STATES} states, {MAX_PARTS} alternatives and {MAX_LEVELS} levels"
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// The state after one more character.
+    pub fn step(&mut self, from: PatternState, letter: char) -> PatternState {
+        let state = &self.states[from.0 as usize];
+        let place = match state
+            .steps
+            .binary_search_by_key(&letter, |(letter, _)| *letter)
+        {
+            Ok(place) => return state.steps[place].1,
+            Err(_) if self.is_exhausted => return NEVER,
+            Err(place) => place,
+        };
+        let next = self.derive(state.node.clone(), letter);
+        self.states[from.0 as usize]
+            .steps
+            .insert(place, (letter, next));
+        next
+    }
+
+    fn derive(&mut self, node: Node, letter: char) -> Id {
+        match node {
+            Node::Letters(from, to) if self.is_between(letter, from, to) => EMPTY,
+            Node::Empty | Node::Letters(..) => NEVER,
+            Node::Then(first, second) => {
+                let within = self.step(first, letter);
+                let mut ways = vec![self.then(within, second)];
+                if self.accepts(first) {
+                    ways.push(self.step(second, letter));
+                }
+                self.either(ways)
+            }
+            Node::Repeat(inner, least, most) => {
+                let within = self.step(inner, letter);
+                let rest = self.repeat(inner, least.saturating_sub(1), most.map(|most| most - 1));
+                self.then(within, rest)
+            }
+            Node::Either(ways) => {
+                let ways = ways.into_iter().map(|way| self.step(way, letter)).collect();
+                self.either(ways)
+            }
+            Node::Not(inner) => {
+                let inner = self.step(inner, letter);
+                self.not(inner)
+            }
+        }
+    }
+
+    fn is_between(&self, letter: char, from: char, to: char) -> bool {
+        let capital = Some(letter.to_uppercase()).filter(|capital| capital.len() == 1);
+        let mut others = letter
+            .to_lowercase()
+            .take(1)
+            .chain(capital.into_iter().flatten());
+        (from..=to).contains(&letter)
+            || self.case == Case::Ignored && others.any(|other| (from..=to).contains(&other))
+    }
+
+    fn add(&mut self, node: Node) -> Id {
+        if let Some(known) = self.known.get(&node) {
+            return *known;
+        }
+        let (accepts, stepped) = match node {
+            Node::Empty => (true, vec![]),
+            Node::Letters(..) => (false, vec![]),
+            Node::Then(first, second) if self.accepts(first) => {
+                (self.accepts(second), vec![first, second])
+            }
+            Node::Then(first, _) => (false, vec![first]),
+            Node::Repeat(inner, least, _) => (least == 0 || self.accepts(inner), vec![inner]),
+            Node::Either(ref ways) => (ways.iter().any(|way| self.accepts(*way)), ways.clone()),
+            Node::Not(inner) => (!self.accepts(inner), vec![inner]),
+        };
+        let levels = stepped
+            .iter()
+            .map(|part| self.states[part.0 as usize].levels + 1)
+            .max()
+            .unwrap_or(0);
+        self.parts += stepped.len();
+        if self.states.len() == MAX_STATES || self.parts > MAX_PARTS || levels > MAX_LEVELS {
+            self.is_exhausted = true;
+            return NEVER;
+        }
+        let id = PatternState(self.states.len() as u32);
+        self.known.insert(node.clone(), id);
+        self.states.push(State {
+            node,
+            accepts,
+            levels,
+            steps: Vec::new(),
+        });
+        id
+    }
+
+    fn letter(&mut self, letter: char) -> Id {
+        self.add(Node::Letters(letter, letter))
+    }
+
+    fn then(&mut self, first: Id, second: Id) -> Id {
+        match (first, second) {
+            (NEVER, _) | (_, NEVER) => NEVER,
+            (EMPTY, only) | (only, EMPTY) => only,
+            _ => self.add(Node::Then(first, second)),
+        }
+    }
+
+    fn sequence(&mut self, parts: Vec<Id>) -> Id {
+        parts
+            .into_iter()
+            .rfold(EMPTY, |rest, part| self.then(part, rest))
+    }
+
+    fn repeat(&mut self, inner: Id, least: u32, most: Option<u32>) -> Id {
+        match (inner, least, most) {
+            (_, _, Some(most)) if most < least => NEVER,
+            (_, _, Some(0)) => EMPTY,
+            (ANY_LETTER, 0, None) => ANYTHING,
+            _ => self.add(Node::Repeat(inner, least, most)),
+        }
+    }
+
+    /// Flattens and sorts the alternatives, so that the number of states is finite.
+    fn either(&mut self, ways: Vec<Id>) -> Id {
+        let mut flat = Vec::new();
+        for way in ways {
+            match &self.states[way.0 as usize].node {
+                _ if way == ANYTHING => return ANYTHING,
+                Node::Either(inner) => flat.extend(inner),
+                _ => flat.push(way),
+            }
+        }
+        flat.sort_unstable();
+        flat.dedup();
+        match flat[..] {
+            [only] => only,
+            _ => self.add(Node::Either(flat)),
+        }
+    }
+
+    fn not(&mut self, inner: Id) -> Id {
+        match self.states[inner.0 as usize].node {
+            Node::Not(twice) => twice,
+            _ => self.add(Node::Not(inner)),
+        }
+    }
+
+    fn both(&mut self, one: Id, other: Id) -> Id {
+        let misses = vec![self.not(one), self.not(other)];
+        let misses = self.either(misses);
+        self.not(misses)
+    }
+}

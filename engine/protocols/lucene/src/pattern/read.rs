@@ -1,0 +1,260 @@
+//! The syntax of Lucene's regular expressions. An operator in a place where it cannot stand is a plain character.
+
+use super::{ANY_LETTER, ANYTHING, EMPTY, Id, NEVER, Node, Pattern};
+use crate::MAX_DEPTH;
+
+type Read = Result<Id, String>;
+
+struct Reader<'a> {
+    pattern: &'a mut Pattern,
+    rest: &'a str,
+    depth: usize,
+}
+
+pub(super) fn expression(pattern: &mut Pattern, text: &str) -> Read {
+    if text.is_empty() {
+        return Ok(EMPTY);
+    }
+    let mut reader = Reader {
+        pattern,
+        rest: text,
+        depth: 0,
+    };
+    let whole = reader.alternatives()?;
+    match reader.rest {
+        "" => Ok(whole),
+        _ => Err(reader.expected("the end")),
+    }
+}
+
+impl<'a> Reader<'a> {
+    fn take(&mut self, letter: char) -> bool {
+        self.rest
+            .strip_prefix(letter)
+            .map(|rest| self.rest = rest)
+            .is_some()
+    }
+
+    fn expect(&mut self, letter: char) -> Result<(), String> {
+        match self.take(letter) {
+            true => Ok(()),
+            false => Err(self.expected(&format!("`{letter}`"))),
+        }
+    }
+
+    fn expected(&self, what: &str) -> String {
+        match self.rest {
+            "" => format!("expected {what} at the end"),
+            rest => format!("expected {what} before `{rest}`"),
+        }
+    }
+
+    fn until(&mut self, ends: impl Fn(char) -> bool) -> &'a str {
+        let text;
+        (text, self.rest) = self
+            .rest
+            .split_at(self.rest.find(ends).unwrap_or(self.rest.len()));
+        text
+    }
+
+    fn alternatives(&mut self) -> Read {
+        let mut ways = Vec::new();
+        while ways.is_empty() || self.take('|') {
+            let mut way = self.sequence()?;
+            while self.take('&') {
+                let other = self.sequence()?;
+                way = self.pattern.both(way, other);
+            }
+            ways.push(way);
+        }
+        Ok(self.pattern.either(ways))
+    }
+
+    fn sequence(&mut self) -> Read {
+        let mut parts = vec![self.repeated()?];
+        while !self.rest.is_empty() && !self.rest.starts_with([')', '|', '&']) {
+            parts.push(self.repeated()?);
+        }
+        Ok(self.pattern.sequence(parts))
+    }
+
+    fn repeated(&mut self) -> Read {
+        let is_negated = self.until(|letter| letter != '~').len() % 2 == 1;
+        let mut part = self.single()?;
+        if is_negated {
+            part = self.pattern.not(part);
+        }
+        loop {
+            let (least, most) = match "?*+{".chars().find(|mark| self.take(*mark)) {
+                Some('?') => (0, Some(1)),
+                Some('*') => (0, None),
+                Some('+') => (1, None),
+                Some(_) => self.counts()?,
+                None => return Ok(part),
+            };
+            part = self.pattern.repeat(part, least, most);
+        }
+    }
+
+    fn counts(&mut self) -> Result<(u32, Option<u32>), String> {
+        let least = self.count()?;
+        let most = match self.take(',') {
+            true if self.rest.starts_with('}') => None,
+            true => Some(self.count()?),
+            false => Some(least),
+        };
+        self.expect('}').map(|()| (least, most))
+    }
+
+    fn count(&mut self) -> Result<u32, String> {
+        self.until(|letter| !letter.is_ascii_digit())
+            .parse()
+            .map_err(|_| self.expected("a number"))
+    }
+
+    fn single(&mut self) -> Read {
+        match ".#@\"([<".chars().find(|mark| self.take(*mark)) {
+            Some('.') => Ok(ANY_LETTER),
+            Some('#') => Ok(NEVER),
+            Some('@') => Ok(ANYTHING),
+            Some('"') => {
+                let text = self.until(|letter| letter == '"');
+                let letters = text
+                    .chars()
+                    .map(|letter| self.pattern.letter(letter))
+                    .collect();
+                self.expect('"').map(|()| self.pattern.sequence(letters))
+            }
+            Some('(') => self.group(),
+            Some('[') => self.class(),
+            Some(_) => self.interval(),
+            None => match self.named_class()? {
+                Some(class) => Ok(class),
+                None => self.letter().map(|letter| self.pattern.letter(letter)),
+            },
+        }
+    }
+
+    fn group(&mut self) -> Read {
+        if self.take(')') {
+            return Ok(EMPTY);
+        }
+        if self.depth == MAX_DEPTH {
+            return Err(format!(
+                "more than {MAX_DEPTH} groups are nested, which is the limit"
+            ));
+        }
+        self.depth += 1;
+        let inner = self.alternatives()?;
+        self.depth -= 1;
+        self.expect(')').map(|()| inner)
+    }
+
+    fn letter(&mut self) -> Result<char, String> {
+        self.take('\\');
+        let letter = self
+            .rest
+            .chars()
+            .next()
+            .ok_or_else(|| self.expected("a character"))?;
+        self.take(letter);
+        Ok(letter)
+    }
+
+    /// Reads `\d`, `\s`, `\w` or their opposites.
+    fn named_class(&mut self) -> Result<Option<Id>, String> {
+        let [b'\\', name, ..] = *self.rest.as_bytes() else {
+            return Ok(None);
+        };
+        let ranges: &[(char, char)] = match name.to_ascii_lowercase() {
+            b'd' => &[('0', '9')],
+            b's' => &[(' ', ' '), ('\t', '\n'), ('\r', '\r')],
+            b'w' => &[('a', 'z'), ('A', 'Z'), ('0', '9'), ('_', '_')],
+            b'a'..=b'z' => return Err(self.expected("one of the classes \\d, \\s and \\w")),
+            _ => return Ok(None),
+        };
+        self.rest = &self.rest[2..];
+        let ways = ranges
+            .iter()
+            .map(|(from, to)| self.pattern.add(Node::Letters(*from, *to)))
+            .collect();
+        let class = self.pattern.either(ways);
+        Ok(Some(if name.is_ascii_uppercase() {
+            self.other_letters(class)
+        } else {
+            class
+        }))
+    }
+
+    fn other_letters(&mut self, class: Id) -> Id {
+        let others = self.pattern.not(class);
+        self.pattern.both(ANY_LETTER, others)
+    }
+
+    fn class(&mut self) -> Read {
+        let (is_negated, mut ways) = (self.take('^'), Vec::new());
+        while ways.is_empty() || !self.rest.is_empty() && !self.rest.starts_with(']') {
+            if let Some(class) = self.named_class()? {
+                ways.push(class);
+                continue;
+            }
+            let from = self.letter()?;
+            let to = if self.take('-') { self.letter()? } else { from };
+            if from > to {
+                return Err(format!("the range {from}-{to} runs backwards"));
+            }
+            ways.push(self.pattern.add(Node::Letters(from, to)));
+        }
+        self.expect(']')?;
+        let class = self.pattern.either(ways);
+        Ok(if is_negated {
+            self.other_letters(class)
+        } else {
+            class
+        })
+    }
+
+    /// Reads `<1-100>`. If both numbers are written with equally many digits, a match has as many. Otherwise it may begin with zeros.
+    fn interval(&mut self) -> Read {
+        let (one, other) = self
+            .until(|letter| letter == '>')
+            .split_once('-')
+            .unwrap_or_default();
+        let (Ok(from), Ok(to)) = (one.parse::<u32>(), other.parse::<u32>()) else {
+            return Err(self.expected("two numbers, as in <1-100>,"));
+        };
+        self.expect('>')?;
+        let (from, to) = (u64::from(from.min(to)), u64::from(from.max(to)));
+        let (digits, zero) = (to.max(1).ilog10() + 1, self.pattern.letter('0'));
+        let (least, zeros) = match one.len() == other.len() {
+            true => (digits, Some(one.len() as u32 - digits)),
+            false => (1, None),
+        };
+        let zeros = self.pattern.repeat(zero, zeros.unwrap_or(0), zeros);
+        let ways = (least..=digits)
+            .map(|digits| self.numbers(from, to, digits))
+            .collect();
+        let ways = self.pattern.either(ways);
+        Ok(self.pattern.then(zeros, ways))
+    }
+
+    /// Matches the numbers of a range that can be written with so many digits, padded with zeros.
+    fn numbers(&mut self, from: u64, to: u64, digits: u32) -> Id {
+        if from == 0 && to >= 10_u64.pow(digits) - 1 {
+            let digit = self.pattern.add(Node::Letters('0', '9'));
+            return self.pattern.repeat(digit, digits, Some(digits));
+        }
+        let unit = 10_u64.pow(digits - 1);
+        let ways = (from / unit..=(to / unit).min(9)).map(|first| {
+            let rest = self.numbers(
+                from.saturating_sub(first * unit),
+                to - first * unit,
+                digits - 1,
+            );
+            let first = self.pattern.letter(char::from(b'0' + first as u8));
+            self.pattern.then(first, rest)
+        });
+        let ways = ways.collect();
+        self.pattern.either(ways)
+    }
+}
