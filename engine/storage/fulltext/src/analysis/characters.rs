@@ -1,0 +1,140 @@
+//! Changes a text before it is cut. Tokens keep their places in the original.
+
+use super::{Tokenizer, Tokens};
+use crate::options::{Options, instead};
+use std::borrow::Cow;
+
+/// The factor by which a filter may lengthen a text, with room for short ones.
+const MAX_GROWTH: usize = 16;
+/// Elements that do not end a word.
+const INLINE: [&str; 11] = [
+    "a", "abbr", "b", "code", "em", "i", "span", "strong", "sub", "sup", "u",
+];
+
+#[derive(Clone)]
+pub(super) enum CharacterFilter {
+    /// Removes tags, scripts and comments, and decodes entities.
+    Html,
+    /// Replaces texts. The longest stands first.
+    Mapping(Vec<(String, String)>),
+}
+
+impl CharacterFilter {
+    pub fn read(kind: &str, options: &Options<'_>) -> Result<CharacterFilter, String> {
+        let side = |text: &str| {
+            serde_json::from_str(&format!("\"{}\"", text.trim()))
+                .unwrap_or_else(|_| text.trim().to_owned())
+        };
+        let rule = |rule: &String| match rule.split_once("=>") {
+            Some((from, to)) if !from.trim().is_empty() => Ok((side(from), side(to))),
+            _ => Err(format!("the mapping [{rule}] is not of the form `a => b`")),
+        };
+        match kind {
+            "html_strip" => Ok(CharacterFilter::Html),
+            "mapping" => {
+                let mut rules: Vec<(String, String)> = options
+                    .texts("mappings")?
+                    .iter()
+                    .map(rule)
+                    .collect::<Result<_, _>>()?;
+                rules.sort_by_key(|(from, _)| std::cmp::Reverse(from.len()));
+                Ok(CharacterFilter::Mapping(rules))
+            }
+            _ => Err(format!(
+                "unknown character filter [{kind}]{}",
+                instead(kind, &["html_strip", "mapping"])
+            )),
+        }
+    }
+
+    /// Returns how many bytes at the beginning are replaced, and by what.
+    fn replacement(&self, text: &str) -> Option<(usize, Cow<'_, str>)> {
+        match self {
+            CharacterFilter::Mapping(rules) => {
+                let (from, to) = rules.iter().find(|(from, _)| text.starts_with(from))?;
+                Some((from.len(), to.into()))
+            }
+            CharacterFilter::Html if text.starts_with('&') => {
+                let length = text.bytes().take(32).position(|byte| byte == b';')? + 1;
+                let entity = Some(&text[..length]).filter(|entity| !entity.contains([' ', '<']))?;
+                match html5gum::Tokenizer::new(entity).next()? {
+                    Ok(html5gum::Token::String(letters)) => Some((
+                        length,
+                        String::from_utf8_lossy(&letters).into_owned().into(),
+                    )),
+                    _ => None,
+                }
+            }
+            CharacterFilter::Html => tag(text).map(|(length, gap)| (length, gap.into())),
+        }
+    }
+}
+
+fn tag(text: &str) -> Option<(usize, &'static str)> {
+    let inner = text.strip_prefix('<').filter(|inner| {
+        inner.starts_with(|letter: char| letter.is_ascii_alphabetic() || "/!?".contains(letter))
+    })?;
+    let name = inner
+        .trim_start_matches('/')
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .next()?;
+    let small = name.to_ascii_lowercase();
+    let end = match small.as_str() {
+        _ if inner.starts_with("!--") => "-->".to_owned(),
+        "script" | "style" if !inner.starts_with('/') => format!("</{name}>"),
+        _ => {
+            let end = inner
+                .find(['<', '>'])
+                .filter(|end| inner[*end..].starts_with('>'))?;
+            return Some((
+                end + 2,
+                if INLINE.contains(&small.as_str()) {
+                    ""
+                } else {
+                    "\n"
+                },
+            ));
+        }
+    };
+    Some((
+        text.find(&end).map_or(text.len(), |at| at + end.len()),
+        "\n",
+    ))
+}
+
+/// Applies the filters, and cuts the result.
+pub(super) fn cut(filters: &[CharacterFilter], tokenizer: &Tokenizer, text: &str) -> Tokens {
+    cut_within(filters, tokenizer, text, MAX_GROWTH * (text.len() + 64))
+}
+
+fn cut_within(
+    filters: &[CharacterFilter],
+    tokenizer: &Tokenizer,
+    text: &str,
+    most: usize,
+) -> Tokens {
+    let Some((filter, others)) = filters.split_first() else {
+        return tokenizer.cut(text);
+    };
+    // For each byte of the changed text, the bytes that it stands for.
+    let (mut changed, mut origins, mut at) = (String::new(), Vec::new(), 0);
+    while at < text.len() && changed.len() < most {
+        let letter = &text[at..text.ceil_char_boundary(at + 1)];
+        let (length, new) = filter
+            .replacement(&text[at..])
+            .unwrap_or((letter.len(), letter.into()));
+        changed.push_str(&new);
+        origins.resize(changed.len(), (at as u32, (at + length) as u32));
+        at += length;
+    }
+    let mut tokens = cut_within(others, tokenizer, &changed, most);
+    tokens.has_overflown |= at < text.len();
+    for token in &mut tokens.list {
+        let origins = &origins[token.bytes()];
+        token.written = origins
+            .first()
+            .zip(origins.last())
+            .map_or((0, 0), |(first, last)| (first.0, last.1));
+    }
+    tokens
+}

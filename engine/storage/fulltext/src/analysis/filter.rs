@@ -1,0 +1,293 @@
+//! Changes, drops and adds tokens.
+
+use super::{Analyzer, Tokens, synonyms::Synonyms, tokenizer::Grams};
+use crate::options::{Options, instead};
+use frostem::{Algorithm, Stemmer};
+use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive, sync::Arc};
+use tantivy::tokenizer::{
+    AsciiFoldingFilter, RawTokenizer, StopWordFilter, TokenFilter, TokenStream, Tokenizer,
+};
+
+const KNOWN: [&str; 13] = [
+    "lowercase",
+    "asciifolding",
+    "stop",
+    "stemmer",
+    "snowball",
+    "porter_stem",
+    "elision",
+    "synonym",
+    "synonym_graph",
+    "ngram",
+    "edge_ngram",
+    "length",
+    "trim",
+];
+/// French words that lose their last letter to an apostrophe.
+const ELIDED: &str = "c d j l m n qu s t jusqu lorsqu puisqu quoiqu";
+
+#[derive(Clone)]
+pub(super) enum Filter {
+    Lowercase,
+    /// Lower case with the dotted and dotless i.
+    TurkishLowercase,
+    Fold(Original),
+    Stop {
+        languages: Vec<StopWordFilter>,
+        words: BTreeSet<String>,
+        ignores_case: bool,
+    },
+    Stem(Stemmer),
+    /// Removes `'s`.
+    Possessive,
+    /// Removes these words and their apostrophe.
+    Elision(Vec<String>),
+    Synonyms(Arc<Synonyms>),
+    Grams(Grams, Original),
+    Length(RangeInclusive<usize>),
+    Trim,
+}
+
+/// The fate of a token beside those that are made of it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Original {
+    Kept,
+    Dropped,
+}
+
+/// The languages that have a stemmer.
+pub(super) fn languages() -> Vec<&'static str> {
+    Algorithm::all()
+        .iter()
+        .map(|algorithm| algorithm.name())
+        .collect()
+}
+
+/// The stop words of a language, if there is a list.
+pub(super) fn stop_words(language: &str) -> Option<StopWordFilter> {
+    let (first, rest) = language.split_at_checked(1)?;
+    StopWordFilter::new(serde_json::from_value((first.to_uppercase() + rest).into()).ok()?)
+}
+
+impl Filter {
+    /// Reads a definition. `before` has the steps before this one.
+    pub fn read(kind: &str, options: &Options<'_>, before: &Analyzer) -> Result<Filter, String> {
+        let original = || {
+            let choices = [("true", Original::Kept), ("false", Original::Dropped)];
+            options
+                .choice("preserve_original", &choices)
+                .map(|choice| choice.unwrap_or(Original::Dropped))
+        };
+        Ok(match kind {
+            "lowercase"
+                if options
+                    .text("language")?
+                    .is_some_and(|language| language == "turkish") =>
+            {
+                Filter::TurkishLowercase
+            }
+            "lowercase" => Filter::Lowercase,
+            "asciifolding" => Filter::Fold(original()?),
+            "stop" => Filter::stop(options)?,
+            "stemmer" | "snowball" => Filter::stemmer(
+                options
+                    .text("language")?
+                    .or(options.text("name")?)
+                    .as_deref()
+                    .unwrap_or("english"),
+            )?,
+            "porter_stem" => Filter::stemmer("porter")?,
+            "elision" => {
+                options.ignore(&["articles_case"]);
+                let articles =
+                    Some(options.texts("articles")?).filter(|articles| !articles.is_empty());
+                Filter::Elision(
+                    articles.unwrap_or_else(|| ELIDED.split(' ').map(str::to_owned).collect()),
+                )
+            }
+            "synonym" | "synonym_graph" => {
+                Filter::Synonyms(Arc::new(Synonyms::read(options, before)?))
+            }
+            "ngram" | "edge_ngram" => Filter::Grams(Grams::read(kind, options)?, original()?),
+            "length" => Filter::Length(
+                options.count("min")?.unwrap_or(0)..=options.count("max")?.unwrap_or(usize::MAX),
+            ),
+            "trim" => Filter::Trim,
+            _ => {
+                return Err(format!(
+                    "unknown token filter [{kind}]{}",
+                    instead(kind, &KNOWN)
+                ));
+            }
+        })
+    }
+
+    fn stop(options: &Options<'_>) -> Result<Filter, String> {
+        let ignores_case = options.flag("ignore_case")?.unwrap_or(false);
+        let given = match options.get("stopwords") {
+            Some(_) => options.texts("stopwords")?,
+            None => vec!["_english_".to_owned()],
+        };
+        let (mut languages, mut words) = (Vec::new(), BTreeSet::new());
+        for word in given {
+            match word
+                .strip_prefix('_')
+                .and_then(|word| word.strip_suffix('_'))
+            {
+                Some("none") => {}
+                Some(name) => languages.push(stop_words(name).ok_or_else(|| {
+                    format!("there is no list of stop words [{word}]; list the words")
+                })?),
+                None => drop(words.insert(if ignores_case { lowercase(&word) } else { word })),
+            }
+        }
+        Ok(Filter::Stop {
+            languages,
+            words,
+            ignores_case,
+        })
+    }
+
+    fn stemmer(name: &str) -> Result<Filter, String> {
+        let name = name.to_lowercase();
+        let language = match name
+            .trim_start_matches("light_")
+            .trim_start_matches("minimal_")
+        {
+            "possessive_english" => return Ok(Filter::Possessive),
+            "porter2" => "english",
+            "german2" => "german",
+            "brazilian" => "portuguese",
+            language => language,
+        };
+        let stemmer = Stemmer::try_from_name(language);
+        stemmer.map(Filter::Stem).map_err(|_| {
+            format!(
+                "there is no stemmer [{name}]{}",
+                instead(&name, &languages())
+            )
+        })
+    }
+
+    /// True if it changes single characters only.
+    pub fn normalizes(&self) -> bool {
+        matches!(
+            self,
+            Filter::Lowercase | Filter::TurkishLowercase | Filter::Fold(_)
+        )
+    }
+
+    pub fn apply(&self, tokens: &mut Tokens) {
+        match self {
+            Filter::Lowercase => {
+                tokens.terms.make_ascii_lowercase();
+                if !tokens.terms.is_ascii() {
+                    tokens.map(|term| {
+                        if term.is_ascii() {
+                            term.into()
+                        } else {
+                            lowercase(term).into()
+                        }
+                    });
+                }
+            }
+            Filter::TurkishLowercase => {
+                tokens.map(|term| lowercase(&term.replace('I', "ı")).into())
+            }
+            Filter::Fold(original) => {
+                let mut folder = AsciiFoldingFilter.transform(RawTokenizer::default());
+                tokens.expand(*original, |term, add| {
+                    folder
+                        .token_stream(term)
+                        .process(&mut |folded| add(&folded.text))
+                });
+            }
+            Filter::Stop {
+                languages,
+                words,
+                ignores_case,
+            } => {
+                let mut lists: Vec<_> = languages
+                    .iter()
+                    .map(|list| list.clone().transform(RawTokenizer::default()))
+                    .collect();
+                tokens.retain(|term| {
+                    let term: Cow<'_, str> = if *ignores_case {
+                        lowercase(term).into()
+                    } else {
+                        term.into()
+                    };
+                    !words.contains(&*term)
+                        && lists
+                            .iter_mut()
+                            .all(|list| list.token_stream(&term).advance())
+                });
+            }
+            Filter::Stem(stemmer) => tokens.map(|term| stemmer.stem(term)),
+            Filter::Possessive => {
+                tokens.map(|term| {
+                    term.strip_suffix(['s', 'S'])
+                        .and_then(|rest| rest.strip_suffix(['\'', '’']))
+                        .unwrap_or(term)
+                        .into()
+                });
+            }
+            Filter::Elision(articles) => tokens.map(|term| match term.split_once(['\'', '’']) {
+                Some((first, rest))
+                    if articles
+                        .iter()
+                        .any(|article| article.eq_ignore_ascii_case(first)) =>
+                {
+                    rest.into()
+                }
+                _ => term.into(),
+            }),
+            Filter::Synonyms(synonyms) => synonyms.apply(tokens),
+            Filter::Grams(grams, original) => tokens.expand(*original, |term, add| {
+                grams.of(term).for_each(|gram| add(&term[gram]))
+            }),
+            Filter::Length(lengths) => {
+                tokens.retain(|term| lengths.contains(&term.chars().count()))
+            }
+            Filter::Trim => tokens.map(|term| term.trim().into()),
+        }
+    }
+}
+
+/// Changes each character by itself, as Lucene does, so that a prefix stays a prefix.
+fn lowercase(text: &str) -> String {
+    text.chars()
+        .filter_map(|letter| letter.to_lowercase().next())
+        .collect()
+}
+
+impl Tokens {
+    fn map(&mut self, change: impl Fn(&str) -> Cow<'_, str>) {
+        for (term, token) in self.take().iter() {
+            self.push(&change(term), *token);
+        }
+    }
+
+    fn retain(&mut self, mut stays: impl FnMut(&str) -> bool) {
+        let mut list = std::mem::take(&mut self.list);
+        list.retain(|token| stays(self.term(token)));
+        self.list = list;
+    }
+
+    /// Replaces each term by any number of others at the same position.
+    fn expand(&mut self, original: Original, mut make: impl FnMut(&str, &mut dyn FnMut(&str))) {
+        for (term, token) in self.take().iter() {
+            let mut is_missing = original == Original::Kept;
+            make(term, &mut |made| {
+                is_missing &= made != term;
+                self.push(made, *token);
+            });
+            if is_missing {
+                self.push(term, *token);
+            }
+            if self.has_overflown {
+                return;
+            }
+        }
+    }
+}

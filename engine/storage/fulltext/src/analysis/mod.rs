@@ -1,0 +1,164 @@
+//! Turns text into terms: character filters, then a tokenizer, then token filters.
+
+mod characters;
+mod filter;
+mod named;
+mod synonyms;
+mod tokenizer;
+
+use characters::CharacterFilter;
+use filter::Filter;
+use holdfast_lucene::{Analysis, Place, Wording};
+pub(crate) use named::Analyzers;
+use std::ops::Range;
+use tokenizer::Tokenizer;
+
+/// The most terms that one value may be cut into.
+const MAX_TOKENS: usize = 2 << 20;
+
+/// A way to turn text into terms.
+#[derive(Clone)]
+pub struct Analyzer {
+    characters: Vec<CharacterFilter>,
+    tokenizer: Tokenizer,
+    filters: Vec<Filter>,
+    /// The definitions of its steps. Analyzers with the same recipe do the same.
+    recipe: String,
+}
+
+/// A term in a text.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Token {
+    /// Its bytes in [`Tokens::terms`].
+    term: (u32, u32),
+    /// Its bytes in the text.
+    written: (u32, u32),
+    /// Its position.
+    pub position: u32,
+    /// The number of the synonym that it belongs to, from 1. Other tokens have 0.
+    wording: u32,
+    /// Its distance from the first term of that synonym.
+    step: u32,
+    /// The number of positions by which that synonym is shorter than the longest.
+    slack: u32,
+}
+
+impl Token {
+    /// The bytes of the text that it was made of.
+    pub fn bytes(&self) -> Range<usize> {
+        self.written.0 as usize..self.written.1 as usize
+    }
+}
+
+/// The terms of a text.
+#[derive(Debug, Default)]
+pub struct Tokens {
+    terms: String,
+    list: Vec<Token>,
+    has_overflown: bool,
+}
+
+impl Tokens {
+    /// All terms with their tokens.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &Token)> {
+        self.list.iter().map(|token| (self.term(token), token))
+    }
+
+    /// Fails if the text had more terms than are kept.
+    pub fn check(&self) -> Result<(), String> {
+        match self.has_overflown {
+            true => Err(format!(
+                "it is cut into more than {MAX_TOKENS} terms, which is the limit"
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn term(&self, token: &Token) -> &str {
+        &self.terms[token.term.0 as usize..token.term.1 as usize]
+    }
+
+    fn push(&mut self, term: &str, token: Token) {
+        if self.list.len() == MAX_TOKENS || self.terms.len() > 32 * MAX_TOKENS {
+            self.has_overflown = true;
+            return;
+        }
+        let begin = self.terms.len() as u32;
+        self.terms.push_str(term);
+        self.list.push(Token {
+            term: (begin, self.terms.len() as u32),
+            ..token
+        });
+    }
+
+    /// Takes all tokens out, for a filter that pushes new ones.
+    fn take(&mut self) -> Tokens {
+        let room = Tokens {
+            terms: String::with_capacity(self.terms.len()),
+            list: Vec::with_capacity(self.list.len()),
+            has_overflown: self.has_overflown,
+        };
+        std::mem::replace(self, room)
+    }
+}
+
+impl Analyzer {
+    /// Returns the terms of a text, by rising position.
+    pub fn tokens(&self, text: &str) -> Tokens {
+        let mut tokens = self.run(text);
+        if !tokens.list.is_sorted_by_key(|token| token.position) {
+            tokens.list.sort_by_key(|token| token.position);
+        }
+        tokens
+    }
+
+    /// Returns the terms of a text. Those of one synonym stand together.
+    fn run(&self, text: &str) -> Tokens {
+        let mut tokens = characters::cut(&self.characters, &self.tokenizer, text);
+        for filter in &self.filters {
+            filter.apply(&mut tokens);
+        }
+        tokens
+    }
+}
+
+impl PartialEq for Analyzer {
+    fn eq(&self, other: &Analyzer) -> bool {
+        self.recipe == other.recipe
+    }
+}
+
+impl Analysis for Analyzer {
+    fn places(&self, text: &str) -> Vec<Place> {
+        let tokens = self.run(text);
+        let begin = |token: &Token| token.position - token.step;
+        let goes_on =
+            |one: &Token, next: &Token| one.wording == next.wording && one.step < next.step;
+        let wording = |run: &[Token]| Wording {
+            terms: run
+                .iter()
+                .map(|token| (token.step, tokens.term(token).to_owned()))
+                .collect(),
+            slack: run[0].slack,
+        };
+        let places = tokens.list.chunk_by(|one, next| begin(one) == begin(next));
+        places
+            .map(|place| Place {
+                position: begin(&place[0]),
+                wordings: place.chunk_by(goes_on).map(wording).collect(),
+            })
+            .collect()
+    }
+
+    fn normalize(&self, text: &str) -> String {
+        let mut tokens = Tokenizer::Keyword.cut(text);
+        for filter in self.filters.iter().filter(|filter| filter.normalizes()) {
+            filter.apply(&mut tokens);
+        }
+        tokens
+            .iter()
+            .next()
+            .map(|(term, _)| term.to_owned())
+            .unwrap_or_default()
+    }
+}

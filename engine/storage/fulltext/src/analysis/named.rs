@@ -1,0 +1,210 @@
+//! The analyzers that are built in, and those that an index defines in `settings.analysis`.
+
+use super::{
+    Analyzer, CharacterFilter, Filter, Tokenizer,
+    filter::{languages, stop_words},
+};
+use crate::options::{Options, instead};
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+/// The most filters in an analyzer.
+const MAX_FILTERS: usize = 32;
+
+/// English stop words beyond Lucene's. Questions have them more often than texts do, so they would get too much weight.
+const QUESTION_WORDS: &str = "been being did do does doing from had has have having how its than them those were what when where which whom whose why";
+
+/// Finds analyzers by name, and builds each once.
+#[derive(Default)]
+pub(crate) struct Analyzers {
+    settings: Value,
+    built: Mutex<BTreeMap<String, Arc<Analyzer>>>,
+}
+
+impl Analyzers {
+    /// Checks `settings.analysis`.
+    pub fn new(settings: &Value) -> Result<Analyzers, String> {
+        let (analyzers, options) = (
+            Analyzers {
+                settings: settings.clone(),
+                ..Analyzers::default()
+            },
+            Options::of("analysis", settings)?,
+        );
+        for (name, _) in Options::of("analyzer", options.value("analyzer"))?.others() {
+            analyzers
+                .named(name)
+                .map_err(|fault| format!("in the analyzer [{name}]: {fault}"))?;
+        }
+        options.ignore(&["tokenizer", "filter", "char_filter", "normalizer"]);
+        options.finish().map(|()| analyzers)
+    }
+
+    pub fn defines(&self, name: &str) -> bool {
+        !self.settings["analyzer"][name].is_null()
+    }
+
+    pub fn named(&self, name: &str) -> Result<Arc<Analyzer>, String> {
+        let mut built = self.built.lock().expect("no panic under this lock");
+        if !built.contains_key(name) {
+            let analyzer = match &self.settings["analyzer"][name] {
+                Value::Null => self.build(&json!({"type": name}))?,
+                definition => self.build(definition)?,
+            };
+            built.insert(name.to_owned(), Arc::new(analyzer));
+        }
+        Ok(built[name].clone())
+    }
+
+    /// Returns an analyzer that keeps a keyword in one piece.
+    pub fn normalizer(&self, name: &str) -> Result<Arc<Analyzer>, String> {
+        let mut definition = match &self.settings["normalizer"][name] {
+            definition @ Value::Object(_) => definition.clone(),
+            _ if name == "lowercase" => json!({"filter": "lowercase"}),
+            _ => return Err(format!("unknown normalizer [{name}]")),
+        };
+        definition["tokenizer"] = "keyword".into();
+        self.build(&definition).map(Arc::new)
+    }
+
+    pub fn build(&self, definition: &Value) -> Result<Analyzer, String> {
+        let options = Options::of("analyzer", definition)?;
+        if let Some(kind) = options.text("type")?.filter(|kind| kind != "custom") {
+            let steps = self.built_in(&kind, &options)?;
+            return options
+                .finish()
+                .and_then(|()| Analyzers::default().build(&steps));
+        }
+        let (mut tokenizer, mut filters) = (
+            options.value("tokenizer").clone(),
+            options.list("filter").to_vec(),
+        );
+        if tokenizer == "lowercase" {
+            filters.insert(0, std::mem::replace(&mut tokenizer, "letter".into()));
+        }
+        if tokenizer.is_null() || filters.len() + options.list("char_filter").len() > MAX_FILTERS {
+            return Err(format!(
+                "an analyzer needs a [tokenizer], and may have up to {MAX_FILTERS} filters"
+            ));
+        }
+        let mut recipe = String::new();
+        let tokenizer = self.step("tokenizer", &tokenizer, &mut recipe, Tokenizer::read)?;
+        let mut analyzer = Analyzer {
+            characters: Vec::new(),
+            tokenizer,
+            filters: Vec::new(),
+            recipe: String::new(),
+        };
+        for step in options.list("char_filter") {
+            analyzer.characters.push(self.step(
+                "char_filter",
+                step,
+                &mut recipe,
+                CharacterFilter::read,
+            )?);
+        }
+        for step in &filters {
+            let filter = self.step("filter", step, &mut recipe, |kind, options| {
+                Filter::read(kind, options, &analyzer)
+            })?;
+            analyzer.filters.push(filter);
+        }
+        options.finish().map(|()| Analyzer { recipe, ..analyzer })
+    }
+
+    /// Reads a step that is given by its name or its definition, and adds it to a recipe.
+    fn step<T>(
+        &self,
+        section: &str,
+        step: &Value,
+        recipe: &mut String,
+        read: impl Fn(&str, &Options<'_>) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let definition = match step.as_str() {
+            Some(name) => self.settings[section]
+                .get(name)
+                .cloned()
+                .unwrap_or_else(|| json!({"type": name})),
+            None => step.clone(),
+        };
+        recipe.push_str(&definition.to_string());
+        let options = Options::of(step.as_str().unwrap_or(section), &definition)?;
+        let step = read(&options.required("type")?, &options)?;
+        options.finish().map(|()| step)
+    }
+
+    /// Returns the steps of an analyzer that is built in.
+    fn built_in(&self, kind: &str, options: &Options<'_>) -> Result<Value, String> {
+        let stop = |usual: &str| json!({"type": "stop", "stopwords": options.get("stopwords").unwrap_or(&usual.split(' ').collect())});
+        let language = match kind {
+            "standard" | "default" if options.get("stopwords").is_none() => {
+                return Ok(json!({"tokenizer": "standard", "filter": "lowercase"}));
+            }
+            "standard" => {
+                return Ok(
+                    json!({"tokenizer": "standard", "filter": ["lowercase", stop("_none_")]}),
+                );
+            }
+            "pattern" => return Ok(json!({"tokenizer": "pattern", "filter": "lowercase"})),
+            "simple" => return Ok(json!({"tokenizer": "lowercase"})),
+            "stop" => {
+                return Ok(json!({"tokenizer": "lowercase", "filter": stop("_english_")}));
+            }
+            "whitespace" | "keyword" => return Ok(json!({"tokenizer": kind})),
+            "snowball" => options
+                .text("language")?
+                .map_or("english".to_owned(), |name| name.to_lowercase()),
+            "brazilian" => "portuguese".to_owned(),
+            _ if languages().contains(&kind) => kind.to_owned(),
+            _ => {
+                let mut known = [
+                    languages(),
+                    vec![
+                        "standard",
+                        "simple",
+                        "pattern",
+                        "stop",
+                        "whitespace",
+                        "keyword",
+                    ],
+                ]
+                .concat();
+                known.extend(
+                    self.settings["analyzer"]
+                        .as_object()
+                        .into_iter()
+                        .flatten()
+                        .map(|(name, _)| name.as_str()),
+                );
+                return Err(format!(
+                    "unknown analyzer [{kind}]{}",
+                    instead(kind, &known)
+                ));
+            }
+        };
+        let italian = [
+            "agl", "all", "c", "d", "dagl", "dall", "degl", "dell", "gl", "l", "m", "nell", "s",
+            "sull", "t", "un", "v",
+        ];
+        let mut filters = match language.as_str() {
+            "english" => vec![json!({"type": "stemmer", "language": "possessive_english"})],
+            "french" | "catalan" => vec![json!("elision")],
+            "italian" => vec![json!({"type": "elision", "articles": italian})],
+            _ => Vec::new(),
+        };
+        let words = match stop_words(&language) {
+            Some(_) if language == "english" => format!("_english_ {QUESTION_WORDS}"),
+            Some(_) => format!("_{language}_"),
+            None => "_none_".to_owned(),
+        };
+        filters.extend([
+            json!({"type": "lowercase", "language": language}),
+            stop(&words),
+            json!({"type": "stemmer", "language": language}),
+        ]);
+        Ok(json!({"tokenizer": "standard", "filter": filters}))
+    }
+}

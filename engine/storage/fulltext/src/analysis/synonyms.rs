@@ -1,0 +1,127 @@
+//! Synonyms of one or several words, in Solr's format: `tv, television` or `nyc => new york`.
+//!
+//! All wordings begin at one position, and the next word follows the longest. A phrase is searched once for each wording.
+
+use super::{Analyzer, Token, Tokens};
+use crate::options::Options;
+use std::collections::BTreeMap;
+
+/// The most wordings in one rule.
+const MAX_WORDINGS: usize = 256;
+/// The most words in one wording.
+const MAX_WORDS: u32 = 32;
+
+/// Terms, each with its distance from the first.
+type Words = Vec<(u32, String)>;
+
+/// For each first term: the words to find, and what they become.
+pub(super) struct Synonyms(BTreeMap<String, BTreeMap<Words, Vec<Words>>>);
+
+impl Synonyms {
+    /// Reads the rules. Their words go through the steps `before`, as those of texts do.
+    pub fn read(options: &Options<'_>, before: &Analyzer) -> Result<Synonyms, String> {
+        options.ignore(&["updateable", "lenient"]);
+        let expands = options.flag("expand")?.unwrap_or(true);
+        let (mut synonyms, rules) = (Synonyms(BTreeMap::new()), options.texts("synonyms")?);
+        for rule in rules
+            .iter()
+            .flat_map(|rule| rule.lines())
+            .filter(|rule| !rule.trim_start().starts_with('#'))
+        {
+            let side = |text| {
+                wordings(text, before).map_err(|fault| format!("the synonyms [{rule}] {fault}"))
+            };
+            let (found, made) = match rule.split_once("=>") {
+                Some((left, right)) => (side(left)?, side(right)?),
+                None if expands => (side(rule)?, side(rule)?),
+                None => (side(rule)?, side(rule)?.into_iter().take(1).collect()),
+            };
+            for words in found {
+                let known = synonyms
+                    .0
+                    .entry(words[0].1.clone())
+                    .or_default()
+                    .entry(words)
+                    .or_default();
+                known.extend(made.iter().cloned());
+                known.sort();
+                known.dedup();
+            }
+        }
+        Ok(synonyms)
+    }
+
+    pub fn apply(&self, tokens: &mut Tokens) {
+        let old = tokens.take();
+        let (mut rest, mut shift) = (&old.list[..], 0_i32);
+        while let Some(first) = rest.first() {
+            let position = first.position.saturating_add_signed(shift).max(first.step);
+            let is_here = |words: &Words| {
+                let here = rest
+                    .iter()
+                    .take(words.len())
+                    .map(|token| (token.position.wrapping_sub(first.position), old.term(token)));
+                here.eq(words.iter().map(|(step, term)| (*step, term.as_str())))
+            };
+            // In their order, the longest of those that match is the last.
+            let Some((found, made)) = self
+                .0
+                .get(old.term(first))
+                .and_then(|rules| rules.iter().rfind(|(words, _)| is_here(words)))
+            else {
+                tokens.push(old.term(first), Token { position, ..*first });
+                rest = &rest[1..];
+                continue;
+            };
+            let longest = made.iter().map(width).max().unwrap_or(1);
+            let written = (
+                first.written.0,
+                rest[found.len() - 1].written.1.max(first.written.1),
+            );
+            for (wording, words) in (1..).zip(made) {
+                for &(step, ref term) in words {
+                    tokens.push(
+                        term,
+                        Token {
+                            written,
+                            position: position + step,
+                            wording,
+                            step,
+                            slack: longest - width(words),
+                            ..*first
+                        },
+                    );
+                }
+            }
+            shift += longest as i32 - width(found) as i32;
+            rest = &rest[found.len()..];
+        }
+    }
+}
+
+fn width(words: &Words) -> u32 {
+    words.last().map_or(0, |(step, _)| step + 1)
+}
+
+fn wordings(text: &str, before: &Analyzer) -> Result<Vec<Words>, String> {
+    let analysed = |text| {
+        let tokens = before.tokens(str::trim(text));
+        let first = tokens.list.first()?.position;
+        Some(
+            tokens
+                .iter()
+                .map(|(term, token)| (token.position - first, term.to_owned()))
+                .collect(),
+        )
+    };
+    let wordings: Vec<Words> = text.split(',').filter_map(analysed).collect();
+    if text.contains("=>") {
+        return Err("have more than one `=>`".to_owned());
+    }
+    match wordings.len() > MAX_WORDINGS || wordings.iter().any(|words| width(words) > MAX_WORDS) {
+        true => Err(format!(
+            "are over the limit of {MAX_WORDINGS} wordings with {MAX_WORDS} words each"
+        )),
+        false => Ok(wordings),
+    }
+}

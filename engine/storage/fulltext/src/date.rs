@@ -1,0 +1,429 @@
+//! Dates as Elasticsearch writes them: formats, time zones, and arithmetic such as `now-1d/d`. A date is milliseconds since 1970.
+
+use jiff::{
+    Span, Timestamp, ZonedDateTime,
+    civil::DateTime,
+    tz::{Offset, TimeZone, TimeZoneDatabase},
+};
+
+const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+/// The letters of a pattern for year, month, day, hour, minute, second and millisecond.
+const PARTS: &str = "yMdHmsS";
+const ISO: &str = "yyyy-MM-dd'T'HH:mm:ss.SSSXXX";
+
+/// A time zone.
+#[derive(Clone, Debug)]
+pub struct Zone(TimeZone);
+
+/// A unit of the calendar.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Unit(char);
+
+/// The ways in which the dates of a field may be written. The first is used to print them.
+#[derive(Clone, Debug)]
+pub struct DateFormat {
+    text: String,
+    ways: Vec<Way>,
+}
+
+#[derive(Clone, Debug)]
+enum Way {
+    /// ISO 8601, which may end after any part.
+    Iso(Vec<Piece>),
+    /// A number of units of so many milliseconds.
+    Epoch(i64),
+    Pattern(Vec<Piece>),
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Piece {
+    Literal(char),
+    /// A letter of the pattern, and how often it stands there.
+    Part(char, usize),
+}
+
+/// The moment that a date without a time, or a rounded one, stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rounding {
+    /// Its first millisecond.
+    Down,
+    /// Its last one.
+    Up,
+}
+
+impl Unit {
+    /// Reads a name such as `month`, `1M` or `M`.
+    pub fn named(name: &str) -> Option<Unit> {
+        let names = [
+            "year", "quarter", "month", "week", "day", "hour", "minute", "second",
+        ];
+        let short = name.strip_prefix('1').unwrap_or(name).replace('H', "h");
+        let mut units = "yqMwdhms".chars().zip(names);
+        units
+            .find(|(letter, long)| name == *long || short.chars().eq([*letter]))
+            .map(|(letter, _)| Unit(letter))
+    }
+}
+
+impl Zone {
+    /// Coordinated Universal Time.
+    pub const UTC: Zone = Zone(TimeZone::UTC);
+
+    /// Reads a name such as `Europe/Paris`, or an offset such as `+01:00`.
+    pub fn named(name: &str) -> Result<Zone, String> {
+        let zone = offset(name).or_else(|| TimeZoneDatabase::bundled().get(name).ok());
+        zone.map(Zone).ok_or_else(|| {
+            format!("unknown time zone [{name}]; write it as Europe/Paris or +01:00")
+        })
+    }
+
+    fn at(&self, date: i64) -> Option<ZonedDateTime> {
+        Some(
+            Timestamp::from_millisecond(date)
+                .ok()?
+                .to_zoned_datetime(self.0.clone()),
+        )
+    }
+
+    /// Rounds down to a multiple of so many milliseconds, as this zone's clocks show it.
+    pub fn floor_to(&self, date: i64, length: i64) -> Option<i64> {
+        let offset = |date| Some(i64::from(self.at(date)?.offset().seconds()) * 1000);
+        let floor = date - (date + offset(date)?).rem_euclid(length);
+        // The clocks may have changed since then.
+        let moved = floor + offset(date)? - offset(floor)?;
+        Some(if moved <= date && offset(moved)? == offset(floor)? {
+            moved
+        } else {
+            floor
+        })
+    }
+
+    /// Rounds down to the beginning of a unit. Weeks begin on Monday.
+    pub fn floor(&self, date: i64, Unit(unit): Unit) -> Option<i64> {
+        let day = self.at(date)?.date();
+        let first = match unit {
+            'y' => day.first_of_year(),
+            'q' => day
+                .first_of_month()
+                .with()
+                .month((day.month() - 1) / 3 * 3 + 1)
+                .build()
+                .ok()?,
+            'M' => day.first_of_month(),
+            'w' => day
+                .checked_sub(Span::new().days(day.weekday().to_monday_zero_offset()))
+                .ok()?,
+            'd' => day,
+            _ => return self.floor_to(date, duration(&format!("1{unit}")).ok()?),
+        };
+        Some(
+            first
+                .to_zoned_datetime(self.0.clone())
+                .ok()?
+                .timestamp()
+                .as_millisecond(),
+        )
+    }
+
+    /// Adds a number of units.
+    pub fn add(&self, date: i64, count: i64, Unit(unit): Unit) -> Option<i64> {
+        let span = match unit {
+            'y' => Span::new().try_years(count),
+            'q' => Span::new().try_months(count.checked_mul(3)?),
+            'M' => Span::new().try_months(count),
+            'w' => Span::new().try_weeks(count),
+            'd' => Span::new().try_days(count),
+            'h' => Span::new().try_hours(count),
+            'm' => Span::new().try_minutes(count),
+            _ => Span::new().try_seconds(count),
+        };
+        Some(
+            self.at(date)?
+                .checked_add(span.ok()?)
+                .ok()?
+                .timestamp()
+                .as_millisecond(),
+        )
+    }
+
+    fn calculate(&self, mut date: i64, mut steps: &str, rounding: Rounding) -> Option<i64> {
+        while !steps.is_empty() {
+            let end = steps.find(|letter: char| letter.is_ascii_alphabetic())?;
+            let unit = Unit::named(&steps[end..=end])?;
+            date = match (&steps[..end], rounding) {
+                ("/", Rounding::Down) => self.floor(date, unit)?,
+                ("/", Rounding::Up) => self.add(self.floor(date, unit)?, 1, unit)? - 1,
+                (count, _) if count.starts_with(['+', '-']) => {
+                    self.add(date, count.parse().ok()?, unit)?
+                }
+                _ => return None,
+            };
+            steps = &steps[end + 1..];
+        }
+        Some(date)
+    }
+}
+
+/// Reads a duration such as `90s` or `5m`, in milliseconds.
+pub fn duration(text: &str) -> Result<i64, String> {
+    let units = [
+        ("ms", 1),
+        ("s", 1000),
+        ("m", 60_000),
+        ("h", 3_600_000),
+        ("d", 86_400_000),
+    ];
+    let read = |(unit, length): (&str, i64)| {
+        Some(i64::from(text.strip_suffix(unit)?.parse::<u32>().ok()?) * length)
+    };
+    let length = units
+        .into_iter()
+        .find_map(read)
+        .or((text == "0").then_some(0));
+    length.ok_or_else(|| format!("[{text}] is not a duration such as 500ms, 30s, 5m, 2h or 7d"))
+}
+
+fn offset(text: &str) -> Option<TimeZone> {
+    if text == "Z" {
+        return Some(TimeZone::UTC);
+    }
+    let digits = text.strip_prefix(['+', '-'])?.replace(':', "");
+    let seconds = match (digits.len(), i32::from(digits.parse::<u16>().ok()?)) {
+        (2, hours) => hours * 3600,
+        (4, both) => both / 100 * 3600 + both % 100 * 60,
+        _ => return None,
+    };
+    Offset::from_seconds(if text.starts_with('-') {
+        -seconds
+    } else {
+        seconds
+    })
+    .ok()
+    .map(TimeZone::fixed)
+}
+
+impl Default for DateFormat {
+    fn default() -> DateFormat {
+        DateFormat::new("strict_date_optional_time||epoch_millis").expect("these names are known")
+    }
+}
+
+impl DateFormat {
+    /// Reads names of formats and patterns such as `dd.MM.yyyy`, with `||` between them.
+    pub fn new(text: &str) -> Result<DateFormat, String> {
+        let way = |name: &str| match name.strip_prefix("strict_").unwrap_or(name) {
+            "date_optional_time"
+            | "date_optional_time_nanos"
+            | "date_time"
+            | "date_time_no_millis"
+            | "iso8601" => pieces(ISO).map(Way::Iso),
+            "epoch_millis" => Ok(Way::Epoch(1)),
+            "epoch_second" => Ok(Way::Epoch(1000)),
+            "date" | "year_month_day" => pieces("yyyy-MM-dd").map(Way::Pattern),
+            "date_hour_minute_second" => pieces("yyyy-MM-dd'T'HH:mm:ss").map(Way::Pattern),
+            "basic_date" => pieces("yyyyMMdd").map(Way::Pattern),
+            "year_month" => pieces("yyyy-MM").map(Way::Pattern),
+            "year" => pieces("yyyy").map(Way::Pattern),
+            _ => pieces(name).map(Way::Pattern),
+        };
+        let ways = text
+            .split("||")
+            .map(str::trim)
+            .map(way)
+            .collect::<Result<_, _>>()?;
+        Ok(DateFormat {
+            text: text.to_owned(),
+            ways,
+        })
+    }
+
+    /// Reads a date. `zone` holds unless the date has an offset.
+    pub fn read(&self, text: &str, zone: &Zone, rounding: Rounding) -> Result<i64, String> {
+        let date = self
+            .ways
+            .iter()
+            .find_map(|way| way.read(text, zone, rounding));
+        date.ok_or_else(|| {
+            format!(
+                "[{}] is not a date in the format [{}]",
+                crate::options::excerpt(text),
+                self.text
+            )
+        })
+    }
+
+    /// Reads a date of a query, which may be calculated: `now-1d/d`, `2027-01-31||+1M`.
+    pub fn calculate(
+        &self,
+        text: &str,
+        now: i64,
+        zone: &Zone,
+        rounding: Rounding,
+    ) -> Result<i64, String> {
+        let (date, steps) = match (text.strip_prefix("now"), text.split_once("||")) {
+            (Some(steps), _) => (now, steps),
+            (_, Some((date, steps))) => (self.read(date, zone, Rounding::Down)?, steps),
+            _ => return self.read(text, zone, rounding),
+        };
+        zone.calculate(date, steps, rounding)
+            .ok_or_else(|| format!("[{text}] is not a calculation such as now-1d/d"))
+    }
+
+    /// Prints a date.
+    pub fn print(&self, date: i64, zone: &Zone) -> String {
+        match (&self.ways[0], zone.at(date)) {
+            (Way::Epoch(unit), _) => date.div_euclid(*unit).to_string(),
+            (Way::Iso(pieces) | Way::Pattern(pieces), Some(time)) => {
+                pieces.iter().map(|piece| piece.print(&time)).collect()
+            }
+            (_, None) => date.to_string(),
+        }
+    }
+}
+
+fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
+    let (mut pieces, mut is_quoted) = (Vec::new(), false);
+    for written in pattern.chars() {
+        let letter = if written == 'u' { 'y' } else { written };
+        match pieces.last_mut() {
+            _ if letter == '\'' => is_quoted = !is_quoted,
+            _ if is_quoted || !(letter.is_ascii_alphabetic() || letter == '[') => {
+                pieces.push(Piece::Literal(written))
+            }
+            Some(Piece::Part(last, count @ ..9)) if *last == letter => *count += 1,
+            _ if PARTS.contains(letter) || "XZ".contains(letter) => {
+                pieces.push(Piece::Part(letter, 1))
+            }
+            _ => {
+                return Err(format!(
+                    "the date format [{pattern}] is not supported; patterns may use y, M, d, H, m, s, S, X and Z"
+                ));
+            }
+        }
+    }
+    Ok(pieces)
+}
+
+impl Way {
+    fn read(&self, mut text: &str, zone: &Zone, rounding: Rounding) -> Option<i64> {
+        let pieces = match self {
+            Way::Epoch(unit) => {
+                let date = text
+                    .parse::<f64>()
+                    .ok()
+                    .filter(|number| number.is_finite())?
+                    * *unit as f64;
+                return zone.at(date.round() as i64).map(|_| date.round() as i64);
+            }
+            Way::Iso(pieces) | Way::Pattern(pieces) => pieces,
+        };
+        let mut parts = match rounding {
+            Rounding::Down => [1970, 1, 1, 0, 0, 0, 0],
+            Rounding::Up => [1970, 1, 1, 23, 59, 59, 999],
+        };
+        let mut may_have_offset = false;
+        for piece in pieces {
+            match *piece {
+                Piece::Literal(letter) if text.starts_with(letter) => {
+                    text = &text[letter.len_utf8()..]
+                }
+                Piece::Literal(_) if matches!(self, Way::Pattern(_)) => return None,
+                Piece::Literal(_) | Piece::Part('X' | 'Z', _) => {
+                    may_have_offset = true;
+                    break;
+                }
+                Piece::Part(letter, count) => {
+                    (parts[PARTS.find(letter)?], text) = read_part(text, letter, count)?
+                }
+            }
+        }
+        let zone = match text {
+            "" => zone.0.clone(),
+            _ => offset(text).filter(|_| may_have_offset)?,
+        };
+        let [_, month, day, hour, minute, second, _] = parts.map(|part| part as i8);
+        let time = DateTime::new(
+            parts[0] as i16,
+            month,
+            day,
+            hour,
+            minute,
+            second,
+            parts[6] * 1_000_000,
+        )
+        .ok()?;
+        Some(
+            zone.to_ambiguous_timestamp(time)
+                .compatible()
+                .ok()?
+                .as_millisecond(),
+        )
+    }
+}
+
+/// Reads one part of a date. Returns its number, and the rest of the text.
+fn read_part(text: &str, letter: char, count: usize) -> Option<(i32, &str)> {
+    let (least, most) = match (letter, count) {
+        ('M', 3..) => {
+            let mut names =
+                (1..).zip(MONTHS.map(|name| if count == 3 { &name[..3] } else { name }));
+            return names.find_map(|(month, name)| Some((month, text.strip_prefix(name)?)));
+        }
+        ('S', _) => (1, 9),
+        (_, 2) => (2, 2),
+        ('y', _) => (4, 4),
+        _ => (1, 2),
+    };
+    let (digits, rest) = text.split_at(
+        text.bytes()
+            .take(most)
+            .take_while(u8::is_ascii_digit)
+            .count(),
+    );
+    let number: i64 = digits.parse().ok().filter(|_| digits.len() >= least)?;
+    let number = match (letter, count) {
+        ('S', _) => number * 1000 / 10_i64.pow(digits.len() as u32),
+        ('y', 2) => 2000 + number,
+        _ => number,
+    };
+    Some((number as i32, rest))
+}
+
+impl Piece {
+    fn print(self, time: &ZonedDateTime) -> String {
+        let (letter, count) = match self {
+            Piece::Literal(letter) => return letter.to_string(),
+            Piece::Part(letter, count) => (letter, count),
+        };
+        let month = MONTHS[time.month() as usize - 1];
+        let number: i16 = match (letter, count) {
+            ('y', 2) => time.year() % 100,
+            ('y', _) => time.year(),
+            ('M', 3) => return month[..3].to_owned(),
+            ('M', 4..) => return month.to_owned(),
+            ('M', _) => time.month().into(),
+            ('d', _) => time.day().into(),
+            ('H', _) => time.hour().into(),
+            ('m', _) => time.minute().into(),
+            ('s', _) => time.second().into(),
+            ('S', _) => return format!("{:09}", time.subsec_nanosecond())[..count].to_owned(),
+            ('X', _) if time.offset().seconds() == 0 => return "Z".to_owned(),
+            ('X', 3..) => return time.strftime("%:z").to_string(),
+            _ => return time.strftime("%z").to_string(),
+        };
+        format!("{number:0count$}")
+    }
+}

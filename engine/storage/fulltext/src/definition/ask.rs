@@ -1,0 +1,402 @@
+//! Makes queries for the fields of an index out of what people write.
+
+use super::{Definition, Field, Kind, field::real};
+use crate::{
+    Analyzer,
+    date::{DateFormat, Rounding, Zone},
+    options::fits,
+};
+use holdfast_lucene::{
+    Analysis, End, Leaf, Number, Occur, Operator, ParseError, Parsed, Parser, Query, Syntax, Test,
+};
+use std::sync::Arc;
+
+/// The circumstances in which the values of a query are read.
+#[derive(Clone)]
+pub struct Context {
+    /// The date that `now` stands for.
+    pub now: i64,
+    /// The zone of dates without an offset.
+    pub zone: Zone,
+    /// Replaces the date formats of fields.
+    pub format: Option<DateFormat>,
+    /// Replaces the analyzers of text fields.
+    pub analyzer: Option<Arc<Analyzer>>,
+    /// The meaning of words side by side.
+    pub operator: Operator,
+}
+
+impl Context {
+    /// The usual circumstances at this date.
+    pub fn at(now: i64) -> Context {
+        Context {
+            now,
+            zone: Zone::UTC,
+            format: None,
+            analyzer: None,
+            operator: Operator::Or,
+        }
+    }
+
+    fn analyzer<'a>(&'a self, field: &'a Field) -> &'a Analyzer {
+        self.analyzer
+            .as_ref()
+            .filter(|_| field.kind == Kind::Text)
+            .unwrap_or(&field.search_analyzer)
+    }
+}
+
+/// The way in which words are looked for in several fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Spread {
+    /// All words in one field, then all in the next.
+    ByField,
+    /// Each word in all fields that have the same analyzer.
+    ByWord,
+}
+
+/// The treatment of queries that do not fit the fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mismatch {
+    /// Unknown fields and values of the wrong type are errors.
+    Refused,
+    /// Unknown fields match nothing, and values of the wrong type are errors.
+    FieldsForgiven,
+    /// Both match nothing.
+    Forgiven,
+}
+
+/// Resolves the leaves of a query.
+pub struct Asking<'a> {
+    /// The index.
+    pub definition: &'a Definition,
+    /// The circumstances.
+    pub context: Context,
+    /// The fields for leaves that name none. They may have `*` and a boost, as in `title^2`.
+    pub fields: Vec<String>,
+    /// The way to use several fields.
+    pub spread: Spread,
+    /// The share of the score that fields other than the best one add.
+    pub others: f32,
+    /// The treatment of queries that do not fit.
+    pub mismatch: Mismatch,
+}
+
+/// A field that is searched.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    field: &'a Field,
+    boost: f32,
+    is_lenient: bool,
+}
+
+impl<'a> Asking<'a> {
+    /// Looks for each word in the default fields, or in all text fields and keywords, and refuses unknown fields.
+    pub fn new(definition: &'a Definition, now: i64) -> Asking<'a> {
+        let mut fields = definition.default_fields();
+        if fields.is_empty() {
+            let is_read = |field: &&Field| {
+                field.kind == Kind::Text && field.is_indexed
+                    || field.kind == Kind::Keyword && field.path == field.name
+            };
+            fields.extend(
+                definition.fields[1..]
+                    .iter()
+                    .filter(is_read)
+                    .map(|field| field.name.clone()),
+            );
+        }
+        Asking {
+            definition,
+            context: Context::at(now),
+            fields,
+            spread: Spread::ByWord,
+            others: 0.3,
+            mismatch: Mismatch::Refused,
+        }
+    }
+
+    /// Reads a query. It may also use `_exists_:field`, `field:*` and `field:>=5`, as in Elasticsearch.
+    pub fn parse(&self, syntax: Syntax, text: &str) -> Result<Parsed, ParseError> {
+        let parser = Parser {
+            syntax,
+            operator: self.context.operator,
+            leading_wildcards: true,
+        };
+        let mut parsed = parser.parse(text, &|name, leaf| match (name, leaf) {
+            (Some("_exists_"), Leaf::Words(name)) => Ok(Some(self.definition.exists(name))),
+            (None, Leaf::Wildcard(pattern)) if pattern == "*" => Ok(Some(Query::All)),
+            (Some(name), Leaf::Wildcard(pattern)) if pattern == "*" => {
+                Ok(Some(self.definition.exists(name)))
+            }
+            (Some(name), Leaf::Words(text)) if text.starts_with(['<', '>']) => {
+                let each = text.split(' ').filter_map(|word| {
+                    self.among(&[name], &comparison(word), &|query| query)
+                        .transpose()
+                });
+                Ok(Query::joined(
+                    parser.operator.occur(),
+                    each.collect::<Result<_, _>>()?,
+                ))
+            }
+            (Some(name), _) => self.among(&[name], leaf, &|query| query),
+            (None, _) => self.leaf(leaf, &|query| query),
+        })?;
+        parsed.query.exclude_from_all();
+        Ok(parsed)
+    }
+
+    /// Makes the query for a leaf in the default fields. `adjust` changes the query of each field, or of each group of fields.
+    pub fn leaf(
+        &self,
+        leaf: &Leaf,
+        adjust: &dyn Fn(Query) -> Query,
+    ) -> Result<Option<Query>, String> {
+        self.among(&self.fields, leaf, adjust)
+    }
+
+    fn among(
+        &self,
+        names: &[impl AsRef<str>],
+        leaf: &Leaf,
+        adjust: &dyn Fn(Query) -> Query,
+    ) -> Result<Option<Query>, String> {
+        let mut targets = self.targets(names)?;
+        let (mut queries, mut clauses, mut is_dropped, mut has_text) =
+            (Vec::new(), 0, false, false);
+        while let Some(first) = targets.first().copied() {
+            let is_text = first.field.kind == Kind::Text;
+            let is_alike = |other: &mut Target<'_>| {
+                other.field.kind == Kind::Text
+                    && self.context.analyzer(other.field) == self.context.analyzer(first.field)
+            };
+            let query = match leaf {
+                Leaf::Words(text)
+                    if self.spread == Spread::ByWord && is_text && first.field.is_indexed =>
+                {
+                    self.by_word(&targets.extract_if(.., is_alike).collect::<Vec<_>>(), text)?
+                        .map(adjust)
+                }
+                _ => match targets.remove(0).field.query(leaf, &self.context) {
+                    Err(_)
+                        if first.is_lenient
+                            && (first.field.kind.is_numeric() || !first.field.is_indexed) =>
+                    {
+                        continue;
+                    }
+                    query => query?.map(|query| adjust(query).boosted(first.boost)),
+                },
+            };
+            (is_dropped, has_text) = (
+                is_dropped || query.is_none(),
+                has_text || is_text && query.is_some(),
+            );
+            clauses += query.as_ref().map_or(0, Query::clauses);
+            Query::check_clauses(clauses)?;
+            queries.extend(query);
+        }
+        // Otherwise a stop word would have to be a keyword of the document.
+        if is_dropped && !has_text && (queries.is_empty() || self.spread == Spread::ByWord) {
+            return Ok(None);
+        }
+        Ok(Query::best(queries, self.others).or(Some(Query::Nothing)))
+    }
+
+    fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, String> {
+        let places = self.context.analyzer(targets[0].field).places(text);
+        Query::check_clauses(places.len() * targets.len())?;
+        let words = places.iter().filter_map(|place| {
+            Query::best(
+                targets
+                    .iter()
+                    .map(|target| place.query(&target.field.name).boosted(target.boost))
+                    .collect(),
+                self.others,
+            )
+        });
+        Ok(Query::joined(
+            self.context.operator.occur(),
+            words.collect(),
+        ))
+    }
+
+    fn targets(&self, names: &[impl AsRef<str>]) -> Result<Vec<Target<'a>>, String> {
+        let mut targets: Vec<Target<'a>> = Vec::new();
+        for given in names.iter().map(AsRef::as_ref) {
+            let (name, boost) = match given
+                .rsplit_once('^')
+                .filter(|_| self.definition.field(given).is_none())
+            {
+                Some((name, boost)) => (name, real(boost)? as f32),
+                None => (given, 1.0),
+            };
+            let mut add = |field: &'a Field| match targets
+                .iter_mut()
+                .find(|known| known.field.slot == field.slot)
+            {
+                Some(known) => known.boost *= boost,
+                None => targets.push(Target {
+                    field,
+                    boost,
+                    is_lenient: name != field.name || self.mismatch == Mismatch::Forgiven,
+                }),
+            };
+            match self.definition.field(name) {
+                Some(field) => add(field),
+                None if self.mismatch == Mismatch::Refused && !name.contains('*') => {
+                    add(self.definition.known(name)?)
+                }
+                None => self.definition.fields[1..]
+                    .iter()
+                    .filter(|field| field.kind != Kind::Completion && fits(name, &field.name))
+                    .for_each(add),
+            }
+        }
+        Ok(targets)
+    }
+}
+
+fn comparison(word: &str) -> Leaf {
+    let Some(rest) = word.strip_prefix(['<', '>']) else {
+        return Leaf::Words(word.to_owned());
+    };
+    let end = End {
+        text: Some(rest.trim_start_matches('=').to_owned()),
+        is_included: rest.starts_with('='),
+    };
+    match word.starts_with('<') {
+        true => Leaf::Range(End::OPEN, end),
+        false => Leaf::Range(end, End::OPEN),
+    }
+}
+
+impl Definition {
+    /// Matches documents with a value in a field, or anywhere in an object.
+    pub fn exists(&self, name: &str) -> Query {
+        let within = format!("{name}.*");
+        let fields = self
+            .fields
+            .iter()
+            .filter(|field| fits(name, &field.name) || fits(&within, &field.path));
+        let any = Query::joined(
+            Occur::Should,
+            fields.map(|field| field.test(Test::Exists)).collect(),
+        );
+        any.map_or(Query::Nothing, |any| Query::Constant(Box::new(any)))
+    }
+}
+
+impl Field {
+    /// Makes the query that applies a test to this field.
+    pub fn test(&self, test: Test) -> Query {
+        Query::Field(self.name.clone(), test)
+    }
+
+    /// Makes the query for a leaf in this field. `None`: analysis has left no term.
+    pub fn query(&self, leaf: &Leaf, context: &Context) -> Result<Option<Query>, String> {
+        let ranges = match leaf {
+            _ if !self.is_indexed => {
+                return Err(format!("the field [{}] is not indexed", self.name));
+            }
+            _ if !self.kind.is_numeric() => {
+                return leaf.on(&self.name, context.analyzer(self), context.operator);
+            }
+            Leaf::Words(text) | Leaf::Phrase(text, _) => {
+                let words: Vec<String> = text.split(' ').map(str::to_owned).collect();
+                return self
+                    .any_of(std::slice::from_ref(text), context)
+                    .or_else(|_| self.any_of(&words, context))
+                    .map(Some);
+            }
+            Leaf::Range(lower, upper) => self.range(lower, upper, context)?,
+            _ => {
+                return Err(format!(
+                    "the field [{}] is of type [{}], and patterns need text or keywords",
+                    self.name,
+                    self.kind.name()
+                ));
+            }
+        };
+        Ok(Some(self.test(Test::Numbers(ranges.into_iter().collect()))))
+    }
+
+    /// Matches any of these exact values. A date without a time stands for its whole day.
+    pub fn any_of(&self, values: &[String], context: &Context) -> Result<Query, String> {
+        let range = |text: &String| {
+            let end = End {
+                text: Some(text.clone()),
+                is_included: true,
+            };
+            self.range(&end, &end, context).transpose()
+        };
+        Ok(self.test(match self.kind {
+            Kind::Keyword => Test::AnyOf(values.iter().map(|text| self.keyword(text)).collect()),
+            Kind::Text | Kind::Completion => Test::AnyOf(values.to_vec()),
+            _ => Test::Numbers(values.iter().filter_map(range).collect::<Result<_, _>>()?),
+        }))
+    }
+
+    /// Returns the least and the greatest number of a range, unless it is empty.
+    fn range(
+        &self,
+        lower: &End,
+        upper: &End,
+        context: &Context,
+    ) -> Result<Option<(Number, Number)>, String> {
+        let named = |fault| {
+            format!(
+                "the field [{}] is of type [{}]: {fault}",
+                self.name,
+                self.kind.name()
+            )
+        };
+        if self.kind == Kind::Real {
+            let end = |end: &End, open: f64, inwards: fn(f64) -> f64| match &end.text {
+                None => Ok(open),
+                Some(text) => real(text)
+                    .map(|number| {
+                        if end.is_included {
+                            number
+                        } else {
+                            inwards(number)
+                        }
+                    })
+                    .map_err(named),
+            };
+            let (from, to) = (
+                end(lower, f64::NEG_INFINITY, f64::next_up)?,
+                end(upper, f64::INFINITY, f64::next_down)?,
+            );
+            return Ok((from <= to).then_some((Number::Real(from), Number::Real(to))));
+        }
+        let whole = |text, rounding| self.whole(text, rounding, context).map_err(named);
+        let from = match &lower.text {
+            None => i128::MIN,
+            Some(text) if lower.is_included => whole(text, Rounding::Down)?,
+            Some(text) => whole(text, Rounding::Up)?.saturating_add(1),
+        };
+        let to = match &upper.text {
+            None => i128::MAX,
+            Some(text) if upper.is_included => whole(text, Rounding::Up)?,
+            Some(text) => whole(text, Rounding::Down)?.saturating_sub(1),
+        };
+        let (from, to) = (from.max(i64::MIN.into()), to.min(i64::MAX.into()));
+        Ok((from <= to).then_some((Number::Whole(from as i64), Number::Whole(to as i64))))
+    }
+
+    /// Returns the first or the last whole number that a text stands for. For a fraction, the first is after the last.
+    fn whole(&self, text: &str, rounding: Rounding, context: &Context) -> Result<i128, String> {
+        Ok(match (self.kind, text.parse(), rounding) {
+            (Kind::Date, ..) => context
+                .format
+                .as_ref()
+                .unwrap_or(&self.format)
+                .calculate(text, context.now, &context.zone, rounding)?
+                .into(),
+            (Kind::Boolean, ..) => (self.number(text)? == Number::Whole(1)).into(),
+            (_, Ok(whole), _) => whole,
+            (_, _, Rounding::Down) => real(text)?.ceil() as i128,
+            (_, _, Rounding::Up) => real(text)?.floor() as i128,
+        })
+    }
+}

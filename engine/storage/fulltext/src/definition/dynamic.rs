@@ -1,0 +1,172 @@
+//! Adds fields for values that the mappings do not name, by Elasticsearch's rules.
+
+use super::{Definition, Kind, check_name};
+use crate::{
+    date::{DateFormat, Rounding, Zone},
+    options::{Options, fits, listed, text_of},
+    source::Scalar,
+};
+use serde_json::{Value, json};
+use std::borrow::Cow;
+
+const SLASHED: &str = "yyyy/MM/dd HH:mm:ss||yyyy/MM/dd";
+
+/// Checks the mapping of an object.
+pub(super) fn check(options: &Options<'_>) -> Result<(), String> {
+    options.choice("type", &[("object", ())])?;
+    options.choice("dynamic", &[("true", ()), ("false", ()), ("strict", ())])?;
+    options.flag("enabled")?;
+    options.flag("date_detection")?;
+    options.ignore(&["_meta"]);
+    let source = Options::of("_source", options.value("_source"))?;
+    source
+        .choice("enabled", &[("true", ())])
+        .and_then(|_| source.finish())?;
+    for template in options.list("dynamic_templates") {
+        let (name, template) = Options::of("dynamic_templates", template)?.other("one name")?;
+        let template = Options::of(name, template)?;
+        template.ignore(&[
+            "match_mapping_type",
+            "match",
+            "unmatch",
+            "path_match",
+            "path_unmatch",
+        ]);
+        Options::of("mapping", template.value("mapping")).and_then(|_| template.finish())?;
+    }
+    options.finish()
+}
+
+/// The path itself, then those of the objects around it.
+fn outwards(path: &str) -> impl Iterator<Item = &str> {
+    [path]
+        .into_iter()
+        .chain(path.rmatch_indices('.').map(|(dot, _)| &path[..dot]))
+        .chain([""])
+}
+
+impl Definition {
+    /// Returns the definition with fields for all values of a document.
+    pub(crate) fn covering(&self, scalars: &[Scalar<'_>]) -> Result<Cow<'_, Definition>, String> {
+        let mut next = Cow::Borrowed(self);
+        for scalar in scalars.iter().filter(|scalar| scalar.json != "null") {
+            let Some(field) = self.field_at(&scalar.path) else {
+                cover(&mut next, &scalar.path, scalar)?;
+                continue;
+            };
+            field
+                .copy_to
+                .iter()
+                .try_for_each(|target| cover(&mut next, target, scalar))?;
+        }
+        if let Cow::Owned(next) = &mut next {
+            next.read_fields()?;
+        }
+        Ok(next)
+    }
+
+    /// The setting of the innermost object around a path that has it.
+    fn inherited(&self, path: &str, key: &str) -> Option<String> {
+        outwards(path).find_map(|outer| text_of(&self.mappings.get(outer)?[key]))
+    }
+
+    fn guess(&self, path: &str, scalar: &Scalar<'_>) -> Result<Value, String> {
+        let text = scalar.text()?;
+        let is_date = |format| {
+            let fits = DateFormat::new(format)
+                .is_ok_and(|format| format.read(&text, &Zone::UTC, Rounding::Down).is_ok());
+            fits && text.len() >= 10
+                && self
+                    .inherited(path, "date_detection")
+                    .is_none_or(|detects| detects == "true")
+        };
+        let (kind, usual) = match scalar.json.as_bytes()[0] {
+            b't' | b'f' => ("boolean", json!({"type": "boolean"})),
+            b'"' if is_date("iso8601") => ("date", json!({"type": "date"})),
+            b'"' if is_date(SLASHED) => (
+                "date",
+                json!({"type": "date", "format": format!("{SLASHED}||epoch_millis")}),
+            ),
+            b'"' => (
+                "string",
+                json!({"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}),
+            ),
+            _ if text.parse::<i64>().is_ok() => ("long", json!({"type": "long"})),
+            _ => ("double", json!({"type": "float"})),
+        };
+        let name = path.rsplit('.').next().unwrap_or(path);
+        let applies = |template: &&Value| {
+            let names = |key: &str, text| {
+                listed(&template[key])
+                    .iter()
+                    .filter_map(Value::as_str)
+                    .any(|pattern| fits(pattern, text))
+            };
+            let wanted = [
+                ("match_mapping_type", kind),
+                ("match", name),
+                ("path_match", path),
+            ];
+            wanted
+                .iter()
+                .all(|(key, text)| template[key].is_null() || names(key, text))
+                && !names("unmatch", name)
+                && !names("path_unmatch", path)
+        };
+        let templates = listed(&self.mappings[""]["dynamic_templates"])
+            .iter()
+            .filter_map(Value::as_object);
+        let Some(template) = templates.flat_map(|named| named.values()).find(applies) else {
+            return Ok(usual);
+        };
+        let mut mapping = template["mapping"].clone();
+        if mapping["type"].is_null() || mapping["type"] == "{dynamic_type}" {
+            mapping["type"] = usual["type"].clone();
+        }
+        Ok(mapping)
+    }
+}
+
+fn cover(
+    definition: &mut Cow<'_, Definition>,
+    path: &str,
+    scalar: &Scalar<'_>,
+) -> Result<(), String> {
+    if definition
+        .inherited(path, "enabled")
+        .is_some_and(|enabled| enabled == "false")
+    {
+        return Ok(());
+    }
+    check_name(path)?;
+    let known = outwards(path)
+        .find_map(|outer| Some((outer, definition.mappings.get(outer)?["type"].as_str())));
+    match known {
+        Some((outer, Some(kind))) if outer == path || kind == Kind::Completion.name() => {
+            return Ok(());
+        }
+        Some((outer, Some(kind))) => {
+            return Err(format!(
+                "the field [{outer}] is of type [{kind}], and has an object"
+            ));
+        }
+        Some((outer, None)) if outer == path => {
+            return Err(format!(
+                "the field [{path}] is an object, and has a single value"
+            ));
+        }
+        _ => {}
+    }
+    match definition
+        .inherited(path, "dynamic")
+        .map(|dynamic| dynamic.to_lowercase())
+        .as_deref()
+    {
+        Some("false") => Ok(()),
+        Some("strict") => Err(format!("the mapping is strict, and has no field [{path}]")),
+        _ => {
+            let mapping = definition.guess(path, scalar)?;
+            definition.to_mut().map(path, &mapping)
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! The settings and fields of an index, in Elasticsearch's words, so that an index can move there.
+
+mod ask;
+mod document;
+mod dynamic;
+mod field;
+
+use crate::{
+    Analyzer,
+    analysis::Analyzers,
+    date::duration,
+    options::{Options, instead, listed, text_of},
+    part::layout,
+    source::MAX_NESTING,
+};
+pub use ask::{Asking, Context, Mismatch, Spread};
+pub(crate) use document::{Prepared, completion_key};
+pub use field::{Field, Kind};
+use serde_json::{Map, Value, json};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The most fields and objects of an index.
+const MAX_FIELDS: usize = 2000;
+/// The time for which earlier versions stay readable, unless `history` says otherwise.
+const HISTORY: &str = "15m";
+/// The name of the field with the ids of documents. It has the slot 0.
+pub const ID: &str = "_id";
+
+/// The settings and fields of an index. Fields are only ever added.
+#[derive(Clone)]
+pub struct Definition {
+    settings: Value,
+    /// The mapping of each field and object by its path, without `properties`. The document itself has the empty path.
+    mappings: BTreeMap<String, Value>,
+    analyzers: Arc<Analyzers>,
+    fields: Vec<Field>,
+    slots: BTreeMap<String, usize>,
+    pub(crate) schema: tantivy::schema::Schema,
+    /// Milliseconds for which earlier versions stay readable.
+    pub(crate) history: i64,
+}
+
+impl Definition {
+    /// Reads `settings` and `mappings` as Elasticsearch's API takes them. Both may be `null`.
+    pub fn new(settings: &Value, mappings: &Value) -> Result<Definition, String> {
+        Definition::restore(settings, mappings, &[ID.to_owned()])
+    }
+
+    /// Reads a definition whose first slots have these fields.
+    pub(crate) fn restore(
+        settings: &Value,
+        mappings: &Value,
+        order: &[String],
+    ) -> Result<Definition, String> {
+        let empty = Definition {
+            settings: json!({}),
+            mappings: BTreeMap::new(),
+            analyzers: Arc::default(),
+            fields: Vec::new(),
+            slots: order.iter().cloned().zip(0..).collect(),
+            schema: layout::schema(&[]),
+            history: 0,
+        };
+        empty.changed(settings, mappings)
+    }
+
+    /// Returns the definition with more settings and mappings.
+    ///
+    /// # Errors
+    /// If they are malformed, or change how the documents that are there would be indexed.
+    pub fn changed(&self, settings: &Value, mappings: &Value) -> Result<Definition, String> {
+        let mut next = self.clone();
+        for (key, value) in Options::of("settings", settings)?.others() {
+            let path: Vec<&str> = key.split('.').skip_while(|name| *name == "index").collect();
+            set(&mut next.settings, &path, value, 0)?;
+        }
+        let options = Options::of("settings", &next.settings)?;
+        next.history = duration(options.text("history")?.as_deref().unwrap_or(HISTORY))?;
+        if *options.value("analysis") != self.settings["analysis"] {
+            next.analyzers = Arc::new(Analyzers::new(options.value("analysis"))?);
+        }
+        options.count("max_result_window")?;
+        options.ignore(&[
+            "query",
+            "number_of_shards",
+            "number_of_replicas",
+            "auto_expand_replicas",
+            "refresh_interval",
+            "codec",
+        ]);
+        options.ignore(&[
+            "max_ngram_diff",
+            "max_shingle_diff",
+            "mapping",
+            "translog",
+            "merge",
+            "routing",
+            "highlight",
+        ]);
+        options.finish()?;
+        next.map("", mappings)?;
+        next.read_fields().map(|()| next)
+    }
+
+    /// Adds the mapping of a field or an object, with everything in it.
+    fn map(&mut self, path: &str, mapping: &Value) -> Result<(), String> {
+        let options = Options::of(if path.is_empty() { "mappings" } else { path }, mapping)?;
+        let properties = Options::of("properties", options.value("properties"))?.others();
+        let mut own: Map<String, Value> = options
+            .others()
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), value.clone()))
+            .collect();
+        own.retain(|key, value| !value.is_null() && (key != "type" || value != "object"));
+        let is_object = path.is_empty() || !own.contains_key("type");
+        if is_object {
+            dynamic::check(&options)?;
+        } else {
+            Field::read(path, 0, &own.clone().into(), &self.analyzers)?;
+        }
+        if let Some((parent, _)) = path.rsplit_once('.') {
+            self.map(parent, &Value::Null)?;
+        }
+        if self
+            .mappings
+            .get(path)
+            .is_some_and(|known| known["type"].is_null() != is_object)
+        {
+            return Err(format!(
+                "[{path}] cannot be both an object and a field with values"
+            ));
+        }
+        if let Some(Value::Object(known)) = self.mappings.remove(path) {
+            if let (Some(Value::Object(old)), Some(Value::Object(new))) =
+                (known.get("fields"), own.get_mut("fields"))
+            {
+                *new = old.clone().into_iter().chain(new.clone()).collect();
+            }
+            own = known.into_iter().chain(own).collect();
+        }
+        self.mappings.insert(path.to_owned(), own.into());
+        check_count(self.mappings.len())?;
+        for (name, mapping) in properties {
+            let inner = if path.is_empty() {
+                name.to_owned()
+            } else {
+                format!("{path}.{name}")
+            };
+            check_name(&inner).and_then(|()| self.map(&inner, mapping))?;
+        }
+        Ok(())
+    }
+
+    /// Reads all fields from their mappings, and gives slots to the new ones.
+    fn read_fields(&mut self) -> Result<(), String> {
+        let mut read = |name: &str, mapping: &Value| {
+            let next = self.slots.len();
+            check_count(next)?;
+            Field::read(
+                name,
+                *self.slots.entry(name.to_owned()).or_insert(next),
+                mapping,
+                &self.analyzers,
+            )
+        };
+        let mut fields = vec![read(ID, &json!({"type": "keyword"}))?];
+        for (path, mapping) in self
+            .mappings
+            .iter()
+            .filter(|(_, mapping)| !mapping["type"].is_null())
+        {
+            let mut field = read(path, mapping)?;
+            for (name, mapping) in Options::of("fields", &mapping["fields"])?.others() {
+                let subfield = Field {
+                    path: path.clone(),
+                    ..read(&format!("{path}.{name}"), mapping)?
+                };
+                field.subfields.push(subfield.slot);
+                fields.push(subfield);
+            }
+            field
+                .copy_to
+                .iter()
+                .try_for_each(|target| check_name(target))?;
+            fields.push(field);
+        }
+        fields.sort_by_key(|field| field.slot);
+        for (old, new) in self.fields.iter().zip(&fields) {
+            if old.kind != new.kind
+                || old.analyzer != new.analyzer
+                || old.is_indexed != new.is_indexed
+            {
+                let (name, kind) = (&old.name, old.kind.name());
+                return Err(format!(
+                    "the field [{name}] is of type [{kind}], and its type and analyzer cannot be changed; index the documents into a new index"
+                ));
+            }
+        }
+        self.schema = layout::schema(&fields);
+        self.fields = fields;
+        Ok(())
+    }
+
+    /// The settings, without `index.` before their names.
+    pub fn settings(&self) -> &Value {
+        &self.settings
+    }
+
+    /// The mappings, with the fields that documents have added.
+    pub fn mappings(&self) -> Value {
+        let mut whole = Value::Null;
+        // An object comes before what is in it.
+        for (path, mapping) in &self.mappings {
+            let names = path.split('.').filter(|name| !name.is_empty());
+            *names.fold(&mut whole, |outer, name| &mut outer["properties"][name]) = mapping.clone();
+        }
+        whole
+    }
+
+    /// All fields, by slot.
+    pub fn fields(&self) -> &[Field] {
+        &self.fields
+    }
+
+    /// The field of this name.
+    pub fn field(&self, name: &str) -> Option<&Field> {
+        self.fields.get(*self.slots.get(name)?)
+    }
+
+    /// The field of this name, or a message with the names that exist.
+    pub fn known(&self, name: &str) -> Result<&Field, String> {
+        let names = || self.slots.keys().map(String::as_str).collect::<Vec<_>>();
+        self.field(name)
+            .ok_or_else(|| format!("there is no field [{name}]{}", instead(name, &names())))
+    }
+
+    /// The analyzer with this name or definition.
+    pub fn analyzer(&self, definition: &Value) -> Result<Arc<Analyzer>, String> {
+        match definition.as_str() {
+            Some(name) => self.analyzers.named(name),
+            None => self.analyzers.build(definition).map(Arc::new),
+        }
+    }
+
+    /// The setting `query.default_field`.
+    pub fn default_fields(&self) -> Vec<String> {
+        listed(&self.settings["query"]["default_field"])
+            .iter()
+            .filter_map(text_of)
+            .collect()
+    }
+}
+
+fn check_count(fields: usize) -> Result<(), String> {
+    match fields > MAX_FIELDS {
+        true => Err(format!(
+            "the index would have more than {MAX_FIELDS} fields, which is the limit"
+        )),
+        false => Ok(()),
+    }
+}
+
+fn check_name(path: &str) -> Result<(), String> {
+    if let Some(name @ (ID | "_index" | "_source" | "_version" | "_seq_no")) =
+        path.split('.').next()
+    {
+        return Err(format!(
+            "[{name}] describes a document, and cannot be a field in it"
+        ));
+    }
+    match path.split('.').count() > MAX_NESTING
+        || path.split('.').any(|name| name.trim().is_empty())
+    {
+        true => Err(format!(
+            "the field name [{path}] must have 1 to {MAX_NESTING} parts between dots, none of them empty"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Sets or removes a setting. Dots in names stand for objects.
+fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Result<(), String> {
+    if depth > MAX_NESTING {
+        return Err(format!(
+            "the settings are nested more than {MAX_NESTING} deep, which is the limit"
+        ));
+    }
+    match (path, value) {
+        ([], Value::Object(members)) => {
+            members.iter().try_for_each(|(key, value)| {
+                set(settings, &key.split('.').collect::<Vec<_>>(), value, depth)
+            })?;
+        }
+        ([], _) if depth == 0 => return Err("[index] of [settings] must be an object".to_owned()),
+        ([], _) => *settings = value.clone(),
+        ([name, rest @ ..], _) => {
+            let mut members = match settings.take() {
+                Value::Object(members) => members,
+                _ => Map::new(),
+            };
+            let mut inner = members.remove(*name).unwrap_or_default();
+            set(&mut inner, rest, value, depth + 1)?;
+            members.extend(Some(((*name).to_owned(), inner)).filter(|(_, inner)| !inner.is_null()));
+            *settings = members.into();
+        }
+    }
+    Ok(())
+}

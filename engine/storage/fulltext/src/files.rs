@@ -1,0 +1,166 @@
+//! Lets tantivy read segments through a bounded cache.
+//!
+//! tantivy's file handles take no arguments, so the caller lends its disk to the thread while they are used.
+
+use fnv::FnvBuildHasher;
+use holdfast_host::Disk;
+use holdfast_segments::{BLOCK_BYTES, SegmentReader, SegmentsError};
+use lru::LruCache;
+use std::{
+    io,
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard},
+};
+use tantivy::{
+    HasLen,
+    directory::{FileHandle, FileSlice, OwnedBytes},
+};
+
+scoped_tls_hkt::scoped_thread_local!(static mut DISK: for<'a> &'a mut (dyn Disk + 'a));
+
+/// Runs work that reads [views](crate::View).
+pub fn reading<T>(disk: &mut dyn Disk, work: impl FnOnce() -> T) -> T {
+    DISK.set(disk, work)
+}
+
+/// The open files of a store.
+#[derive(Clone, Debug)]
+pub(crate) struct Files(Arc<Mutex<Shared>>);
+
+#[derive(Debug)]
+struct Shared {
+    /// Runs of blocks by file. A run is kept in one piece, so that a read from the cache copies nothing.
+    cache: LruCache<(u64, Range<usize>), OwnedBytes, FnvBuildHasher>,
+    bytes: usize,
+    most_bytes: usize,
+    opened: u64,
+    /// Files that nobody reads any more.
+    unused: Vec<(u64, SegmentReader)>,
+    damage: Option<(String, &'static str)>,
+}
+
+#[derive(Debug)]
+struct File {
+    number: u64,
+    /// `None` only while it is dropped.
+    reader: Option<SegmentReader>,
+    length: usize,
+    files: Files,
+}
+
+impl Files {
+    pub fn new(most_bytes: usize) -> Files {
+        let cache = LruCache::unbounded_with_hasher(FnvBuildHasher::default());
+        Files(Arc::new(Mutex::new(Shared {
+            cache,
+            bytes: 0,
+            most_bytes,
+            opened: 0,
+            unused: Vec::new(),
+            damage: None,
+        })))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.0.lock().expect("no panic under this lock")
+    }
+
+    /// Takes an open segment over. It stays readable after its file is removed.
+    pub fn adopt(&self, reader: SegmentReader, length: usize) -> FileSlice {
+        let mut shared = self.lock();
+        shared.opened += 1;
+        FileSlice::new(Arc::new(File {
+            number: shared.opened,
+            reader: Some(reader),
+            length,
+            files: self.clone(),
+        }))
+    }
+
+    /// Closes the files that nobody reads any more, and frees their blocks.
+    pub fn close_unused(&self, disk: &mut dyn Disk) {
+        let unused = std::mem::take(&mut self.lock().unused);
+        for (number, reader) in unused {
+            reader.close(disk);
+            let mut shared = self.lock();
+            let runs: Vec<_> = shared
+                .cache
+                .iter()
+                .map(|(run, _)| run.clone())
+                .filter(|(file, _)| *file == number)
+                .collect();
+            for run in runs {
+                shared.bytes -= shared.cache.pop(&run).map_or(0, |bytes| bytes.len());
+            }
+        }
+    }
+
+    /// The damage that a read has found last.
+    pub fn damage(&self) -> Option<SegmentsError> {
+        self.lock()
+            .damage
+            .clone()
+            .map(|(file, why)| SegmentsError::Damaged { file, why })
+    }
+}
+
+impl File {
+    fn load(&self, blocks: Range<usize>) -> io::Result<OwnedBytes> {
+        let reader = self.reader.as_ref().expect("it is open");
+        let read = DISK.with(|disk| {
+            reader.read(
+                disk,
+                (blocks.start * BLOCK_BYTES) as u64,
+                blocks.len() * BLOCK_BYTES,
+            )
+        });
+        let mut shared = self.files.lock();
+        if let Err(SegmentsError::Damaged { file, why }) = &read {
+            shared.damage = Some((file.clone(), why));
+        }
+        let bytes = OwnedBytes::new(read.map_err(io::Error::other)?);
+        if bytes.len() <= shared.most_bytes / 8
+            && shared
+                .cache
+                .put((self.number, blocks), bytes.clone())
+                .is_none()
+        {
+            shared.bytes += bytes.len();
+        }
+        while shared.bytes > shared.most_bytes
+            && let Some((_, oldest)) = shared.cache.pop_lru()
+        {
+            shared.bytes -= oldest.len();
+        }
+        Ok(bytes)
+    }
+}
+
+impl FileHandle for File {
+    fn read_bytes(&self, range: Range<usize>) -> io::Result<OwnedBytes> {
+        if range.is_empty() {
+            return Ok(OwnedBytes::empty());
+        }
+        let blocks = range.start / BLOCK_BYTES..range.end.div_ceil(BLOCK_BYTES);
+        let within = range.start % BLOCK_BYTES..range.start % BLOCK_BYTES + range.len();
+        if let Some(bytes) = self.files.lock().cache.get(&(self.number, blocks.clone())) {
+            return Ok(bytes.slice(within));
+        }
+        Ok(self.load(blocks)?.slice(within))
+    }
+}
+
+impl HasLen for File {
+    fn len(&self) -> usize {
+        self.length
+    }
+}
+
+impl Drop for File {
+    fn drop(&mut self) {
+        self.files
+            .lock()
+            .unused
+            .extend(self.reader.take().map(|reader| (self.number, reader)));
+    }
+}

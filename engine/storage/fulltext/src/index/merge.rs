@@ -1,0 +1,205 @@
+//! Joins neighbouring parts, and drops documents that no readable version has. Writes and searches go on meanwhile.
+
+use super::{Held, Index};
+use crate::{
+    Definition, Error, Mutant, StoreOptions,
+    part::{Bits, Packed, Part},
+    reading,
+};
+use holdfast_host::Disk;
+use holdfast_segments::{Segment, Writer};
+use std::{ops::Range, sync::Arc};
+
+/// A part is rewritten by itself when one in so many of its documents can be dropped.
+const WASTE: usize = 5;
+
+/// A merge that has begun. It can run on any thread.
+pub struct Merge {
+    pub(crate) index: u64,
+    pub(crate) writer: Option<Writer>,
+    definition: Arc<Definition>,
+    /// The parts, and their documents to drop.
+    inputs: Vec<(Arc<Part>, Bits)>,
+    /// The version of the index at the beginning.
+    began: u64,
+    /// Marks the parts as taken.
+    claim: Arc<()>,
+}
+
+/// A merge that has run, for [`Store::finish_merge`](crate::Store::finish_merge).
+pub struct Merged {
+    pub(crate) merge: Merge,
+    pub(crate) result: Result<Packed, Error>,
+}
+
+impl Merge {
+    /// Builds and writes the new part.
+    pub fn run(mut self, disk: &mut dyn Disk) -> Merged {
+        let inputs = self.inputs.iter().map(|(part, dropped)| (&**part, dropped));
+        let result = reading(disk, || Packed::merge(&self.definition, inputs)).and_then(|packed| {
+            match &mut self.writer {
+                Some(writer) => packed.write(disk, writer, self.index).map(|()| packed),
+                None => Ok(packed),
+            }
+        });
+        Merged {
+            merge: self,
+            result,
+        }
+    }
+
+    fn has(&self, held: &Held) -> bool {
+        std::ptr::eq(held.merge.as_ptr(), Arc::as_ptr(&self.claim))
+    }
+}
+
+/// Finds runs of `fan` neighbours of similar size, or of fewer if those fill a part. Small parts between larger ones go with them.
+fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
+    let (mut runs, mut begin) = (Vec::new(), 0);
+    while let Some(largest) = sizes[begin..].iter().max() {
+        let level_end = sizes
+            .iter()
+            .rposition(|size| size * (options.fan / 2 + 1) >= *largest)
+            .map_or(sizes.len(), |last| last + 1);
+        while begin < level_end {
+            let mut bytes = 0;
+            let fitting = sizes[begin..level_end]
+                .iter()
+                .take(options.fan)
+                .take_while(|size| {
+                    bytes += **size;
+                    bytes <= options.part_bytes
+                });
+            let run = begin..begin + fitting.count().max(1);
+            if run.len() == options.fan || run.len() > 1 && run.end < level_end {
+                runs.push(run.clone());
+            }
+            begin = run.end;
+        }
+    }
+    runs
+}
+
+impl Index {
+    /// Chooses the cheapest merge that is due. Returns its bytes and its parts.
+    pub fn due_merge(&self, options: &StoreOptions) -> Option<(usize, Range<usize>)> {
+        let sizes: Vec<usize> = self
+            .parts
+            .iter()
+            .map(|held| held.part.packed.bytes())
+            .collect();
+        let is_wasteful = |held: &Held| {
+            held.deletions_around(self.head.horizon).0.len() * WASTE
+                >= held.part.documents() as usize
+        };
+        let alone = (0..sizes.len())
+            .filter(|place| is_wasteful(&self.parts[*place]))
+            .map(|place| place..place + 1);
+        let is_free = |run: &Range<usize>| {
+            self.parts[run.clone()]
+                .iter()
+                .all(|held| held.merge.strong_count() == 0)
+        };
+        let due = runs(&sizes, options)
+            .into_iter()
+            .chain(alone)
+            .filter(is_free);
+        due.map(|run| (sizes[run.clone()].iter().sum(), run))
+            .min_by_key(|(bytes, _)| *bytes)
+    }
+
+    pub fn begin_merge(&mut self, run: Range<usize>, writer: Option<Writer>) -> Merge {
+        let horizon = if Mutant::HistoryMergedAway.is_in(self.mutant) {
+            self.head.version
+        } else {
+            self.head.horizon
+        };
+        let claim = Arc::new(());
+        let inputs = self.parts[run].iter_mut().map(|held| {
+            let mut dropped = Bits::below(held.part.documents());
+            held.deletions_around(horizon)
+                .0
+                .iter()
+                .for_each(|(_, doc)| dropped.insert(*doc));
+            held.merge = Arc::downgrade(&claim);
+            (held.part.clone(), dropped)
+        });
+        Merge {
+            inputs: inputs.collect(),
+            index: self.head.id,
+            writer,
+            definition: self.definition.clone(),
+            began: self.head.version,
+            claim,
+        }
+    }
+
+    /// The parts of a merge, if they are this index's.
+    pub fn inputs_of(&self, merge: &Merge) -> Option<Range<usize>> {
+        self.parts
+            .iter()
+            .position(|held| merge.has(held))
+            .map(|first| first..first + merge.inputs.len())
+    }
+
+    /// Replaces the parts of a merge by its result, which gets their deletions. Returns their files.
+    pub fn end_merge(
+        &mut self,
+        merge: &Merge,
+        result: Option<(Part, Option<Segment>)>,
+    ) -> Vec<Segment> {
+        let run = self.inputs_of(merge).expect("the caller has found them");
+        let new = result.map(|(part, file)| {
+            let is_lost =
+                |version| version > merge.began && Mutant::DeleteLostInMerge.is_in(self.mutant);
+            let mut deletions = Vec::new();
+            for (held, (_, dropped)) in self.parts[run.clone()].iter().zip(&merge.inputs) {
+                let kept = held
+                    .deletions
+                    .iter()
+                    .filter(|(version, doc)| !dropped.has(*doc) && !is_lost(*version));
+                deletions.extend(kept.map(|(version, doc)| {
+                    (*version, part.written_until(held.part.version(*doc)) - 1)
+                }));
+            }
+            deletions.sort_unstable();
+            Held::new(part, file, deletions)
+        });
+        self.forget_view();
+        self.parts
+            .splice(run, new)
+            .filter_map(|held| held.file)
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_stay_few_and_bytes_are_rewritten_few_times() {
+        let options = StoreOptions::new("unused".into(), 0);
+        for added in [
+            &[1_000][..],
+            &[1_000, 1_000, 400_000],
+            &[90_000, 1_000, 7_000],
+        ] {
+            let (mut sizes, mut rewritten) = (Vec::new(), 0);
+            for size in added.iter().cycle().take(5_000) {
+                sizes.push(*size);
+                while let Some(run) = runs(&sizes, &options).pop() {
+                    let merged: usize = sizes[run.clone()].iter().sum();
+                    assert!(merged <= options.part_bytes);
+                    sizes.splice(run, [merged]);
+                    rewritten += merged;
+                }
+                assert!(sizes.len() < 40, "{sizes:?}");
+            }
+            assert!(
+                rewritten < 7 * sizes.iter().sum::<usize>(),
+                "{rewritten} for {sizes:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,280 @@
+//! One index: its parts, the documents that are in no part yet, and its versions.
+//!
+//! A document knows the version that wrote it, and a deletion the version that made it. So every version can be read from the same
+//! parts, until a merge drops what only versions before the horizon have.
+
+mod merge;
+mod write;
+
+use crate::{
+    Definition, Error, ErrorKind, Mutant, View,
+    definition::Prepared,
+    part::{Live, Packed, Part},
+};
+use fnv::FnvHashMap;
+use holdfast_segments::Segment;
+pub use merge::{Merge, Merged};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, Weak},
+};
+
+/// The number of steps in which the history of an index expires.
+const MARKS: i64 = 16;
+
+/// The state of an index beside its definition and documents. It is the same on all replicas.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Head {
+    /// Tells it from earlier indexes of the same name.
+    pub id: u64,
+    pub name: String,
+    /// Each with whether it takes the writes.
+    pub aliases: BTreeMap<String, Option<bool>>,
+    /// The number of changes of documents.
+    pub version: u64,
+    /// The oldest version that its history keeps.
+    remembered: u64,
+    /// The oldest version that its history or a pin keeps.
+    pub horizon: u64,
+    /// Times, each with the version that was reached then.
+    marks: VecDeque<(i64, u64)>,
+}
+
+/// A description of an index.
+#[derive(Clone)]
+pub struct IndexInfo {
+    /// Tells it from earlier indexes of the same name.
+    pub id: u64,
+    /// Its name.
+    pub name: String,
+    /// Its other names, each with whether writes to that name go here.
+    pub aliases: BTreeMap<String, Option<bool>>,
+    /// Its settings and fields.
+    pub definition: Arc<Definition>,
+    /// Its newest version.
+    pub version: u64,
+    /// The oldest version that can be read.
+    pub oldest: u64,
+    /// The number of its documents.
+    pub documents: u64,
+    /// The number of deleted documents that this node still stores.
+    pub deleted: u64,
+    /// The number of its parts on this node.
+    pub parts: usize,
+    /// Its size on this node.
+    pub bytes: u64,
+}
+
+pub(crate) struct Index {
+    pub head: Head,
+    pub definition: Arc<Definition>,
+    /// From old to new.
+    pub parts: Vec<Held>,
+    pub buffer: Buffer,
+    /// The view that was asked for last.
+    view: Option<Arc<View>>,
+    mutant: Option<Mutant>,
+}
+
+/// The version of a deletion, and the document.
+pub(crate) type Deletion = (u64, u32);
+
+/// A part, and what has happened to it.
+pub(crate) struct Held {
+    pub part: Arc<Part>,
+    /// `None` while it is only in memory.
+    pub file: Option<Segment>,
+    /// By rising version.
+    pub deletions: Vec<Deletion>,
+    live: Arc<Live>,
+    /// Lives as long as a merge of this part.
+    merge: Weak<()>,
+}
+
+/// Documents that are in no part yet.
+#[derive(Default)]
+pub(crate) struct Buffer {
+    /// Each with its version and revision.
+    documents: Vec<(Prepared, u64, u64)>,
+    by_id: FnvHashMap<String, u32>,
+    deletions: Vec<Deletion>,
+    pub bytes: usize,
+}
+
+impl Head {
+    pub fn new(id: u64, name: &str) -> Head {
+        Head {
+            id,
+            name: name.to_owned(),
+            ..Head::default()
+        }
+    }
+}
+
+impl Held {
+    pub fn new(part: Part, file: Option<Segment>, deletions: Vec<Deletion>) -> Held {
+        let mut live = Live::all(&part);
+        deletions.iter().for_each(|(_, doc)| live.hide(&part, *doc));
+        Held {
+            part: Arc::new(part),
+            file,
+            deletions,
+            live: Arc::new(live),
+            merge: Weak::new(),
+        }
+    }
+
+    /// The deletions up to a version, and those after it.
+    fn deletions_around(&self, version: u64) -> (&[Deletion], &[Deletion]) {
+        self.deletions.split_at(
+            self.deletions
+                .partition_point(|(deleted, _)| *deleted <= version),
+        )
+    }
+
+    fn as_of(&self, version: u64) -> Arc<Live> {
+        let (part, mut live) = (&self.part, self.live.clone());
+        for (_, doc) in self.deletions_around(version).1 {
+            Arc::make_mut(&mut live).show(part, *doc);
+        }
+        for doc in part.written_until(version)..part.documents() {
+            Arc::make_mut(&mut live).hide(part, doc);
+        }
+        live
+    }
+}
+
+impl Index {
+    pub fn new(head: Head, definition: Definition, mutant: Option<Mutant>) -> Index {
+        Index {
+            head,
+            definition: Arc::new(definition),
+            parts: Vec::new(),
+            buffer: Buffer::default(),
+            view: None,
+            mutant,
+        }
+    }
+
+    pub fn define(&mut self, definition: Definition) {
+        self.definition = Arc::new(definition);
+        self.forget_view();
+    }
+
+    pub fn forget_view(&mut self) {
+        self.view = None;
+    }
+
+    /// Turns the buffer into a part in memory.
+    pub fn seal(&mut self) {
+        let buffer = std::mem::take(&mut self.buffer);
+        if !buffer.documents.is_empty() {
+            let packed = Packed::build(
+                &self.definition,
+                buffer.documents.into_iter().map(|(document, ..)| document),
+                buffer.bytes,
+            );
+            let part = packed.and_then(|packed| Part::open(packed, &self.definition));
+            self.parts.push(Held::new(
+                part.expect("the documents were checked, and no file is used"),
+                None,
+                buffer.deletions,
+            ));
+        }
+    }
+
+    /// Returns a version, or the newest one. The buffer must be sealed.
+    pub fn view(&mut self, version: Option<u64>) -> Result<Arc<View>, Error> {
+        let Head {
+            ref name,
+            version: newest,
+            horizon,
+            ..
+        } = self.head;
+        let wanted = version.unwrap_or(newest);
+        if wanted > newest {
+            return Err(format!(
+                "the index [{name}] has no version {wanted} yet: its newest is {newest}"
+            )
+            .into());
+        }
+        if wanted < horizon {
+            let message = format!(
+                "version {wanted} of [{name}] is no longer kept: the oldest is {horizon}. The setting [history] says for how long"
+            );
+            return Err(ErrorKind::Expired.because(message));
+        }
+        let is_stale = version.is_none() && Mutant::ViewKept.is_in(self.mutant);
+        if let Some(view) = self
+            .view
+            .as_ref()
+            .filter(|view| view.version == wanted || is_stale && view.version + 1 == wanted)
+        {
+            return Ok(view.clone());
+        }
+        let parts = self
+            .parts
+            .iter()
+            .take_while(|held| held.part.version(0) <= wanted);
+        let parts = parts
+            .map(|held| (held.part.clone(), held.as_of(wanted)))
+            .filter(|(_, live)| live.count > 0);
+        let view = View::new(
+            &self.head,
+            wanted,
+            self.definition.clone(),
+            parts.collect(),
+            self.mutant,
+        );
+        Ok(self.view.insert(Arc::new(view)).clone())
+    }
+
+    /// Begins the next version.
+    fn advance(&mut self, now: i64) -> u64 {
+        let (head, step) = (&mut self.head, self.definition.history / MARKS + 1);
+        head.version += 1;
+        head.marks
+            .pop_back_if(|(time, _)| *time / step == now / step);
+        head.marks.push_back((now, head.version));
+        head.version
+    }
+
+    /// The time at which the history loses versions next.
+    pub fn next_expiry(&self) -> Option<i64> {
+        self.head
+            .marks
+            .front()
+            .map(|(time, _)| time + self.definition.history)
+    }
+
+    /// Moves the horizon, but not beyond the oldest pinned version.
+    pub fn expire(&mut self, now: i64, pinned: Option<u64>) {
+        while let Some((_, version)) = self
+            .head
+            .marks
+            .pop_front_if(|(time, _)| *time + self.definition.history <= now)
+        {
+            self.head.remembered = version;
+        }
+        self.head.horizon = self.head.remembered.min(pinned.unwrap_or(u64::MAX));
+    }
+
+    pub fn info(&self) -> IndexInfo {
+        let sum = |buffered: usize, of: fn(&Held) -> usize| {
+            (buffered + self.parts.iter().map(of).sum::<usize>()) as u64
+        };
+        IndexInfo {
+            id: self.head.id,
+            name: self.head.name.clone(),
+            aliases: self.head.aliases.clone(),
+            definition: self.definition.clone(),
+            version: self.head.version,
+            oldest: self.head.horizon,
+            documents: sum(self.buffer.by_id.len(), |held| held.live.count as usize),
+            deleted: sum(self.buffer.deletions.len(), |held| held.deletions.len()),
+            parts: self.parts.len(),
+            bytes: sum(self.buffer.bytes, |held| held.part.packed.bytes()),
+        }
+    }
+}

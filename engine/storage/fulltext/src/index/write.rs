@@ -1,0 +1,180 @@
+//! Adds, replaces and deletes documents.
+
+use super::Index;
+use crate::{
+    Action, Document, Effect, Error, ErrorKind, Mutant, Write, Written, definition::Prepared,
+    part::layout, source,
+};
+use std::{borrow::Cow, sync::Arc};
+
+/// The longest id.
+const MAX_ID_BYTES: usize = 512;
+/// The largest document that updates may build up.
+const MAX_SOURCE_BYTES: usize = 16 << 20;
+/// The memory that a buffered document takes beside its values.
+const OVERHEAD_BYTES: usize = 256;
+
+/// The newest document with an id.
+#[derive(Clone, Copy)]
+struct Found {
+    /// `None` for the buffer.
+    part: Option<usize>,
+    doc: u32,
+    version: u64,
+    revision: u64,
+}
+
+fn refused(fault: String) -> Error {
+    ErrorKind::Document.because(fault)
+}
+
+impl Index {
+    fn find(&self, id: &str) -> Result<Option<Found>, Error> {
+        if let Some(&doc) = self.buffer.by_id.get(id) {
+            let (_, version, revision) = self.buffer.documents[doc as usize];
+            return Ok(Some(Found {
+                part: None,
+                doc,
+                version,
+                revision,
+            }));
+        }
+        for (place, held) in self.parts.iter().enumerate().rev() {
+            if let Some(doc) = held.part.find(id, &held.live)? {
+                return Ok(Some(Found {
+                    part: Some(place),
+                    doc,
+                    version: held.part.version(doc),
+                    revision: held.part.revision(doc),
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn read(&self, found: Found) -> Result<Document, Error> {
+        match found.part {
+            Some(place) => self.parts[place].part.document(found.doc),
+            None => Document::read(
+                &self.buffer.documents[found.doc as usize].0.values,
+                found.version,
+                found.revision,
+            ),
+        }
+    }
+
+    pub fn get(&self, id: &str) -> Result<Option<Document>, Error> {
+        self.find(id)?.map(|found| self.read(found)).transpose()
+    }
+
+    /// Changes a document. Nothing has changed if that fails.
+    pub fn write(&mut self, id: &str, write: &Write, now: i64) -> Result<Written, Error> {
+        if id.is_empty() || id.len() > MAX_ID_BYTES {
+            return Err(format!(
+                "an id must have 1 to {MAX_ID_BYTES} bytes, and this one has {}",
+                id.len()
+            )
+            .into());
+        }
+        let old = self.find(id)?;
+        let conflict =
+            |why| Err(ErrorKind::Conflict.because(format!("[{id}]: version conflict, {why}")));
+        if write
+            .if_version
+            .is_some_and(|version| old.is_none_or(|old| old.version != version))
+        {
+            return conflict("the document was changed or deleted");
+        }
+        let name = self.head.name.clone();
+        let written = |effect, revision, version| {
+            Ok(Written {
+                index: name,
+                id: id.to_owned(),
+                effect,
+                revision,
+                version,
+            })
+        };
+        let source: Cow<'_, str> = match (&write.action, old) {
+            (Action::Create(_), Some(_)) => return conflict("document already exists"),
+            (Action::Put(source) | Action::Create(source), _)
+            | (Action::Update(_, Some(source)), None) => source.trim_ascii().into(),
+            (Action::Update(_, None), None) => {
+                return Err(ErrorKind::NoDocument.because(format!("[{id}]: document missing")));
+            }
+            (Action::Update(change, _), Some(old)) => {
+                match source::merged(&self.read(old)?.source, change).map_err(refused)? {
+                    Some(source) => source.into(),
+                    None => return written(Effect::Unchanged, old.revision, old.version),
+                }
+            }
+            (Action::Delete, None) => return written(Effect::NotFound, 1, self.head.version),
+            (Action::Delete, Some(old)) => {
+                let version = self.advance(now);
+                self.delete(id, old, version);
+                return written(Effect::Deleted, old.revision + 1, version);
+            }
+        };
+        let document = self.prepare(id, &source).map_err(refused)?;
+        let (version, revision) = (self.advance(now), old.map_or(1, |old| old.revision + 1));
+        if let Some(old) =
+            old.filter(|old| old.part.is_some() || !Mutant::BufferNotAsked.is_in(self.mutant))
+        {
+            self.delete(id, old, version);
+        }
+        self.add(id, document, version, revision);
+        written(
+            old.map_or(Effect::Created, |_| Effect::Updated),
+            revision,
+            version,
+        )
+    }
+
+    /// Analyses a document, and adds its new fields to the definition if it is good.
+    fn prepare(&mut self, id: &str, source: &str) -> Result<Prepared, String> {
+        if source.len() > MAX_SOURCE_BYTES {
+            return Err(format!(
+                "the document has more than {MAX_SOURCE_BYTES} bytes, which is the limit"
+            ));
+        }
+        let scalars = source::scalars(source)
+            .map_err(|fault| format!("failed to parse the document: {fault}"))?;
+        let definition = self.definition.covering(&scalars)?;
+        let mut document = definition.prepare(source, &scalars, self.mutant)?;
+        if let Cow::Owned(definition) = definition {
+            self.define(definition);
+        }
+        document.add_terms(0, id);
+        document
+            .values
+            .add_bytes(layout::STORED_FIELD, id.as_bytes());
+        document
+            .values
+            .add_bytes(layout::STORED_FIELD, source.as_bytes());
+        Ok(document)
+    }
+
+    fn add(&mut self, id: &str, mut document: Prepared, version: u64, revision: u64) {
+        document.values.add_u64(layout::VERSION, version);
+        document.values.add_u64(layout::REVISION, revision);
+        self.forget_view();
+        let buffer = &mut self.buffer;
+        buffer.bytes += document.bytes + OVERHEAD_BYTES;
+        buffer
+            .by_id
+            .insert(id.to_owned(), buffer.documents.len() as u32);
+        buffer.documents.push((document, version, revision));
+    }
+
+    fn delete(&mut self, id: &str, old: Found, version: u64) {
+        if !Mutant::ViewKept.is_in(self.mutant) {
+            self.forget_view();
+        }
+        let Some(held) = old.part.map(|place| &mut self.parts[place]) else {
+            self.buffer.by_id.remove(id);
+            return self.buffer.deletions.push((version, old.doc));
+        };
+        held.deletions.push((version, old.doc));
+        Arc::make_mut(&mut held.live).hide(&held.part, old.doc);
+    }
+}

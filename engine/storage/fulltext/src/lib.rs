@@ -1,0 +1,48 @@
+//! Full-text indexes over a `Disk`, readable as of earlier versions.
+//!
+//! - A [`Store`] applies [`Command`]s to its indexes. Every change of a document is a new version of its index.
+//! - A [`View`] is one version of one index. A [`Search`] reads views, on any thread that [lends](reading) it the disk.
+//! - Answers depend only on the documents of the version, down to the last bit of a score. So replicas agree and pages stay exact,
+//!   whenever parts are written and merged.
+//!
+//! tantivy writes, merges and decodes the parts, without its threads. `README.md` beside this crate describes the files.
+
+mod analysis;
+mod command;
+pub mod date;
+mod definition;
+mod error;
+mod files;
+mod index;
+mod mutant;
+pub mod options;
+mod part;
+mod search;
+pub mod source;
+mod store;
+
+pub use analysis::{Analyzer, Token, Tokens};
+pub use command::{Action, AliasChange, Command, Done, Effect, Write, Written};
+pub use definition::{Asking, Context, Definition, Field, ID, Kind, Mismatch, Spread};
+pub use error::{Error, ErrorKind};
+pub use files::reading;
+pub use holdfast_lucene as lucene;
+pub use index::{IndexInfo, Merge, Merged};
+pub use mutant::Mutant;
+pub use part::Document;
+pub use search::{
+    Address, By, Completion, Explanation, Fragments, Highlighter, Hit, Hits, Key, Missing, Page,
+    Search, Similar, Sort, View,
+};
+pub use store::{Absent, Store, StoreOptions};
+
+#[cfg(test)]
+fn seeded() -> proptest::test_runner::Config {
+    use proptest::test_runner::{Config, RngSeed};
+    Config {
+        cases: 5000,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..Config::default()
+    }
+}

@@ -1,0 +1,242 @@
+//! Reads JSON objects as Elasticsearch does: numbers and booleans may be quoted, and one value may stand for a list.
+
+use serde_json::{Map, Value};
+use std::{cell::RefCell, str::FromStr};
+
+/// The members of an object. [`finish`](Self::finish) refuses those that nobody has asked for.
+pub struct Options<'a> {
+    name: &'a str,
+    members: Option<&'a Map<String, Value>>,
+    asked: RefCell<Vec<&'static str>>,
+}
+
+impl<'a> Options<'a> {
+    /// Begins to read the object that messages call `name`. `null` has no members.
+    pub fn of(name: &'a str, value: &'a Value) -> Result<Options<'a>, String> {
+        if !value.is_object() && !value.is_null() {
+            return Err(format!(
+                "[{name}] must be an object, not {}",
+                excerpt(&value.to_string())
+            ));
+        }
+        Ok(Options {
+            name,
+            members: value.as_object(),
+            asked: RefCell::default(),
+        })
+    }
+
+    /// Returns a member, or `null`.
+    pub fn value(&self, key: &'static str) -> &'a Value {
+        self.asked.borrow_mut().push(key);
+        self.members
+            .and_then(|members| members.get(key))
+            .unwrap_or(&Value::Null)
+    }
+
+    /// Returns a member, unless it is absent or `null`.
+    pub fn get(&self, key: &'static str) -> Option<&'a Value> {
+        Some(self.value(key)).filter(|value| !value.is_null())
+    }
+
+    /// Returns the items of a member.
+    pub fn list(&self, key: &'static str) -> &'a [Value] {
+        listed(self.value(key))
+    }
+
+    /// Returns a member that is a string, a number or a boolean.
+    pub fn text(&self, key: &'static str) -> Result<Option<String>, String> {
+        self.get(key)
+            .map(|value| text_of(value).ok_or_else(|| self.wrong(key, "a string or a number")))
+            .transpose()
+    }
+
+    /// Returns such a member, which must be there.
+    pub fn required(&self, key: &'static str) -> Result<String, String> {
+        self.text(key)?
+            .ok_or_else(|| format!("[{}] needs [{key}]", self.name))
+    }
+
+    /// Returns a list of strings.
+    pub fn texts(&self, key: &'static str) -> Result<Vec<String>, String> {
+        self.list(key)
+            .iter()
+            .map(|value| text_of(value).ok_or_else(|| self.wrong(key, "a list of strings")))
+            .collect()
+    }
+
+    /// Returns a whole number of 0 or more.
+    pub fn count(&self, key: &'static str) -> Result<Option<usize>, String> {
+        Ok(self
+            .parsed::<u32>(key, "a whole number of 0 or more")?
+            .map(|count| count as usize))
+    }
+
+    /// Returns a finite number.
+    pub fn number(&self, key: &'static str) -> Result<Option<f64>, String> {
+        match self.parsed::<f64>(key, "a number")? {
+            Some(number) if !number.is_finite() => Err(self.wrong(key, "a number")),
+            number => Ok(number),
+        }
+    }
+
+    /// Returns a boolean.
+    pub fn flag(&self, key: &'static str) -> Result<Option<bool>, String> {
+        self.parsed(key, "true or false")
+    }
+
+    /// Returns the choice that a member names, in any letter case.
+    pub fn choice<T: Copy>(
+        &self,
+        key: &'static str,
+        choices: &[(&str, T)],
+    ) -> Result<Option<T>, String> {
+        let Some(text) = self.text(key)? else {
+            return Ok(None);
+        };
+        match choices
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(&text))
+        {
+            Some((_, choice)) => Ok(Some(*choice)),
+            None => Err(self.wrong(
+                key,
+                &choices
+                    .iter()
+                    .map(|(name, _)| *name)
+                    .collect::<Vec<_>>()
+                    .join(" or "),
+            )),
+        }
+    }
+
+    /// Parses a member. `expected` describes it in the error.
+    pub fn parsed<T: FromStr>(
+        &self,
+        key: &'static str,
+        expected: &str,
+    ) -> Result<Option<T>, String> {
+        let parse = |value| {
+            text_of(value)
+                .and_then(|text| text.parse().ok())
+                .ok_or_else(|| self.wrong(key, expected))
+        };
+        self.get(key).map(parse).transpose()
+    }
+
+    /// Says what a member should have been.
+    pub fn wrong(&self, key: &'static str, expected: &str) -> String {
+        format!(
+            "[{key}] of [{}] must be {expected}, not {}",
+            self.name,
+            excerpt(&self.value(key).to_string())
+        )
+    }
+
+    /// Accepts members that change no result.
+    pub fn ignore(&self, keys: &[&'static str]) {
+        self.asked.borrow_mut().extend(keys);
+    }
+
+    /// Returns the members that nobody has asked for.
+    pub fn others(&self) -> Vec<(&'a str, &'a Value)> {
+        let members = self
+            .members
+            .into_iter()
+            .flatten()
+            .map(|(key, value)| (key.as_str(), value));
+        members
+            .filter(|(key, _)| !self.asked.borrow().contains(key))
+            .collect()
+    }
+
+    /// Returns the one member that nobody has asked for. `what` describes it in the error.
+    pub fn other(&self, what: &str) -> Result<(&'a str, &'a Value), String> {
+        match self.others()[..] {
+            [only] => Ok(only),
+            [] => Err(format!("[{}] needs {what}", self.name)),
+            [(one, _), (two, _), ..] => Err(format!(
+                "[{}] takes {what}, and has both [{one}] and [{two}]",
+                self.name
+            )),
+        }
+    }
+
+    /// Refuses members that nobody has asked for.
+    pub fn finish(&self) -> Result<(), String> {
+        match self.others().first() {
+            None => Ok(()),
+            Some((key, _)) => Err(format!(
+                "[{}] does not support [{key}]{}",
+                self.name,
+                instead(key, &self.asked.borrow())
+            )),
+        }
+    }
+}
+
+/// Returns the items of a list, no item for `null`, and any other value as the only item.
+pub fn listed(value: &Value) -> &[Value] {
+    match value {
+        Value::Null => &[],
+        Value::Array(items) => items,
+        single => std::slice::from_ref(single),
+    }
+}
+
+/// Returns the text of a string, a number or a boolean.
+pub fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
+        _ => None,
+    }
+}
+
+/// Ends a message about an unknown name: with the most similar known one, or with a list of them.
+pub fn instead(name: &str, known: &[&str]) -> String {
+    let name = excerpt(name).to_lowercase();
+    let closest = known
+        .iter()
+        .map(|one| (strsim::osa_distance(&name, &one.to_lowercase()), one))
+        .min();
+    match closest {
+        None => String::new(),
+        Some((edits, one)) if edits <= (name.len() / 3).min(2) => {
+            format!("; did you mean [{one}]?")
+        }
+        Some(_) => {
+            let mut known = known.to_vec();
+            known.sort_unstable();
+            known.dedup();
+            known.truncate(60);
+            format!("; known: {}", known.join(", "))
+        }
+    }
+}
+
+/// Shortens a text for a message.
+pub fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(80) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// True if a name fits a pattern in which `*` stands for any text.
+pub fn fits(pattern: &str, name: &str) -> bool {
+    let Some((first, rest)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = name
+        .strip_prefix(first)
+        .and_then(|name| name.strip_suffix(last));
+    inner
+        .and_then(|inner| {
+            middle
+                .split('*')
+                .try_fold(inner, |rest, piece| Some(rest.split_once(piece)?.1))
+        })
+        .is_some()
+}

@@ -1,0 +1,112 @@
+//! A directory for tantivy that holds exactly one part. Files are known by their extensions, so tantivy's random names reach nothing.
+
+use std::{
+    io::{self, BufWriter, Write},
+    path::Path,
+    sync::{Arc, Mutex},
+};
+use tantivy::directory::{
+    AntiCallToken, Directory, FileHandle, FileSlice, TerminatingWrite, WatchCallback, WatchHandle,
+    WritePtr,
+    error::{DeleteError, OpenReadError, OpenWriteError},
+};
+
+/// The files of a part, in their order on the disk.
+const EXTENSIONS: [&str; 6] = ["term", "fieldnorm", "fast", "idx", "pos", "store"];
+
+pub(crate) type Pieces = [FileSlice; EXTENSIONS.len()];
+
+#[derive(Clone, Debug)]
+pub(super) struct Folder(Arc<Mutex<Pieces>>);
+
+impl Folder {
+    pub fn of(pieces: Pieces) -> Folder {
+        Folder(Arc::new(Mutex::new(pieces)))
+    }
+
+    pub fn empty() -> Folder {
+        Folder::of(EXTENSIONS.map(|_| FileSlice::empty()))
+    }
+
+    pub fn pieces(&self) -> Pieces {
+        self.0.lock().expect("no panic under this lock").clone()
+    }
+}
+
+fn place(path: &Path) -> Option<usize> {
+    EXTENSIONS.iter().position(|known| {
+        path.extension()
+            .is_some_and(|extension| extension == *known)
+    })
+}
+
+impl Directory for Folder {
+    fn get_file_handle(&self, path: &Path) -> Result<Arc<dyn FileHandle>, OpenReadError> {
+        Ok(Arc::new(self.open_read(path)?))
+    }
+
+    fn open_read(&self, path: &Path) -> Result<FileSlice, OpenReadError> {
+        let place = place(path).ok_or_else(|| OpenReadError::FileDoesNotExist(path.into()))?;
+        Ok(self.pieces()[place].clone())
+    }
+
+    fn open_write(&self, path: &Path) -> Result<WritePtr, OpenWriteError> {
+        let unknown =
+            || OpenWriteError::wrap_io_error(io::ErrorKind::Unsupported.into(), path.into());
+        Ok(BufWriter::new(Box::new(Writing {
+            folder: self.clone(),
+            place: place(path).ok_or_else(unknown)?,
+            bytes: Vec::new(),
+        })))
+    }
+
+    fn exists(&self, path: &Path) -> Result<bool, OpenReadError> {
+        Ok(place(path).is_some())
+    }
+
+    fn atomic_read(&self, path: &Path) -> Result<Vec<u8>, OpenReadError> {
+        Err(OpenReadError::FileDoesNotExist(path.into()))
+    }
+
+    /// Drops tantivy's lists of segments and files: the store has its own.
+    fn atomic_write(&self, _: &Path, _: &[u8]) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn delete(&self, _: &Path) -> Result<(), DeleteError> {
+        Ok(())
+    }
+
+    fn sync_directory(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn watch(&self, _: WatchCallback) -> tantivy::Result<WatchHandle> {
+        Ok(WatchHandle::empty())
+    }
+}
+
+struct Writing {
+    folder: Folder,
+    place: usize,
+    bytes: Vec<u8>,
+}
+
+impl Write for Writing {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl TerminatingWrite for Writing {
+    fn terminate_ref(&mut self, _: AntiCallToken) -> io::Result<()> {
+        self.bytes.shrink_to_fit();
+        self.folder.0.lock().expect("no panic under this lock")[self.place] =
+            std::mem::take(&mut self.bytes).into();
+        Ok(())
+    }
+}

@@ -1,0 +1,134 @@
+//! The place of fields in tantivy's schema.
+
+use crate::{Field, Kind};
+use holdfast_lucene::Number;
+use tantivy::{
+    schema::{self, FAST, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions},
+    tokenizer::{Token, TokenStream, Tokenizer},
+};
+
+/// The id and the source of a document.
+pub(crate) const STORED_FIELD: schema::Field = schema::Field::from_field_id(0);
+/// The version of the index that added a document.
+pub(crate) const VERSION: schema::Field = schema::Field::from_field_id(1);
+/// The number of times that it was written.
+pub(crate) const REVISION: schema::Field = schema::Field::from_field_id(2);
+/// The name of [`Unpack`].
+pub(super) const UNPACK: &str = "unpack";
+
+/// The terms of a slot. Those of keywords are a column, too.
+pub(crate) fn terms(slot: usize) -> schema::Field {
+    schema::Field::from_field_id(3 + 2 * slot as u32)
+}
+
+/// The numbers of a slot, or the lengths of its texts.
+pub(crate) fn column(slot: usize) -> schema::Field {
+    schema::Field::from_field_id(4 + 2 * slot as u32)
+}
+
+/// Fields are named by their numbers.
+pub(super) fn name(field: schema::Field) -> String {
+    field.field_id().to_string()
+}
+
+pub(crate) fn schema(fields: &[Field]) -> Schema {
+    let mut schema = Schema::builder();
+    schema.add_bytes_field(&name(STORED_FIELD), STORED);
+    schema.add_u64_field(&name(VERSION), FAST);
+    schema.add_u64_field(&name(REVISION), FAST);
+    let indexed = |how| TextOptions::default().set_indexing_options(how);
+    let text = indexed(
+        TextFieldIndexing::default()
+            .set_tokenizer(UNPACK)
+            .set_index_option(IndexRecordOption::WithFreqsAndPositions),
+    );
+    let whole = indexed(
+        TextFieldIndexing::default()
+            .set_tokenizer("raw")
+            .set_fieldnorms(false),
+    );
+    for field in fields {
+        let (of_terms, of_column): (_, schema::NumericOptions) = match field.kind {
+            Kind::Text => (text.clone(), FAST.into()),
+            Kind::Keyword if field.slot > 0 => (whole.clone().set_fast("raw"), ().into()),
+            Kind::Keyword | Kind::Completion => (whole.clone(), ().into()),
+            _ => (TextOptions::default(), FAST.into()),
+        };
+        schema.add_text_field(&name(terms(field.slot)), of_terms);
+        schema.add_u64_field(&name(column(field.slot)), of_column);
+    }
+    schema.build()
+}
+
+/// Maps numbers to integers in the same order.
+pub(crate) fn code(number: Number) -> u64 {
+    match number {
+        Number::Whole(whole) => tantivy::i64_to_u64(whole),
+        Number::Real(real) => tantivy::f64_to_u64(real),
+    }
+}
+
+/// Analysed terms in one string. Two characters before each hold its length and its distance from the term before.
+pub(crate) struct Terms {
+    pub packed: String,
+    pub count: u64,
+    position: u32,
+}
+
+impl Terms {
+    pub fn with_room(text_bytes: usize) -> Terms {
+        Terms {
+            packed: String::with_capacity(text_bytes * 5 / 4),
+            count: 0,
+            position: 0,
+        }
+    }
+
+    #[inline]
+    pub fn push(&mut self, term: &str, position: u32) {
+        for number in [term.len() as u32, position - self.position] {
+            self.packed
+                .push(char::from_u32(number).unwrap_or(char::MAX));
+        }
+        self.packed.push_str(term);
+        (self.count, self.position) = (self.count + 1, position);
+    }
+}
+
+/// Hands [`Terms`] to tantivy.
+#[derive(Clone, Default)]
+pub(super) struct Unpack(Token);
+
+pub(super) struct Unpacking<'a>(&'a mut Token, &'a str);
+
+impl Tokenizer for Unpack {
+    type TokenStream<'a> = Unpacking<'a>;
+
+    fn token_stream<'a>(&'a mut self, packed: &'a str) -> Unpacking<'a> {
+        self.0.position = 0;
+        Unpacking(&mut self.0, packed)
+    }
+}
+
+impl TokenStream for Unpacking<'_> {
+    fn advance(&mut self) -> bool {
+        let mut packed = self.1.chars();
+        let (Some(length), Some(distance)) = (packed.next(), packed.next()) else {
+            return false;
+        };
+        let (term, rest) = packed.as_str().split_at(length as usize);
+        self.0.text.clear();
+        self.0.text.push_str(term);
+        self.0.position += distance as usize;
+        self.1 = rest;
+        true
+    }
+
+    fn token(&self) -> &Token {
+        self.0
+    }
+
+    fn token_mut(&mut self) -> &mut Token {
+        self.0
+    }
+}

@@ -1,0 +1,98 @@
+//! The documents of a part that one version has, and their statistics.
+
+use super::{Bits, Part};
+use crate::Error;
+use std::{collections::BTreeMap, sync::Mutex};
+use tantivy::postings::TermInfo;
+
+/// The count of a term that is in more documents than this is remembered.
+const COMMON: u32 = 128;
+
+/// The sums over a field that BM25 needs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Totals {
+    /// The documents with a term in the field.
+    pub documents: u64,
+    pub terms: u64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Live {
+    /// Documents that are deleted, or younger than the version.
+    pub hidden: Bits,
+    /// The number of the others.
+    pub count: u32,
+    /// By slot.
+    pub totals: Vec<Totals>,
+    /// The counts of common terms, by slot and place of their postings.
+    counted: Mutex<BTreeMap<(usize, usize), u32>>,
+}
+
+impl Clone for Live {
+    fn clone(&self) -> Live {
+        Live {
+            hidden: self.hidden.clone(),
+            count: self.count,
+            totals: self.totals.clone(),
+            counted: Mutex::default(),
+        }
+    }
+}
+
+impl Live {
+    /// All documents of a part.
+    pub fn all(part: &Part) -> Live {
+        let totals = vec![Totals::default(); part.fields.len()];
+        let mut live = Live {
+            hidden: Bits::below(part.documents()),
+            count: 0,
+            totals,
+            counted: Mutex::default(),
+        };
+        (0..part.documents()).for_each(|doc| live.add(part, doc, 1));
+        live
+    }
+
+    pub fn hide(&mut self, part: &Part, doc: u32) {
+        self.hidden.insert(doc);
+        self.add(part, doc, -1);
+    }
+
+    pub fn show(&mut self, part: &Part, doc: u32) {
+        self.hidden.remove(doc);
+        self.add(part, doc, 1);
+    }
+
+    fn add(&mut self, part: &Part, doc: u32, sign: i64) {
+        self.count = self.count.strict_add_signed(sign as i32);
+        for (totals, field) in self.totals.iter_mut().zip(&part.fields) {
+            let length = field.length(doc) as i64;
+            totals.documents = totals.documents.strict_add_signed(sign * length.signum());
+            totals.terms = totals.terms.strict_add_signed(sign * length);
+        }
+        self.counted
+            .get_mut()
+            .expect("no panic under this lock")
+            .clear();
+    }
+
+    /// Counts the documents with a term.
+    pub fn count_with(&self, part: &Part, slot: usize, term: &TermInfo) -> Result<u32, Error> {
+        if self.count == part.documents() {
+            return Ok(term.doc_freq);
+        }
+        let (key, counted) = ((slot, term.postings_range.start), || {
+            self.counted.lock().expect("no panic under this lock")
+        });
+        if let Some(count) = counted().get(&key) {
+            return Ok(*count);
+        }
+        let mut count = 0;
+        part.field(slot)
+            .each_with(term, |doc| count += u32::from(!self.hidden.has(doc)))?;
+        if term.doc_freq > COMMON {
+            counted().insert(key, count);
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,234 @@
+//! A part of an index: documents that were indexed together, in the order in which they were written. It never changes.
+
+mod bits;
+mod folder;
+pub(crate) mod layout;
+mod live;
+mod packed;
+
+use crate::{Definition, Error, ErrorKind, Kind};
+pub(crate) use bits::Bits;
+pub(crate) use live::{Live, Totals};
+pub(crate) use packed::Packed;
+use std::sync::Arc;
+use tantivy::{
+    InvertedIndexReader, SegmentReader, TantivyDocument,
+    columnar::{Column, StrColumn},
+    fieldnorm::FieldNormReader,
+    postings::TermInfo,
+    query::Bm25Weight,
+    schema::{IndexRecordOption, Value},
+    store::StoreReader,
+};
+
+/// The number of blocks of sources that stay decompressed for each part.
+const OPEN_BLOCKS: usize = 4;
+
+/// A document as it was written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Document {
+    /// Its id.
+    pub id: String,
+    /// Its JSON.
+    pub source: String,
+    /// The version of the index that brought it.
+    pub version: u64,
+    /// The number of times that it was written since it was created.
+    pub revision: u64,
+}
+
+impl Document {
+    pub(crate) fn read(
+        stored: &TantivyDocument,
+        version: u64,
+        revision: u64,
+    ) -> Result<Document, Error> {
+        let mut texts = stored
+            .get_all(layout::STORED_FIELD)
+            .filter_map(|value| String::from_utf8(value.as_bytes()?.to_vec()).ok());
+        let (id, source) = texts
+            .next()
+            .zip(texts.next())
+            .ok_or_else(|| ErrorKind::Storage.because("a document has no source"))?;
+        Ok(Document {
+            id,
+            source,
+            version,
+            revision,
+        })
+    }
+}
+
+pub(crate) struct Part {
+    pub packed: Packed,
+    /// By slot.
+    fields: Vec<PartField>,
+    versions: Column<u64>,
+    revisions: Column<u64>,
+    sources: StoreReader,
+}
+
+/// A field within a part.
+pub(crate) struct PartField {
+    pub terms: Option<Arc<InvertedIndexReader>>,
+    pub norms: Option<Norms>,
+    pub keywords: Option<StrColumn>,
+    /// The codes of numbers, the ordinals of keywords, or the lengths of texts.
+    pub column: Option<Column<u64>>,
+}
+
+/// The rounded lengths of a text field.
+pub(crate) struct Norms {
+    pub reader: FieldNormReader,
+    /// The average for which tantivy has noted the best document of each block.
+    pub average: f32,
+    /// Scores such a document between 0 and 1.
+    pub unit: Bm25Weight,
+}
+
+impl Part {
+    pub fn open(packed: Packed, definition: &Definition) -> Result<Part, Error> {
+        let reader = SegmentReader::open(&packed.segment(definition)?)?;
+        let fields = definition
+            .fields()
+            .iter()
+            .map(|field| PartField::open(&reader, field.slot, field.kind));
+        Ok(Part {
+            packed,
+            fields: fields.collect::<Result<_, _>>()?,
+            versions: reader.fast_fields().u64(&layout::name(layout::VERSION))?,
+            revisions: reader.fast_fields().u64(&layout::name(layout::REVISION))?,
+            sources: reader.get_store_reader(OPEN_BLOCKS)?,
+        })
+    }
+
+    pub fn documents(&self) -> u32 {
+        self.packed.documents
+    }
+
+    /// A field that is younger than the part is empty.
+    pub fn field(&self, slot: usize) -> &PartField {
+        static EMPTY: PartField = PartField {
+            terms: None,
+            norms: None,
+            keywords: None,
+            column: None,
+        };
+        self.fields.get(slot).unwrap_or(&EMPTY)
+    }
+
+    pub fn version(&self, doc: u32) -> u64 {
+        self.versions.values.get_val(doc)
+    }
+
+    pub fn revision(&self, doc: u32) -> u64 {
+        self.revisions.values.get_val(doc)
+    }
+
+    /// The number of documents that were written up to a version. They come first.
+    pub fn written_until(&self, version: u64) -> u32 {
+        let (mut low, mut high) = (0, self.documents());
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if self.version(middle) <= version {
+                (middle + 1, high)
+            } else {
+                (low, middle)
+            };
+        }
+        low
+    }
+
+    /// Finds the visible document with an id.
+    pub fn find(&self, id: &str, live: &Live) -> Result<Option<u32>, Error> {
+        let mut found = None;
+        if let Some(term) = self.field(0).term(id)? {
+            self.field(0).each_with(&term, |doc| {
+                found = found.or((!live.hidden.has(doc)).then_some(doc))
+            })?;
+        }
+        Ok(found)
+    }
+
+    pub fn document(&self, doc: u32) -> Result<Document, Error> {
+        Document::read(
+            &self.sources.get(doc)?,
+            self.version(doc),
+            self.revision(doc),
+        )
+    }
+}
+
+impl PartField {
+    fn open(reader: &SegmentReader, slot: usize, kind: Kind) -> Result<PartField, Error> {
+        let (field, columns) = (layout::terms(slot), reader.fast_fields());
+        let terms = (!kind.is_numeric())
+            .then(|| reader.inverted_index(field))
+            .transpose()?;
+        let norms = reader
+            .fieldnorms_readers()
+            .get_field(field)?
+            .zip(terms.as_ref())
+            .map(|(reader, terms)| {
+                let average = terms.total_num_tokens() as f32 / reader.num_docs() as f32;
+                let weight = Bm25Weight::for_one_term_without_explain(1, 1, average);
+                Norms {
+                    reader,
+                    average,
+                    unit: weight.boost_by(1.0 / weight.score(0, u32::MAX)),
+                }
+            });
+        let (keywords, column) = match kind {
+            Kind::Keyword if slot > 0 => (columns.str(&layout::name(field))?, None),
+            Kind::Keyword | Kind::Completion => (None, None),
+            _ => (
+                None,
+                columns.column_opt(&layout::name(layout::column(slot)))?,
+            ),
+        };
+        let column = column.or(keywords.as_ref().map(|keywords| keywords.ords().clone()));
+        Ok(PartField {
+            terms,
+            norms,
+            keywords,
+            column,
+        })
+    }
+
+    /// The number of terms that a document has in it.
+    fn length(&self, doc: u32) -> u64 {
+        match &self.column {
+            Some(lengths) if self.norms.is_some() => lengths.first(doc).unwrap_or(0),
+            Some(ordinals) if self.keywords.is_some() => {
+                ordinals.index.value_row_ids(doc).len() as u64
+            }
+            _ => 0,
+        }
+    }
+
+    pub fn term(&self, text: &str) -> Result<Option<TermInfo>, Error> {
+        Ok(self
+            .terms
+            .as_ref()
+            .map(|terms| terms.terms().get(text))
+            .transpose()?
+            .flatten())
+    }
+
+    /// The reader for a term that was found here.
+    pub fn postings(&self) -> &InvertedIndexReader {
+        self.terms.as_ref().expect("a term was found in this field")
+    }
+
+    /// Visits all documents with a term, also hidden ones.
+    pub fn each_with(&self, term: &TermInfo, mut visit: impl FnMut(u32)) -> Result<(), Error> {
+        let mut blocks = self
+            .postings()
+            .read_block_postings_from_terminfo(term, IndexRecordOption::Basic)?;
+        while !blocks.docs().is_empty() {
+            blocks.docs().iter().copied().for_each(&mut visit);
+            blocks.advance();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! Builds, merges, writes and loads the bytes of parts.
+
+use super::{
+    Bits, Part,
+    folder::{Folder, Pieces},
+    layout::{self, UNPACK, Unpack},
+};
+use crate::{Definition, Error, ErrorKind, Kind, definition::Prepared};
+use holdfast_host::Disk;
+use holdfast_segments::Writer;
+use tantivy::{
+    BitSet, HasLen, Index, IndexSettings, Segment,
+    directory::{FileSlice, OwnedBytes},
+    fastfield::{AliveBitSet, write_alive_bitset},
+    fieldnorm::FieldNormsSerializer,
+    index::{SegmentComponent, SegmentId},
+    indexer::{AddOperation, SegmentWriter, merge_filtered_segments},
+};
+
+/// The bytes before the pieces: the index's id, the number of documents, and the length of each piece.
+const HEAD_BYTES: usize = 64;
+
+/// A segment of tantivy, in memory or in a file.
+#[derive(Clone)]
+pub(crate) struct Packed {
+    pieces: Pieces,
+    pub documents: u32,
+}
+
+fn settings() -> IndexSettings {
+    IndexSettings {
+        docstore_compress_dedicated_thread: false,
+        ..IndexSettings::default()
+    }
+}
+
+fn segment(folder: Folder, definition: &Definition, documents: u32) -> Result<Segment, Error> {
+    let index = Index::create(folder, definition.schema.clone(), settings())?;
+    index.tokenizers().register(UNPACK, Unpack::default());
+    let id = SegmentId::from_uuid_string(&"0".repeat(32)).expect("it has 32 digits");
+    Ok(index.segment(index.new_segment_meta(id, documents)))
+}
+
+impl Packed {
+    /// Indexes documents that have about so many bytes.
+    pub fn build(
+        definition: &Definition,
+        documents: impl Iterator<Item = Prepared>,
+        bytes: usize,
+    ) -> Result<Packed, Error> {
+        let folder = Folder::empty();
+        // The budget only sizes the first table of terms.
+        let mut writer = SegmentWriter::for_segment(
+            bytes.max(1 << 16),
+            segment(folder.clone(), definition, 0)?,
+        )?;
+        for document in documents {
+            writer.add_document(AddOperation {
+                opstamp: 0,
+                document: document.values,
+            })?;
+        }
+        let documents = writer.finalize()?.len() as u32;
+        Ok(Packed {
+            pieces: folder.pieces(),
+            documents,
+        })
+    }
+
+    /// Joins parts in their order, without the documents that are marked.
+    pub fn merge<'a>(
+        definition: &Definition,
+        parts: impl Iterator<Item = (&'a Part, &'a Bits)>,
+    ) -> Result<Packed, Error> {
+        let (mut segments, mut alive, mut documents) = (Vec::new(), Vec::new(), 0);
+        for (part, dropped) in parts.filter(|(part, dropped)| dropped.count() < part.documents()) {
+            segments.push(with_all_norms(part, definition)?);
+            let (mut kept, mut bytes) = (
+                BitSet::with_max_value_and_full(part.documents()),
+                Vec::new(),
+            );
+            dropped.iter().for_each(|doc| kept.remove(doc));
+            write_alive_bitset(&kept, &mut bytes)?;
+            alive.push((dropped.count() > 0).then(|| AliveBitSet::open(OwnedBytes::new(bytes))));
+            documents += part.documents() - dropped.count();
+        }
+        let folder = Folder::empty();
+        if documents > 0 {
+            merge_filtered_segments(&segments, settings(), alive, folder.clone())?;
+        }
+        Ok(Packed {
+            pieces: folder.pieces(),
+            documents,
+        })
+    }
+
+    pub(super) fn segment(&self, definition: &Definition) -> Result<Segment, Error> {
+        segment(Folder::of(self.pieces.clone()), definition, self.documents)
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.pieces.iter().map(HasLen::len).sum()
+    }
+
+    /// Writes a part that is in memory. With the index's id, no two indexes share a file.
+    pub fn write(&self, disk: &mut dyn Disk, writer: &mut Writer, index: u64) -> Result<(), Error> {
+        let lengths = self.pieces.iter().map(|piece| piece.len() as u64);
+        for number in [index, self.documents.into()].into_iter().chain(lengths) {
+            writer.write(disk, &number.to_le_bytes())?;
+        }
+        Ok(self
+            .pieces
+            .iter()
+            .try_for_each(|piece| writer.write(disk, &piece.read_bytes()?))?)
+    }
+
+    /// Finds the pieces in a file.
+    pub fn within(file: &FileSlice) -> Result<Packed, Error> {
+        let head = file.read_bytes_slice(0..HEAD_BYTES.min(file.len()))?;
+        let head: Vec<usize> = head
+            .as_chunks()
+            .0
+            .iter()
+            .map(|number| u64::from_le_bytes(*number) as usize)
+            .collect();
+        if head
+            .iter()
+            .skip(2)
+            .try_fold(HEAD_BYTES, |sum, length| sum.checked_add(*length))
+            != Some(file.len())
+        {
+            return Err(ErrorKind::Storage.because("a file is no part of an index"));
+        }
+        let mut end = HEAD_BYTES;
+        let pieces = std::array::from_fn(|piece| {
+            end += head[2 + piece];
+            file.slice(end - head[2 + piece]..end)
+        });
+        Ok(Packed {
+            pieces,
+            documents: head[1] as u32,
+        })
+    }
+}
+
+/// Returns a part with norms for all text fields. tantivy's merge needs them also for fields that are younger than the part.
+fn with_all_norms(part: &Part, definition: &Definition) -> Result<Segment, Error> {
+    let segment = part.packed.segment(definition)?;
+    let mut norms = FieldNormsSerializer::from_write(
+        segment
+            .open_write(SegmentComponent::FieldNorms)
+            .map_err(tantivy::TantivyError::from)?,
+    )?;
+    for field in definition
+        .fields()
+        .iter()
+        .filter(|field| field.kind == Kind::Text)
+    {
+        let known = part.field(field.slot).norms.as_ref();
+        let all: Vec<u8> = (0..part.documents())
+            .map(|doc| known.map_or(0, |norms| norms.reader.fieldnorm_id(doc)))
+            .collect();
+        norms.serialize_field(layout::terms(field.slot), &all)?;
+    }
+    norms.close()?;
+    Ok(segment)
+}

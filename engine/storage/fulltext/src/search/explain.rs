@@ -1,0 +1,136 @@
+//! Tells how a score comes about.
+
+use super::{
+    View,
+    plan::{Plan, Weight},
+    term::{B, K1},
+};
+use crate::{Error, part::Part};
+use holdfast_lucene::{Occur, Query};
+use serde::Serialize;
+use tantivy::fieldnorm::FieldNormReader;
+
+/// A number, and the numbers that it is made of.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Explanation {
+    /// The number.
+    pub value: f32,
+    /// Its meaning.
+    pub description: String,
+    /// Its parts.
+    pub details: Vec<Explanation>,
+}
+
+fn told(value: f32, description: impl Into<String>, details: Vec<Explanation>) -> Explanation {
+    Explanation {
+        value,
+        description: description.into(),
+        details,
+    }
+}
+
+impl View {
+    /// Explains the score of a document. `None`: it is not there, or does not match.
+    pub fn explain(&self, query: &Query, id: &str) -> Result<Option<Explanation>, Error> {
+        match self.find(id)? {
+            Some((place, doc)) => {
+                self.explain_plan(&Plan::new(self, query, Some(1.0))?, place, doc)
+            }
+            None => Ok(None),
+        }
+    }
+
+    fn explain_plan(
+        &self,
+        plan: &Plan<'_>,
+        place: usize,
+        doc: u32,
+    ) -> Result<Option<Explanation>, Error> {
+        let part = &self.parts[place].0;
+        let Some(mut cursor) = plan.cursor(place, part)? else {
+            return Ok(None);
+        };
+        if cursor.seek(doc) != doc {
+            return Ok(None);
+        }
+        let (description, inner): (String, Vec<&Plan<'_>>) = match plan {
+            Plan::Terms(weight, _) | Plan::Phrase(weight, ..) => {
+                return Ok(Some(weight.explain(part, doc, cursor.frequency())));
+            }
+            Plan::Bool(clauses, _) => {
+                let scored = clauses
+                    .iter()
+                    .filter(|(occur, _)| matches!(occur, Occur::Must | Occur::Should));
+                ("sum of:".into(), scored.map(|(_, plan)| plan).collect())
+            }
+            Plan::Best(plans, others) => (
+                format!("max plus {others} times others of:"),
+                plans.iter().collect(),
+            ),
+            Plan::Set(slot, ..) => (
+                format!(
+                    "constant score for a match in {}",
+                    self.definition.fields()[*slot].name
+                ),
+                Vec::new(),
+            ),
+            Plan::Nothing | Plan::All(_) | Plan::Constant(..) => {
+                ("constant score".into(), Vec::new())
+            }
+        };
+        let details = inner
+            .into_iter()
+            .filter_map(|plan| self.explain_plan(plan, place, doc).transpose());
+        Ok(Some(told(
+            cursor.score(),
+            description,
+            details.collect::<Result<_, _>>()?,
+        )))
+    }
+}
+
+impl Weight<'_> {
+    fn explain(&self, part: &Part, doc: u32, frequency: f32) -> Explanation {
+        let (bm25, average) = (self.within(part), self.statistics.average);
+        let length = FieldNormReader::id_to_fieldnorm(bm25.norm(doc)) as f32;
+        let fact = |value, description: &str| told(value, description, Vec::new());
+        let mut counts: Vec<_> = self
+            .counts
+            .iter()
+            .map(|count| fact(*count as f32, "n, documents with the term"))
+            .collect();
+        counts.push(fact(
+            self.statistics.documents as f32,
+            "N, documents with the field",
+        ));
+        let lengths = vec![
+            fact(frequency, "freq, occurrences in this document"),
+            fact(K1, "k1"),
+            fact(B, "b"),
+            fact(length, "dl, length of the field, rounded above 40"),
+            fact(average, "avgdl, average length of the field"),
+        ];
+        let factors = vec![
+            fact(self.boost, "boost"),
+            told(
+                self.idf,
+                "idf, the sum of ln(1 + (N - n + 0.5) / (n + 0.5)) with:",
+                counts,
+            ),
+            told(
+                frequency / (frequency + K1 * (1.0 - B + B * length / average)),
+                "tf, freq / (freq + k1 * (1 - b + b * dl / avgdl)) with:",
+                lengths,
+            ),
+        ];
+        let query = self
+            .field
+            .test(self.test.clone().into_owned())
+            .canonical("");
+        told(
+            bm25.score(doc, frequency),
+            format!("weight({query}), product of:"),
+            factors,
+        )
+    }
+}

@@ -1,0 +1,314 @@
+//! Finds phrases. With slop, words may move and swap as in Lucene, and a match counts less the further they have moved.
+
+use super::{
+    cursor::{Cursor, END},
+    term::Bm25,
+};
+use crate::{
+    Error,
+    part::{Bits, PartField},
+};
+use holdfast_lucene::Phrase;
+use tantivy::{
+    DocSet,
+    postings::{Postings, SegmentPostings, TermInfo},
+    schema::IndexRecordOption,
+};
+
+/// A word of a phrase within one text.
+pub(super) struct Word {
+    /// Its rising positions in the text.
+    pub positions: Vec<u32>,
+    at: usize,
+    /// Its position in the phrase.
+    offset: u32,
+    /// The next word with the same term. The two must not take the same position.
+    twin: Option<usize>,
+}
+
+impl Word {
+    pub fn position(&self) -> u32 {
+        self.positions[self.at]
+    }
+
+    /// The position at which the phrase would begin.
+    fn begin(&self) -> i64 {
+        i64::from(self.position()) - i64::from(self.offset)
+    }
+}
+
+/// Finds a phrase among the positions of its words.
+pub(super) struct Matcher {
+    pub words: Vec<Word>,
+    slop: i64,
+}
+
+impl Matcher {
+    pub fn new(phrase: &Phrase) -> Matcher {
+        let places = &phrase.places;
+        let words = places.iter().enumerate().map(|(place, (offset, terms))| {
+            let is_twin = |other: &usize| {
+                places[*other].0 != *offset
+                    && places[*other].1.iter().any(|term| terms.contains(term))
+            };
+            Word {
+                positions: Vec::new(),
+                at: 0,
+                offset: *offset,
+                twin: (place + 1..places.len()).find(is_twin),
+            }
+        });
+        Matcher {
+            words: words.collect(),
+            slop: phrase.slop.into(),
+        }
+    }
+
+    /// Calls `found` for each match, with the words on their positions and the distance that they have moved. Always ends with `None`.
+    pub fn each(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
+        for word in &mut self.words {
+            word.at = word.positions.first().map(|_| 0)?;
+        }
+        if self.slop == 0 {
+            return self.each_exact(found);
+        }
+        (0..self.words.len()).try_for_each(|word| self.push_twins(word))?;
+        loop {
+            // The word that is furthest behind moves up to the second. That is the closest match with the others where they are.
+            let last = (0..self.words.len()).min_by_key(|word| self.words[*word].begin())?;
+            let others = self
+                .words
+                .iter()
+                .enumerate()
+                .filter(|(word, _)| *word != last)
+                .map(|(_, word)| word.begin());
+            let (second, first) = (others.clone().min()?, others.max()?);
+            let taken = self.words[last]
+                .twin
+                .map(|twin| self.words[twin].position());
+            let word = &mut self.words[last];
+            let is_behind = |next: &&u32| {
+                i64::from(**next) - i64::from(word.offset) <= second && Some(**next) != taken
+            };
+            word.at += word.positions[word.at + 1..]
+                .iter()
+                .take_while(is_behind)
+                .count();
+            let distance = first - word.begin();
+            if distance <= self.slop {
+                found(&self.words, distance);
+            }
+            let word = &mut self.words[last];
+            word.at = Some(word.at + 1).filter(|next| *next < word.positions.len())?;
+            self.push_twins(last)?;
+        }
+    }
+
+    /// Moves the later twins of a word beyond it.
+    fn push_twins(&mut self, mut word: usize) -> Option<()> {
+        while let Some(twin) = self.words[word].twin {
+            let (taken, next) = (self.words[word].position(), &mut self.words[twin]);
+            next.at += next.positions[next.at..]
+                .iter()
+                .position(|position| *position > taken)?;
+            word = twin;
+        }
+        Some(())
+    }
+
+    fn each_exact(&mut self, mut found: impl FnMut(&[Word], i64)) -> Option<()> {
+        let mut begin = self.words[0].begin();
+        loop {
+            let tried = begin;
+            for word in &mut self.words {
+                let wanted = begin + i64::from(word.offset);
+                word.at += word.positions[word.at..]
+                    .iter()
+                    .position(|position| i64::from(*position) >= wanted)?;
+                begin = word.begin();
+            }
+            if begin == tried {
+                found(&self.words, 0);
+                begin += 1;
+            }
+        }
+    }
+}
+
+/// The occurrences of the terms of one word.
+enum Source {
+    One(SegmentPostings),
+    /// Documents and positions, the last first.
+    Many(Vec<(u32, u32)>),
+}
+
+impl Source {
+    #[inline]
+    fn seek(&mut self, target: u32) -> u32 {
+        match self {
+            Source::One(postings) if postings.doc() >= target => postings.doc(),
+            Source::One(postings) => postings.seek(target),
+            Source::Many(all) => {
+                while all.pop_if(|(doc, _)| *doc < target).is_some() {}
+                all.last().map_or(END, |(doc, _)| *doc)
+            }
+        }
+    }
+
+    /// Gathers the occurrences of several terms in some documents.
+    fn many(field: &PartField, terms: &[TermInfo], wanted: &Bits) -> Result<Source, Error> {
+        let (mut all, mut positions) = (Vec::new(), Vec::new());
+        for term in terms {
+            let mut postings = with_positions(field, term)?;
+            while let Some(doc) = wanted.from(postings.doc()) {
+                if postings.seek(doc) == doc {
+                    postings.positions(&mut positions);
+                    all.extend(positions.iter().map(|position| (doc, *position)));
+                    postings.advance();
+                }
+            }
+        }
+        all.sort_unstable_by(|one, other| other.cmp(one));
+        all.dedup();
+        Ok(Source::Many(all))
+    }
+}
+
+fn with_positions(field: &PartField, term: &TermInfo) -> Result<SegmentPostings, Error> {
+    Ok(field
+        .postings()
+        .read_postings_from_terminfo(term, IndexRecordOption::WithFreqsAndPositions)?)
+}
+
+pub(super) struct PhraseCursor<'a> {
+    /// Each with the number of its word, the rarest first.
+    sources: Vec<(usize, Source)>,
+    matcher: Matcher,
+    bm25: Bm25<'a>,
+    cost: u64,
+    floor: f32,
+    doc: u32,
+    frequency: f32,
+}
+
+impl<'a> PhraseCursor<'a> {
+    /// `terms` has the terms of each word in a part with so many documents.
+    pub fn new(
+        field: &PartField,
+        documents: u32,
+        phrase: &Phrase,
+        terms: &[Vec<TermInfo>],
+        bm25: Bm25<'a>,
+    ) -> Result<Self, Error> {
+        let cost = |word: &usize| {
+            terms[*word]
+                .iter()
+                .map(|term| u64::from(term.doc_freq))
+                .sum::<u64>()
+        };
+        let mut order: Vec<usize> = (0..terms.len()).collect();
+        order.sort_by_key(cost);
+        let mut sources = Vec::with_capacity(order.len());
+        for word in &order {
+            if let [term] = &terms[*word][..] {
+                sources.push((*word, Source::One(with_positions(field, term)?)));
+                continue;
+            }
+            let mut wanted = Bits::below(documents);
+            terms[order[0]]
+                .iter()
+                .try_for_each(|term| field.each_with(term, |doc| wanted.insert(doc)))?;
+            sources.push((*word, Source::many(field, &terms[*word], &wanted)?));
+        }
+        let mut cursor = PhraseCursor {
+            sources,
+            matcher: Matcher::new(phrase),
+            bm25,
+            cost: cost(&order[0]),
+            floor: -1.0,
+            doc: 0,
+            frequency: 0.0,
+        };
+        cursor.settle();
+        Ok(cursor)
+    }
+
+    fn settle(&mut self) {
+        loop {
+            let doc = self.sources[0].1.seek(self.doc);
+            let ahead = self.sources[1..]
+                .iter_mut()
+                .take_while(|_| doc != END)
+                .map(|(_, source)| source.seek(doc))
+                .find(|ahead| *ahead != doc);
+            self.doc = ahead.unwrap_or(doc);
+            match ahead {
+                _ if self.doc == END => return,
+                None if self.is_match() => return,
+                None => self.doc += 1,
+                Some(_) => {}
+            }
+        }
+    }
+
+    fn is_match(&mut self) -> bool {
+        // An exact phrase is not more frequent than its rarest word.
+        if let (0, Source::One(rarest)) = (self.matcher.slop, &self.sources[0].1)
+            && self.bm25.score(self.doc, rarest.term_freq() as f32) <= self.floor
+        {
+            return false;
+        }
+        for (word, source) in &mut self.sources {
+            let positions = &mut self.matcher.words[*word].positions;
+            match source {
+                Source::One(postings) => postings.positions(positions),
+                Source::Many(all) => {
+                    *positions = all
+                        .iter()
+                        .rev()
+                        .take_while(|(doc, _)| *doc == self.doc)
+                        .map(|(_, at)| *at)
+                        .collect()
+                }
+            }
+        }
+        self.frequency = 0.0;
+        self.matcher
+            .each(|_, distance| self.frequency += 1.0 / (1.0 + distance as f32));
+        self.frequency > 0.0
+    }
+}
+
+impl Cursor for PhraseCursor<'_> {
+    fn doc(&self) -> u32 {
+        self.doc
+    }
+
+    fn seek(&mut self, target: u32) -> u32 {
+        if target > self.doc {
+            self.doc = target;
+            self.settle();
+        }
+        self.doc
+    }
+
+    fn score(&mut self) -> f32 {
+        self.bm25.score(self.doc, self.frequency)
+    }
+
+    fn bound(&self) -> f32 {
+        self.bm25.weight
+    }
+
+    fn cost(&self) -> u64 {
+        self.cost
+    }
+
+    fn raise(&mut self, floor: f32) {
+        self.floor = floor;
+    }
+
+    fn frequency(&mut self) -> f32 {
+        self.frequency
+    }
+}

@@ -1,0 +1,369 @@
+//! A query with its terms looked up and weighted.
+
+use super::{
+    View,
+    boolean::{Any, Every},
+    cursor::{Boxed, Constant, of_all, of_set},
+    phrase::PhraseCursor,
+    selector::{Selector, Term},
+    term::{Bm25, Statistics, SynonymCursor, TermCursor},
+};
+use crate::{
+    Error, Field, Kind,
+    part::{Bits, Part, layout},
+};
+use holdfast_lucene::{Fuzzy, Occur, Phrase, Query, Test};
+use std::{borrow::Cow, ops::RangeInclusive};
+
+/// The most terms that the fuzzy words of a query may stand for.
+const MAX_EXPANSIONS: usize = 8192;
+/// The largest product of boosts, which keeps scores finite.
+const MAX_BOOST: f32 = 1e24;
+
+pub(super) enum Plan<'a> {
+    Nothing,
+    All(f32),
+    /// A term with its synonyms.
+    Terms(Weight<'a>, Vec<Term>),
+    /// With the terms of each word, except for an open end.
+    Phrase(Weight<'a>, &'a Phrase, Vec<Vec<Term>>),
+    /// The documents that pass a test of the field in a slot, all with one score.
+    Set(usize, Condition, f32),
+    Bool(Vec<(Occur, Plan<'a>)>, usize),
+    Best(Vec<Plan<'a>>, f32),
+    Constant(Box<Plan<'a>>, f32),
+}
+
+pub(super) enum Condition {
+    Terms(Selector),
+    /// The column has a code in one of these rising, separate ranges.
+    Codes(Vec<RangeInclusive<u64>>),
+}
+
+/// The weight of a term or phrase.
+pub(super) struct Weight<'a> {
+    pub field: &'a Field,
+    pub test: Cow<'a, Test>,
+    pub statistics: &'a Statistics,
+    pub boost: f32,
+    /// The number of documents with each term.
+    pub counts: Vec<u64>,
+    pub idf: f32,
+}
+
+impl Weight<'_> {
+    pub fn within<'a>(&'a self, part: &'a Part) -> Bm25<'a> {
+        Bm25 {
+            weight: self.boost * self.idf,
+            statistics: self.statistics,
+            norms: part.field(self.field.slot).norms.as_ref(),
+        }
+    }
+}
+
+struct Planner<'a> {
+    view: &'a View,
+    expansions: usize,
+}
+
+impl<'a> Planner<'a> {
+    fn plan(&mut self, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
+        let score = boost.unwrap_or(0.0);
+        if !(0.0..=MAX_BOOST).contains(&score) {
+            return Err(
+                format!("a boost must be between 0 and {MAX_BOOST:e}, and is {score}").into(),
+            );
+        }
+        Ok(match query {
+            Query::All => Plan::All(score),
+            Query::Nothing => Plan::Nothing,
+            Query::Field(name, test) => match self.view.definition.field(name) {
+                Some(field) => self.test(field, test, boost)?,
+                None => Plan::Nothing,
+            },
+            Query::Bool { clauses, minimum } => {
+                let scored =
+                    |occur: &Occur| boost.filter(|_| matches!(occur, Occur::Must | Occur::Should));
+                let plans = clauses
+                    .iter()
+                    .map(|(occur, query)| Ok((*occur, self.plan(query, scored(occur))?)));
+                Plan::Bool(plans.collect::<Result<_, Error>>()?, *minimum)
+            }
+            Query::Best(queries, others) => Plan::Best(
+                queries
+                    .iter()
+                    .map(|query| self.plan(query, boost))
+                    .collect::<Result<_, _>>()?,
+                others.clamp(0.0, 1.0),
+            ),
+            // The sum turns -0 into 0.
+            Query::Boost(query, factor) => {
+                self.plan(query, boost.map(|boost| boost * factor + 0.0))?
+            }
+            Query::Constant(query) => Plan::Constant(Box::new(self.plan(query, None)?), score),
+        })
+    }
+
+    fn weight(
+        &self,
+        field: &'a Field,
+        test: Cow<'a, Test>,
+        boost: f32,
+        counts: Vec<u64>,
+    ) -> Weight<'a> {
+        let statistics = self.view.statistics(field.slot);
+        let idf = counts
+            .iter()
+            .filter(|count| **count > 0)
+            .fold(0.0, |sum, count| sum + f64::from(statistics.idf(*count)))
+            as f32;
+        Weight {
+            field,
+            test,
+            statistics,
+            boost,
+            counts,
+            idf,
+        }
+    }
+
+    fn test(
+        &mut self,
+        field: &'a Field,
+        test: &'a Test,
+        boost: Option<f32>,
+    ) -> Result<Plan<'a>, Error> {
+        let (view, slot, score) = (self.view, field.slot, boost.unwrap_or(0.0));
+        let find = |texts: &[String]| {
+            texts
+                .iter()
+                .map(|text| view.term(slot, text))
+                .collect::<Result<Vec<_>, _>>()
+        };
+        let count = |term| boost.map_or(Ok(0), |_| view.count_with(slot, term));
+        let set = |condition| Ok(Plan::Set(slot, condition, score));
+        let texts = match test {
+            Test::Term(text) if slot > 0 => std::slice::from_ref(text),
+            Test::Synonyms(texts) => texts,
+            Test::Phrase(phrase) if field.kind == Kind::Text => {
+                let closed = &phrase.places[..phrase.places.len() - usize::from(phrase.ends_open)];
+                let words = closed
+                    .iter()
+                    .map(|(_, texts)| find(texts))
+                    .collect::<Result<Vec<_>, _>>()?;
+                let counts = words
+                    .iter()
+                    .flatten()
+                    .map(count)
+                    .collect::<Result<_, _>>()?;
+                return Ok(Plan::Phrase(
+                    self.weight(field, Cow::Borrowed(test), score, counts),
+                    phrase,
+                    words,
+                ));
+            }
+            Test::Fuzzy(fuzzy) => return self.fuzzy(field, fuzzy, score),
+            Test::Numbers(ranges) => {
+                return set(Condition::Codes(joined(
+                    ranges
+                        .iter()
+                        .map(|(from, to)| (layout::code(*from), layout::code(*to)))
+                        .collect(),
+                )));
+            }
+            Test::Exists if slot == 0 || field.kind == Kind::Completion => {
+                return set(Condition::Terms(Selector::prefix("")));
+            }
+            Test::Exists => return set(Condition::Codes(vec![0..=u64::MAX])),
+            _ => {
+                return Selector::of(test)?.map_or(Ok(Plan::Nothing), |selector| {
+                    set(Condition::Terms(selector))
+                });
+            }
+        };
+        let terms = find(texts)?;
+        let most = terms
+            .iter()
+            .try_fold(0, |most, term| count(term).map(|count| count.max(most)))?;
+        Ok(Plan::Terms(
+            self.weight(field, Cow::Borrowed(test), score, vec![most]),
+            terms,
+        ))
+    }
+
+    /// All similar terms get the idf of the commonest, as in Lucene, so that rare misspellings do not win.
+    fn fuzzy(&mut self, field: &'a Field, fuzzy: &Fuzzy, boost: f32) -> Result<Plan<'a>, Error> {
+        let mut similar = self.view.similar(field, fuzzy)?;
+        similar.truncate(fuzzy.closest.unwrap_or(usize::MAX));
+        self.expansions += similar.len();
+        if self.expansions > MAX_EXPANSIONS {
+            let word = &fuzzy.text;
+            return Err(format!("with [{word}], fuzzy words stand for more than {MAX_EXPANSIONS} terms, which is the limit; allow fewer edits").into());
+        }
+        let most = similar.iter().map(|term| term.documents).max().unwrap_or(0);
+        let plans = similar.into_iter().map(|similar| {
+            let term = self.view.term(field.slot, &similar.term)?;
+            let weight = self.weight(
+                field,
+                Cow::Owned(Test::Term(similar.term)),
+                boost * similar.score,
+                vec![most],
+            );
+            Ok((Occur::Should, Plan::Terms(weight, vec![term])))
+        });
+        Ok(Plan::Bool(plans.collect::<Result<_, Error>>()?, 0))
+    }
+}
+
+/// Sorts ranges, and joins those that overlap.
+fn joined(mut ranges: Vec<(u64, u64)>) -> Vec<RangeInclusive<u64>> {
+    ranges.sort_unstable();
+    ranges.dedup_by(|next, kept| {
+        let overlaps = next.0 <= kept.1;
+        kept.1 = if overlaps { kept.1.max(next.1) } else { kept.1 };
+        overlaps
+    });
+    ranges.into_iter().map(|(from, to)| from..=to).collect()
+}
+
+impl<'a> Plan<'a> {
+    /// Without a boost, all scores are 0.
+    pub fn new(view: &'a View, query: &'a Query, boost: Option<f32>) -> Result<Plan<'a>, Error> {
+        Query::check_clauses(query.clauses())?;
+        Planner {
+            view,
+            expansions: 0,
+        }
+        .plan(query, boost)
+    }
+
+    /// Returns the matches in the part at this place of the view, hidden ones included. `None`: there are none.
+    pub fn cursor<'b>(&'b self, place: usize, part: &'b Part) -> Result<Option<Boxed<'b>>, Error> {
+        let here = |terms: &'b [Term]| {
+            terms
+                .iter()
+                .filter_map(move |term| term.in_parts[place].as_ref())
+        };
+        Ok(match self {
+            Plan::Nothing => None,
+            Plan::All(score) => Some(of_all(part.documents(), *score)),
+            Plan::Terms(weight, terms) => {
+                let mut cursors = here(terms).map(|term| {
+                    TermCursor::new(part.field(weight.field.slot), term, weight.within(part))
+                });
+                match here(terms).count() {
+                    0 | 1 => cursors
+                        .next()
+                        .transpose()?
+                        .map(|cursor| cursor as Boxed<'b>),
+                    _ => Some(Box::new(SynonymCursor(
+                        cursors
+                            .map(|cursor| Ok(*cursor?))
+                            .collect::<Result<_, Error>>()?,
+                        weight.within(part),
+                    ))),
+                }
+            }
+            Plan::Phrase(_, _, words) if words.iter().any(|terms| here(terms).next().is_none()) => {
+                None
+            }
+            Plan::Phrase(weight, phrase, words) => {
+                let field = part.field(weight.field.slot);
+                let mut terms: Vec<Vec<_>> = words
+                    .iter()
+                    .map(|terms| here(terms).cloned().collect())
+                    .collect();
+                terms.resize(phrase.places.len(), Vec::new());
+                for prefix in phrase.places[words.len()..]
+                    .iter()
+                    .flat_map(|(_, prefixes)| prefixes)
+                {
+                    Selector::prefix(prefix).each(field, &mut |_, term| {
+                        terms[words.len()].push(term.clone());
+                        Ok(())
+                    })?;
+                }
+                Some(Box::new(PhraseCursor::new(
+                    field,
+                    part.documents(),
+                    phrase,
+                    &terms,
+                    weight.within(part),
+                )?))
+            }
+            Plan::Set(slot, condition, score) => of_set(condition.documents(part, *slot)?, *score),
+            Plan::Bool(clauses, minimum) => combined(clauses, *minimum, place, part)?,
+            Plan::Best(plans, others) => Any::of(
+                plans
+                    .iter()
+                    .filter_map(|plan| plan.cursor(place, part).transpose())
+                    .collect::<Result<_, _>>()?,
+                1,
+                *others,
+            ),
+            Plan::Constant(plan, score) => plan
+                .cursor(place, part)?
+                .map(|cursor| Box::new(Constant(cursor, *score)) as Boxed<'b>),
+        })
+    }
+}
+
+fn combined<'a>(
+    clauses: &'a [(Occur, Plan<'_>)],
+    minimum: usize,
+    place: usize,
+    part: &'a Part,
+) -> Result<Option<Boxed<'a>>, Error> {
+    let (mut required, mut optional, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+    for (occur, plan) in clauses {
+        match (occur, plan.cursor(place, part)?) {
+            (Occur::Must | Occur::Filter, None) => return Ok(None),
+            (Occur::Must | Occur::Filter, cursor) => required.extend(cursor),
+            (Occur::Should, cursor) => optional.extend(cursor),
+            (Occur::MustNot, cursor) => excluded.extend(cursor),
+        }
+    }
+    let mut optional = Any::of(optional, minimum, 1.0);
+    if minimum > 0 || required.is_empty() {
+        let Some(any) = optional.take() else {
+            return Ok(None);
+        };
+        required.push(any);
+    }
+    Ok(Some(Every::of(required, optional, excluded)))
+}
+
+impl Condition {
+    fn documents(&self, part: &Part, slot: usize) -> Result<Bits, Error> {
+        let (field, mut found) = (part.field(slot), Bits::below(part.documents()));
+        match (self, &field.column) {
+            (Condition::Terms(selector), _) => selector.each(field, &mut |_, term| {
+                field.each_with(term, |doc| found.insert(doc))
+            })?,
+            (Condition::Codes(ranges), Some(column)) if column.values.num_vals() > 0 => {
+                let from = ranges
+                    .first()
+                    .map_or(u64::MAX, |first| *first.start())
+                    .max(column.min_value());
+                let to = ranges
+                    .last()
+                    .map_or(0, |last| *last.end())
+                    .min(column.max_value());
+                let mut docs = Vec::new();
+                if from <= to {
+                    column.get_docids_for_value_range(from..=to, 0..part.documents(), &mut docs);
+                }
+                let is_within = |code| {
+                    ranges
+                        .get(ranges.partition_point(|range| *range.end() < code))
+                        .is_some_and(|range| range.contains(&code))
+                };
+                docs.into_iter()
+                    .filter(|doc| ranges.len() == 1 || column.values_for_doc(*doc).any(is_within))
+                    .for_each(|doc| found.insert(doc));
+            }
+            (Condition::Codes(_), _) => {}
+        }
+        Ok(found)
+    }
+}

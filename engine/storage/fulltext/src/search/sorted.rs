@@ -1,0 +1,274 @@
+//! Sorts hits by fields. Within a part, values are compared as integers, and only those of the page are decoded.
+
+use super::{
+    Address, Hit, Key, Page, Search,
+    cursor::END,
+    top::{Matches, written},
+};
+use crate::{
+    Error, Field, Kind,
+    part::{PartField, layout},
+};
+use holdfast_lucene::Number;
+use std::{cmp::Ordering, collections::BinaryHeap};
+use tantivy::columnar::TermOrdHit;
+
+/// One level of an order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sort {
+    /// The value.
+    pub by: By,
+    /// True if the highest comes first.
+    pub is_descending: bool,
+}
+
+/// A value to sort by.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum By {
+    /// The score.
+    Score,
+    /// The order in which documents were last written.
+    Written,
+    /// The least value of a field.
+    Least(String, Missing),
+    /// The greatest value of a field.
+    Greatest(String, Missing),
+}
+
+/// The place of documents without a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Missing {
+    /// Before all others.
+    First,
+    /// After all others.
+    Last,
+}
+
+impl Sort {
+    /// The name of its field, if it has one.
+    pub fn field(&self) -> Option<&str> {
+        match &self.by {
+            By::Least(name, _) | By::Greatest(name, _) => Some(name),
+            By::Score | By::Written => None,
+        }
+    }
+
+    /// Maps a value so that the first hit has the lowest rank.
+    fn rank(&self, value: Option<i128>) -> i128 {
+        match (value, &self.by) {
+            (Some(value), _) if self.is_descending => -value,
+            (Some(value), _) => value,
+            (None, By::Least(_, Missing::First) | By::Greatest(_, Missing::First)) => i128::MIN,
+            (None, _) => i128::MAX,
+        }
+    }
+
+    fn compare(&self, one: &Key, other: &Key) -> Ordering {
+        let rank = |key: &Key, value| self.rank((*key != Key::Missing).then_some(value));
+        rank(one, one.cmp(other) as i128).cmp(&rank(other, 0))
+    }
+}
+
+/// A level of the order within one part.
+struct Level<'a> {
+    sort: &'a Sort,
+    field: Option<(&'a Field, &'a PartField)>,
+}
+
+impl Level<'_> {
+    fn code(&self, doc: u32) -> Option<u64> {
+        let codes = self.field?.1.column.as_ref()?.values_for_doc(doc);
+        if matches!(self.sort.by, By::Least(..)) {
+            codes.min()
+        } else {
+            codes.max()
+        }
+    }
+
+    /// Codes are doubled, which leaves room for keywords that the part lacks.
+    fn rank(&self, matches: &mut Matches<'_>, doc: u32) -> i128 {
+        self.sort.rank(match self.sort.by {
+            By::Score => Some(matches.cursor.score().to_bits().into()),
+            By::Written => Some(
+                written(
+                    matches.part,
+                    Address {
+                        doc,
+                        ..matches.first
+                    },
+                )
+                .into(),
+            ),
+            _ => self.code(doc).map(|code| 2 * i128::from(code)),
+        })
+    }
+
+    fn rank_of(&self, key: &Key) -> Result<i128, Error> {
+        let value = match (&self.sort.by, key, self.field) {
+            (_, Key::Missing, _) => return Ok(self.sort.rank(None)),
+            (By::Score, ..) => key.score()?.to_bits().into(),
+            (By::Written, Key::Whole(written), _) => (*written).into(),
+            (By::Written, ..) => {
+                return Err(format!("[{key}] is not the last sort value of a hit").into());
+            }
+            (_, _, Some((field, _))) if field.kind.is_numeric() => {
+                let number = match key {
+                    Key::Whole(whole) if field.kind != Kind::Real => Number::Whole(*whole),
+                    _ => field.number(&key.to_string())?,
+                };
+                2 * i128::from(layout::code(number))
+            }
+            (
+                _,
+                _,
+                Some((
+                    _,
+                    PartField {
+                        keywords: Some(keywords),
+                        ..
+                    },
+                )),
+            ) => match keywords.dictionary().term_ord_or_next(key.to_string())? {
+                TermOrdHit::Exact(ordinal) => 2 * i128::from(ordinal),
+                TermOrdHit::Next(ordinal) => 2 * i128::from(ordinal) - 1,
+            },
+            _ => 0,
+        };
+        Ok(self.sort.rank(Some(value)))
+    }
+
+    fn key(&self, matches: &Matches<'_>, address: Address, score: f32) -> Result<Key, Error> {
+        Ok(
+            match (&self.sort.by, self.field.zip(self.code(address.doc))) {
+                (By::Score, _) => Key::Real(score.into()),
+                (By::Written, _) => Key::Whole(written(matches.part, address)),
+                (_, Some(((field, here), code))) => Key::decode(field, here, &[code])?.remove(0),
+                (_, None) => Key::Missing,
+            },
+        )
+    }
+}
+
+/// The first hits so far.
+pub(super) struct Sorted<'a> {
+    page: &'a Page<'a>,
+    sorts: Vec<Sort>,
+    pub hits: Vec<Hit>,
+    pub total: u64,
+}
+
+impl<'a> Sorted<'a> {
+    pub fn new(search: Search<'_>, page: &'a Page<'a>) -> Result<Sorted<'a>, Error> {
+        page.sort
+            .iter()
+            .filter_map(Sort::field)
+            .try_for_each(|name| search.valued(name).map(drop))?;
+        let sorts = page
+            .sort
+            .iter()
+            .cloned()
+            .chain([Sort {
+                by: By::Written,
+                is_descending: false,
+            }])
+            .collect();
+        Ok(Sorted {
+            page,
+            sorts,
+            hits: Vec::new(),
+            total: 0,
+        })
+    }
+
+    pub fn collect(&mut self, mut matches: Matches<'_>) -> Result<(), Error> {
+        let (page, view, part) = (self.page, matches.view, matches.part);
+        let field = |sort: &Sort| {
+            view.definition
+                .field(sort.field()?)
+                .map(|field| (field, part.field(field.slot)))
+        };
+        let levels: Vec<Level<'_>> = self
+            .sorts
+            .iter()
+            .map(|sort| Level {
+                sort,
+                field: field(sort),
+            })
+            .collect();
+        let ranks_of = |keys: &[Key]| {
+            levels
+                .iter()
+                .zip(keys)
+                .map(|(level, key)| level.rank_of(key))
+                .collect::<Result<Vec<_>, _>>()
+        };
+        let after = ranks_of(&page.after)?;
+        // A further hit must come before this.
+        let mut last = self
+            .hits
+            .last()
+            .filter(|_| self.hits.len() == page.size)
+            .map(|hit| ranks_of(&hit.keys))
+            .transpose()?;
+        let is_as_written = self.sorts.first() == self.sorts.last();
+        let first = match page.after.first() {
+            Some(Key::Whole(key)) if is_as_written => matches.written_after(*key),
+            _ => 0,
+        };
+        let (mut heap, mut ranks, mut doc) = (BinaryHeap::new(), Vec::new(), matches.cursor.doc());
+        while doc != END && !(is_as_written && last.is_some() && self.total > page.counted) {
+            if !matches.live.hidden.has(doc)
+                && page
+                    .least_score
+                    .is_none_or(|least| matches.cursor.score() >= least)
+            {
+                self.total += 1;
+                ranks.clear();
+                ranks.extend(levels.iter().map(|level| level.rank(&mut matches, doc)));
+                if (after.is_empty() || ranks[..after.len()] > after[..])
+                    && last.as_ref().is_none_or(|last| ranks < *last)
+                {
+                    heap.push((
+                        std::mem::take(&mut ranks),
+                        doc,
+                        matches.cursor.score().to_bits(),
+                    ));
+                }
+                if let Some((worst, ..)) = (heap.len() > page.size).then(|| heap.pop()).flatten() {
+                    ranks = last.replace(worst).unwrap_or_default();
+                }
+            }
+            doc = matches.cursor.seek(if self.total > page.counted {
+                first.max(doc + 1)
+            } else {
+                doc + 1
+            });
+        }
+        for (_, doc, score) in heap {
+            let (address, score) = (
+                Address {
+                    doc,
+                    ..matches.first
+                },
+                f32::from_bits(score),
+            );
+            let keys = levels
+                .iter()
+                .map(|level| level.key(&matches, address, score))
+                .collect::<Result<_, _>>()?;
+            self.hits.push(Hit {
+                address,
+                score,
+                keys,
+            });
+        }
+        self.hits.sort_by(|one, other| {
+            let levels = self.sorts.iter().zip(one.keys.iter().zip(&other.keys));
+            levels.fold(Ordering::Equal, |order, (sort, (one, other))| {
+                order.then_with(|| sort.compare(one, other))
+            })
+        });
+        self.hits.truncate(page.size);
+        Ok(())
+    }
+}

@@ -1,0 +1,282 @@
+//! Finds a page of hits.
+
+use super::{
+    Address, By, Key, Search, Sort, View,
+    boolean::Every,
+    cursor::{Boxed, END, of_set},
+    plan::Plan,
+    sorted::Sorted,
+};
+use crate::{
+    Error, Mutant,
+    part::{Bits, Live, Part},
+};
+use holdfast_lucene::Query;
+use std::{cmp::Reverse, collections::BinaryHeap};
+
+/// The bits for the version in the key of [`By::Written`]. With the number of the view, it stays exact in JavaScript.
+const VERSION_BITS: u32 = 43;
+
+/// The hits that are wanted.
+#[derive(Clone, Debug, Default)]
+pub struct Page<'a> {
+    /// Their number.
+    pub size: usize,
+    /// Their order; by score if it is empty. Ties are in the order in which the documents were written.
+    pub sort: Vec<Sort>,
+    /// The [keys](Hit::keys) of the last hit of the page before, or the first few of them.
+    pub after: Vec<Key>,
+    /// Counting may stop above this number of matches.
+    pub counted: u64,
+    /// Leaves out matches with a lower score.
+    pub least_score: Option<f32>,
+    /// Leaves out all but these documents, which are in order.
+    pub within: Option<&'a [Address]>,
+}
+
+/// A page of hits.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Hits {
+    /// The number of matches on all pages, or one more than [`Page::counted`].
+    pub total: u64,
+    /// The hits.
+    pub hits: Vec<Hit>,
+}
+
+/// A document that matches.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Hit {
+    /// Its place.
+    pub address: Address,
+    /// Its score.
+    pub score: f32,
+    /// The values that it is sorted by, and last that of [`By::Written`].
+    pub keys: Vec<Key>,
+}
+
+/// The matches in one part.
+pub(super) struct Matches<'a> {
+    pub view: &'a View,
+    pub part: &'a Part,
+    pub live: &'a Live,
+    /// The address of the part's first document.
+    pub first: Address,
+    pub cursor: Boxed<'a>,
+}
+
+/// The key of [`By::Written`].
+pub(super) fn written(part: &Part, address: Address) -> i64 {
+    i64::from(address.view) << VERSION_BITS | part.version(address.doc) as i64
+}
+
+impl Matches<'_> {
+    /// The first document that was written after the one with this key.
+    pub fn written_after(&self, key: i64) -> u32 {
+        self.part.written_until(
+            key.saturating_sub(i64::from(self.first.view) << VERSION_BITS)
+                .max(0) as u64,
+        )
+    }
+}
+
+impl Search<'_> {
+    /// Finds a page of hits. Pages of the same versions neither skip nor repeat a document.
+    pub fn top(self, queries: &[Query], page: &Page<'_>) -> Result<Hits, Error> {
+        if page.after.len() > page.sort.len().max(1) + 1 {
+            return Err(format!(
+                "there are {} values to go on after, and {} to sort by",
+                page.after.len(),
+                page.sort.len()
+            )
+            .into());
+        }
+        // Counting without scores is several times as fast, and lets the search for the best skip the rest.
+        if page.least_score.is_none()
+            && page.within.is_none()
+            && (page.counted == u64::MAX || page.size == 0)
+        {
+            let hits = if page.size == 0 {
+                Vec::new()
+            } else {
+                self.top(
+                    queries,
+                    &Page {
+                        counted: 0,
+                        ..page.clone()
+                    },
+                )?
+                .hits
+            };
+            return Ok(Hits {
+                total: self.count(queries)?.min(page.counted.saturating_add(1)),
+                hits,
+            });
+        }
+        let (total, hits) = match page.sort[..] {
+            []
+            | [
+                Sort {
+                    by: By::Score,
+                    is_descending: true,
+                },
+            ] => {
+                let mut best = Best::new(page)?;
+                self.each_part(queries, page, &mut |matches| {
+                    best.collect(matches);
+                    Ok(())
+                })?;
+                (best.total, best.hits(self))
+            }
+            _ => {
+                let mut sorted = Sorted::new(self, page)?;
+                self.each_part(queries, page, &mut |matches| sorted.collect(matches))?;
+                (sorted.total, sorted.hits)
+            }
+        };
+        Ok(Hits {
+            total: total.min(page.counted.saturating_add(1)),
+            hits,
+        })
+    }
+
+    fn each_part(
+        self,
+        queries: &[Query],
+        page: &Page<'_>,
+        visit: &mut dyn FnMut(Matches<'_>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        for ((number, view), query) in (0..).zip(self.0).zip(queries) {
+            let plan = Plan::new(view, query, Some(1.0))?;
+            for (place, (part, live)) in view.parts.iter().enumerate() {
+                let first = Address {
+                    view: number,
+                    part: place as u16,
+                    doc: 0,
+                };
+                let mut required = Vec::new();
+                if let Some(within) = page.within {
+                    let mut set = Bits::below(part.documents());
+                    let from = within[within.partition_point(|address| *address < first)..].iter();
+                    from.take_while(|address| {
+                        Address {
+                            doc: 0,
+                            ..**address
+                        } == first
+                    })
+                    .for_each(|address| set.insert(address.doc));
+                    let Some(set) = of_set(set, 0.0) else {
+                        continue;
+                    };
+                    required.push(set);
+                }
+                let Some(cursor) = plan.cursor(place, part)? else {
+                    continue;
+                };
+                required.push(cursor);
+                visit(Matches {
+                    view,
+                    part,
+                    live,
+                    first,
+                    cursor: Every::of(required, None, Vec::new()),
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The hits with the highest scores so far.
+struct Best<'a> {
+    page: &'a Page<'a>,
+    /// The score and the key of [`By::Written`] to go on after.
+    after: Option<(f32, i64)>,
+    /// The worst is on top. Scores are not negative, so their bits have their order.
+    heap: BinaryHeap<(Reverse<u32>, Address)>,
+    /// The score that a further hit must pass.
+    floor: f32,
+    total: u64,
+}
+
+impl<'a> Best<'a> {
+    fn new(page: &'a Page<'a>) -> Result<Best<'a>, Error> {
+        let after = match &page.after[..] {
+            [] => None,
+            [score, Key::Whole(written)] => Some((score.score()?, *written)),
+            [score, ..] => Some((score.score()?, i64::MAX)),
+        };
+        Ok(Best {
+            page,
+            after,
+            heap: BinaryHeap::with_capacity(page.size.min(1000) + 1),
+            floor: -1.0,
+            total: 0,
+        })
+    }
+
+    fn collect(&mut self, matches: Matches<'_>) {
+        let mutant = matches.view.mutant;
+        let (ceiling, ties_from) = match self.after {
+            Some((score, _)) if Mutant::TiesSkipped.is_in(mutant) => (score, END),
+            Some((score, written)) => (score, matches.written_after(written)),
+            None => (f32::INFINITY, 0),
+        };
+        let Matches {
+            mut cursor,
+            live,
+            first,
+            ..
+        } = matches;
+        let (mut doc, mut raised, least) =
+            (cursor.doc(), -1.0, self.page.least_score.unwrap_or(0.0));
+        while doc != END {
+            let score = cursor.score();
+            if !live.hidden.has(doc) && score >= least {
+                self.total += 1;
+                if score > self.floor && (score < ceiling || score == ceiling && doc >= ties_from) {
+                    self.add(score, Address { doc, ..first });
+                }
+            }
+            if self.floor > raised && self.total > self.page.counted {
+                if cursor.bound() <= self.floor {
+                    return;
+                }
+                raised = self.floor;
+                cursor.raise(if Mutant::PrunedTooMuch.is_in(mutant) {
+                    raised * 1.1
+                } else {
+                    raised
+                });
+            }
+            doc = cursor.advance();
+        }
+    }
+
+    fn add(&mut self, score: f32, address: Address) {
+        self.heap.push((Reverse(score.to_bits()), address));
+        if self.heap.len() > self.page.size {
+            self.heap.pop();
+        }
+        if self.heap.len() == self.page.size {
+            self.floor = self
+                .heap
+                .peek()
+                .map_or(f32::MAX, |(Reverse(score), _)| f32::from_bits(*score));
+        }
+    }
+
+    fn hits(self, search: Search<'_>) -> Vec<Hit> {
+        let hit = |(Reverse(score), address)| {
+            let score = f32::from_bits(score);
+            Hit {
+                address,
+                score,
+                keys: vec![
+                    Key::Real(score.into()),
+                    Key::Whole(written(search.part(address), address)),
+                ],
+            }
+        };
+        self.heap.into_sorted_vec().into_iter().map(hit).collect()
+    }
+}

@@ -1,0 +1,226 @@
+//! Reads and changes the JSON of documents as text, so that numbers and the order of members stay as they were written.
+
+use crate::options::fits;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+use std::{borrow::Cow, collections::BTreeMap, fmt};
+
+/// The most objects and lists that a document may nest.
+pub const MAX_NESTING: usize = 20;
+
+/// A string, a number, a boolean or `null` of a document.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scalar<'a> {
+    /// The names of the members that lead to it, joined by dots.
+    pub path: Cow<'a, str>,
+    /// Its JSON.
+    pub json: &'a str,
+}
+
+impl<'a> Scalar<'a> {
+    /// Its text, without quotes and escapes.
+    pub fn text(&self) -> Result<Cow<'a, str>, String> {
+        match self.json.strip_prefix('"') {
+            None => Ok(self.json.into()),
+            Some(rest) if !rest.contains('\\') => Ok(rest[..rest.len() - 1].into()),
+            Some(_) => serde_json::from_str(self.json)
+                .map_err(|error| format!("its text is not Unicode: {error}")),
+        }
+    }
+}
+
+type Member<'a> = (Cow<'a, str>, &'a str);
+
+#[derive(serde::Deserialize)]
+struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+
+struct Members<'a>(Vec<Member<'a>>);
+
+impl<'de> Deserialize<'de> for Members<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Members(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Members<'de> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some((Name(name), value)) = map.next_entry::<Name<'de>, &RawValue>()? {
+            self.0.push((name, value.get()));
+        }
+        Ok(self)
+    }
+}
+
+/// Returns the names and the JSON of an object's members, in their order.
+pub fn members(json: &str) -> Result<Vec<Member<'_>>, String> {
+    let Members(members) =
+        serde_json::from_str(json).map_err(|error| format!("it is not a JSON object: {error}"))?;
+    let mut names: Vec<&str> = members.iter().map(|(name, _)| &**name).collect();
+    names.sort_unstable();
+    match names.windows(2).find(|pair| pair[0] == pair[1]) {
+        Some(pair) => Err(format!("the field [{}] is there twice", pair[0])),
+        None => Ok(members),
+    }
+}
+
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    serde_json::from_str::<Vec<&RawValue>>(list)
+        .unwrap_or_default()
+        .into_iter()
+        .map(RawValue::get)
+}
+
+/// Writes an object from the names and the JSON of its members.
+pub fn object<N: AsRef<str>, V: AsRef<str>>(members: impl IntoIterator<Item = (N, V)>) -> String {
+    let member = |(name, json): (N, V)| {
+        format!(
+            "{}:{}",
+            serde_json::Value::from(name.as_ref()),
+            json.as_ref()
+        )
+    };
+    format!(
+        "{{{}}}",
+        members
+            .into_iter()
+            .map(member)
+            .collect::<Vec<_>>()
+            .join(",")
+    )
+}
+
+/// Returns all scalars of a document, in their order.
+pub fn scalars(source: &str) -> Result<Vec<Scalar<'_>>, String> {
+    let mut found = Vec::new();
+    for (path, json) in members(source)? {
+        gather(Scalar { path, json }, 1, &mut found)?;
+    }
+    Ok(found)
+}
+
+fn gather<'a>(value: Scalar<'a>, depth: usize, found: &mut Vec<Scalar<'a>>) -> Result<(), String> {
+    let path = &value.path;
+    if depth > MAX_NESTING {
+        return Err(format!(
+            "the field [{path}] is nested more than {MAX_NESTING} deep, which is the limit"
+        ));
+    }
+    if path.len() > MAX_PATH_BYTES {
+        return Err(format!(
+            "the name of a field has more than {MAX_PATH_BYTES} bytes, which is the limit"
+        ));
+    }
+    match value.json.as_bytes()[0] {
+        b'{' => members(value.json)?
+            .into_iter()
+            .try_for_each(|(name, json)| {
+                gather(
+                    Scalar {
+                        path: format!("{path}.{name}").into(),
+                        json,
+                    },
+                    depth + 1,
+                    found,
+                )
+            }),
+        b'[' => items(value.json).try_for_each(|json| {
+            gather(
+                Scalar {
+                    path: path.clone(),
+                    json,
+                },
+                depth + 1,
+                found,
+            )
+        }),
+        _ => {
+            found.push(value);
+            Ok(())
+        }
+    }
+}
+
+/// The longest name of a field, with those of the objects around it.
+const MAX_PATH_BYTES: usize = 512;
+
+/// Puts the members of `change` into a document. Objects are merged, and other values replaced. `None`: nothing changes.
+pub fn merged(source: &str, change: &str) -> Result<Option<String>, String> {
+    let known = members(source)?;
+    let places: BTreeMap<&str, usize> = known
+        .iter()
+        .enumerate()
+        .map(|(place, (name, _))| (&**name, place))
+        .collect();
+    let mut all: Vec<_> = known
+        .iter()
+        .map(|(name, json)| (name.clone(), Cow::from(*json)))
+        .collect();
+    let mut has_changed = false;
+    for (name, new) in members(change)? {
+        match places.get(&*name).map(|place| (*place, known[*place].1)) {
+            None => all.push((name, new.into())),
+            Some((place, old)) if old.starts_with('{') && new.starts_with('{') => {
+                match merged(old, new)? {
+                    Some(both) => all[place].1 = both.into(),
+                    None => continue,
+                }
+            }
+            Some((_, old)) if old == new => continue,
+            Some((place, _)) => all[place].1 = new.into(),
+        }
+        has_changed = true;
+    }
+    Ok(has_changed.then(|| object(all)))
+}
+
+/// Chooses parts of a document by patterns for their paths.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Selection {
+    /// The paths to keep; all if there is none.
+    pub includes: Vec<String>,
+    /// The paths to leave out.
+    pub excludes: Vec<String>,
+}
+
+impl Selection {
+    /// Returns the chosen parts of an object.
+    pub fn of(&self, source: &str) -> String {
+        self.within(source, "", &self.includes)
+            .unwrap_or_else(|| "{}".to_owned())
+    }
+
+    /// `wanted` is empty below a path that is included.
+    fn within(&self, json: &str, path: &str, wanted: &[String]) -> Option<String> {
+        let names = |patterns: &[String]| {
+            !path.is_empty() && patterns.iter().any(|pattern| fits(pattern, path))
+        };
+        let wanted = if names(wanted) { &[] } else { wanted };
+        let kept = match json.trim_start().as_bytes().first() {
+            _ if names(&self.excludes) => return None,
+            _ if wanted.is_empty() && self.excludes.is_empty() => return Some(json.to_owned()),
+            Some(b'{') => object(members(json).ok()?.into_iter().filter_map(|(name, json)| {
+                let path = if path.is_empty() {
+                    name.to_string()
+                } else {
+                    format!("{path}.{name}")
+                };
+                Some((name, self.within(json, &path, wanted)?))
+            })),
+            Some(b'[') => format!(
+                "[{}]",
+                items(json)
+                    .filter_map(|item| self.within(item, path, wanted))
+                    .collect::<Vec<_>>()
+                    .join(",")
+            ),
+            _ => return wanted.is_empty().then(|| json.to_owned()),
+        };
+        (wanted.is_empty() || kept.len() > 2).then_some(kept)
+    }
+}

@@ -1,0 +1,358 @@
+//! All indexes of a node.
+
+mod names;
+mod parts;
+mod saved;
+
+use crate::{
+    Action, Command, Definition, Document, Done, Error, ErrorKind, IndexInfo, Mutant, View, Write,
+    Written,
+    files::Files,
+    index::{Head, Index},
+    options::Options,
+    reading,
+};
+use holdfast_host::Disk;
+use holdfast_segments::Segments;
+pub use names::Absent;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+/// The most indexes.
+const MAX_INDEXES: usize = 1000;
+/// The most pins.
+const MAX_PINS: usize = 500;
+
+/// The settings of a [`Store`]. They change no answer.
+#[derive(Clone, Debug)]
+pub struct StoreOptions {
+    /// The folder, which nobody else uses.
+    pub directory: PathBuf,
+    /// A number that the replicas of one cluster have in common.
+    pub identity: u64,
+    /// The memory for blocks of files.
+    pub cache_bytes: usize,
+    /// The memory for documents that are in no part yet, over all indexes.
+    pub buffer_bytes: usize,
+    /// Parts up to this size stay in memory until the store is saved, and are merged at once.
+    pub small_bytes: usize,
+    /// The largest part that a merge makes. It is built in memory.
+    pub part_bytes: usize,
+    /// The number of parts that a merge joins.
+    pub fan: usize,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl StoreOptions {
+    /// Settings for production.
+    pub fn new(directory: PathBuf, identity: u64) -> StoreOptions {
+        StoreOptions {
+            directory,
+            identity,
+            cache_bytes: 256 << 20,
+            buffer_bytes: 32 << 20,
+            small_bytes: 256 << 10,
+            part_bytes: 128 << 20,
+            fan: 8,
+            mutant: None,
+        }
+    }
+}
+
+/// Indexes by name. Commands are a pure function of the state, and are durable after [`save`](Self::save).
+pub struct Store {
+    options: StoreOptions,
+    segments: Segments,
+    files: Files,
+    indexes: BTreeMap<String, Index>,
+    common: Common,
+}
+
+/// The state that belongs to no index.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Common {
+    /// The owner's number of the last command.
+    applied: u64,
+    /// Its time, in milliseconds since 1970.
+    now: i64,
+    /// The last id that was made, for an index, a pin or a document.
+    last_id: u64,
+    pins: BTreeMap<u64, Pin>,
+}
+
+/// Keeps versions readable.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Pin {
+    /// The name, id and version of each index.
+    versions: Vec<(String, u64, u64)>,
+    until: i64,
+    note: String,
+}
+
+impl Common {
+    /// Ids follow the time, so that those of two clusters are unlikely to meet.
+    fn next_id(&mut self) -> u64 {
+        self.last_id = (self.last_id + 1).max((self.now as u64) << 18);
+        self.last_id
+    }
+
+    fn pin(&mut self, pin: u64) -> Result<&mut Pin, Error> {
+        self.pins.get_mut(&pin).ok_or_else(|| {
+            ErrorKind::NoPin.because("No search context found: it has expired or was closed")
+        })
+    }
+}
+
+impl Store {
+    /// The number of the last command.
+    pub fn applied(&self) -> u64 {
+        self.common.applied
+    }
+
+    /// Carries out the command with this number at this time, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// After [`ErrorKind::Storage`], the store must be opened again. Other errors have changed nothing.
+    pub fn apply(
+        &mut self,
+        disk: &mut dyn Disk,
+        number: u64,
+        now: i64,
+        command: &Command,
+    ) -> Result<Done, Error> {
+        (self.common.applied, self.common.now) = (number, now.max(self.common.now));
+        self.expire();
+        let done = reading(disk, || self.carry_out(command))?;
+        self.tidy(disk)?;
+        if let Command::Drop(_) = command {
+            // That frees the files.
+            self.save(disk)?;
+        }
+        Ok(done)
+    }
+
+    fn carry_out(&mut self, command: &Command) -> Result<Done, Error> {
+        let (mut done, now) = (Done::default(), self.common.now);
+        let json = |text| {
+            serde_json::from_str::<Value>(text)
+                .map_err(|error| format!("the definition is not JSON: {error}"))
+        };
+        match command {
+            Command::Create(name, definition) => self.create(name, &json(definition)?)?,
+            Command::Define(names, definition) => self.define(names, &json(definition)?)?,
+            Command::Drop(names) => self.drop_indexes(names)?,
+            Command::Alias(changes) => self.change_aliases(changes)?,
+            Command::Write(writes) => {
+                for write in writes {
+                    match self.write(write) {
+                        Err(error) if error.kind == ErrorKind::Storage => return Err(error),
+                        written => done.written.push(written),
+                    }
+                }
+            }
+            Command::Pin(names, keep) => {
+                done.pins.push(self.pin(names, now.saturating_add(*keep))?)
+            }
+            Command::Renew(pin, keep, note) => {
+                let pin = self.common.pin(*pin)?;
+                (pin.until, pin.note) = (pin.until.max(now.saturating_add(*keep)), note.clone());
+            }
+            Command::Unpin(pins) => {
+                let ended = self.common.pins.extract_if(.., |pin, _| {
+                    pins.as_ref().is_none_or(|pins| pins.contains(pin))
+                });
+                done.pins.extend(ended.map(|(pin, _)| pin));
+                self.expire();
+            }
+            Command::Tick => {}
+        }
+        Ok(done)
+    }
+
+    fn create(&mut self, name: &str, definition: &Value) -> Result<(), Error> {
+        self.check_new_name(name)?;
+        if self.indexes.len() == MAX_INDEXES {
+            return Err(format!("there are {MAX_INDEXES} indexes, which is the limit").into());
+        }
+        let options = Options::of("index definition", definition)?;
+        let definition = Definition::new(options.value("settings"), options.value("mappings"))?;
+        let aliases = names::first_aliases(name, options.value("aliases"))?;
+        options.finish()?;
+        let index = Index::new(
+            Head::new(self.common.next_id(), name),
+            definition,
+            self.options.mutant,
+        );
+        self.indexes.insert(name.to_owned(), index);
+        self.change_aliases(&aliases)
+            .inspect_err(|_| drop(self.indexes.remove(name)))
+    }
+
+    fn define(&mut self, names: &str, change: &Value) -> Result<(), Error> {
+        let names = self.resolve(names, Absent::Refused)?;
+        let changed = names.iter().map(|name| {
+            self.indexes[name]
+                .definition
+                .changed(&change["settings"], &change["mappings"])
+        });
+        for (definition, name) in changed
+            .collect::<Result<Vec<_>, _>>()?
+            .into_iter()
+            .zip(&names)
+        {
+            self.index(name)?.define(definition);
+        }
+        Ok(())
+    }
+
+    fn drop_indexes(&mut self, names: &[String]) -> Result<(), Error> {
+        names
+            .iter()
+            .try_for_each(|name| self.index(name).map(drop))?;
+        let parts = names
+            .iter()
+            .filter_map(|name| self.indexes.remove(name))
+            .flat_map(|index| index.parts);
+        parts
+            .filter_map(|held| held.file)
+            .for_each(|file| self.segments.forget(file));
+        Ok(())
+    }
+
+    fn write(&mut self, write: &Write) -> Result<Written, Error> {
+        let alias = self.behind_alias(&write.index)?;
+        let (name, now) = (alias.as_ref().unwrap_or(&write.index), self.common.now);
+        if !self.indexes.contains_key(name)
+            && !matches!(write.action, Action::Delete | Action::Update(_, None))
+        {
+            self.create(name, &Value::Null)?;
+        }
+        let id = write
+            .id
+            .clone()
+            .unwrap_or_else(|| format!("{:016x}", self.common.next_id()));
+        self.index(name)?.write(&id, write, now)
+    }
+
+    fn pin(&mut self, names: &str, until: i64) -> Result<u64, Error> {
+        if self.common.pins.len() == MAX_PINS {
+            return Err(format!("{MAX_PINS} scrolls and points in time are open, which is the limit; close those that are done").into());
+        }
+        let heads = self
+            .resolve(names, Absent::Refused)?
+            .into_iter()
+            .map(|name| &self.indexes[&name].head);
+        let versions = heads
+            .map(|head| (head.name.clone(), head.id, head.version))
+            .collect();
+        let id = self.common.next_id();
+        self.common.pins.insert(
+            id,
+            Pin {
+                versions,
+                until,
+                note: String::new(),
+            },
+        );
+        Ok(id)
+    }
+
+    fn expire(&mut self) {
+        let now = self.common.now;
+        self.common.pins.retain(|_, pin| pin.until > now);
+        // Later pins have later versions, and the last entry counts.
+        let pins = self
+            .common
+            .pins
+            .values()
+            .rev()
+            .filter(|_| !Mutant::PinIgnored.is_in(self.options.mutant));
+        let mut pinned = BTreeMap::new();
+        pinned.extend(
+            pins.flat_map(|pin| &pin.versions)
+                .map(|(_, id, version)| (*id, *version)),
+        );
+        for index in self.indexes.values_mut() {
+            index.expire(now, pinned.get(&index.head.id).copied());
+        }
+    }
+
+    /// The time from which a [`Command::Tick`] would end something.
+    pub fn next_expiry(&self) -> Option<i64> {
+        self.indexes
+            .values()
+            .filter_map(Index::next_expiry)
+            .chain(self.common.pins.values().map(|pin| pin.until))
+            .min()
+    }
+
+    fn index(&mut self, name: &str) -> Result<&mut Index, Error> {
+        self.indexes
+            .get_mut(name)
+            .ok_or_else(|| Error::no_index(name))
+    }
+
+    /// Describes the named indexes.
+    pub fn describe(&self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, Error> {
+        Ok(self
+            .resolve(names, absent)?
+            .iter()
+            .map(|name| self.indexes[name].info())
+            .collect())
+    }
+
+    /// Returns the name of the one index that `name` stands for, and its newest document with this id.
+    pub fn get(
+        &self,
+        disk: &mut dyn Disk,
+        name: &str,
+        id: &str,
+    ) -> Result<(String, Option<Document>), Error> {
+        let name = self.only(name)?;
+        reading(disk, || self.indexes[&name].get(id)).map(|document| (name, document))
+    }
+
+    /// Returns a version of an index, or its newest one.
+    pub fn view(
+        &mut self,
+        disk: &mut dyn Disk,
+        name: &str,
+        version: Option<u64>,
+    ) -> Result<Arc<View>, Error> {
+        let name = self.only(name)?;
+        self.seal(disk, &name)?;
+        self.index(&name)?.view(version)
+    }
+
+    /// Returns the newest versions of the named indexes.
+    pub fn views(
+        &mut self,
+        disk: &mut dyn Disk,
+        names: &str,
+        absent: Absent,
+    ) -> Result<Vec<Arc<View>>, Error> {
+        self.resolve(names, absent)?
+            .iter()
+            .map(|name| self.view(disk, name, None))
+            .collect()
+    }
+
+    /// Returns the versions that a pin keeps, and its owner's note.
+    pub fn pinned(
+        &mut self,
+        disk: &mut dyn Disk,
+        pin: u64,
+    ) -> Result<(Vec<Arc<View>>, String), Error> {
+        let pin = self.common.pin(pin)?.clone();
+        let views =
+            pin.versions.iter().map(
+                |(name, id, version)| match self.index(name)?.head.id == *id {
+                    true => self.view(disk, name, Some(*version)),
+                    false => Err(Error::no_index(name)),
+                },
+            );
+        Ok((views.collect::<Result<_, _>>()?, pin.note))
+    }
+}

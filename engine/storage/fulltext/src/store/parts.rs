@@ -1,0 +1,174 @@
+//! Moves documents from buffers to parts in memory, from there to files, and through merges.
+
+use super::Store;
+use crate::{
+    Definition, Error, Merge, Merged,
+    part::{Packed, Part},
+    reading,
+};
+use holdfast_host::Disk;
+use holdfast_segments::{Segment, SegmentsError};
+use std::sync::Arc;
+
+impl Store {
+    /// Keeps the memory within its bounds.
+    pub(super) fn tidy(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
+        while self
+            .indexes
+            .values()
+            .map(|index| index.buffer.bytes)
+            .sum::<usize>()
+            > self.options.buffer_bytes
+            && let Some(fullest) = self
+                .indexes
+                .values_mut()
+                .max_by_key(|index| index.buffer.bytes)
+        {
+            fullest.seal();
+        }
+        self.files.close_unused(disk);
+        self.write_parts(disk, self.options.small_bytes)
+    }
+
+    /// Makes the buffer of an index searchable. Small merges are done at once, so that tiny parts do not pile up behind a large merge.
+    pub(super) fn seal(&mut self, disk: &mut dyn Disk, name: &str) -> Result<(), Error> {
+        if self.index(name)?.buffer.bytes == 0 {
+            return Ok(());
+        }
+        self.index(name)?.seal();
+        while let Some((_, run)) = self.indexes[name]
+            .due_merge(&self.options)
+            .filter(|(bytes, _)| *bytes <= self.options.small_bytes)
+        {
+            let merged = self.index(name)?.begin_merge(run, None).run(disk);
+            self.finish_merge(disk, merged)?;
+        }
+        Ok(())
+    }
+
+    /// Moves the parts above a size from memory to files.
+    pub(super) fn write_parts(&mut self, disk: &mut dyn Disk, above: usize) -> Result<(), Error> {
+        let mut large = Vec::new();
+        for (name, index) in &self.indexes {
+            let parts = index
+                .parts
+                .iter()
+                .enumerate()
+                .filter(|(_, held)| held.file.is_none() && held.part.packed.bytes() > above);
+            large.extend(parts.map(|(place, _)| (name.clone(), place)));
+        }
+        for (name, place) in large {
+            let (index, mut writer) = (&self.indexes[&name], self.segments.create(disk)?);
+            if let Err(error) =
+                index.parts[place]
+                    .part
+                    .packed
+                    .write(disk, &mut writer, index.head.id)
+            {
+                self.segments.abandon(disk, writer);
+                return Err(error);
+            }
+            let file = self.segments.finish(disk, writer)?;
+            let part = Arc::new(self.open_part(disk, file, &index.definition)?);
+            let index = self.index(&name)?;
+            (index.parts[place].part, index.parts[place].file) = (part, Some(file));
+            index.forget_view();
+        }
+        Ok(())
+    }
+
+    pub(super) fn open_part(
+        &self,
+        disk: &mut dyn Disk,
+        file: Segment,
+        definition: &Definition,
+    ) -> Result<Part, SegmentsError> {
+        let bytes = self
+            .files
+            .adopt(self.segments.read(disk, file)?, file.length as usize);
+        let part = reading(disk, || Part::open(Packed::within(&bytes)?, definition));
+        part.map_err(|error| self.cause(&error))
+    }
+
+    /// Tells the damaged file behind an error of storage, if there is one.
+    pub fn cause(&self, error: &Error) -> SegmentsError {
+        self.files
+            .damage()
+            .filter(|damage| error.message.contains(&damage.to_string()))
+            .unwrap_or_else(|| std::io::Error::other(error.clone()).into())
+    }
+
+    /// True if [`begin_merge`](Self::begin_merge) would find work.
+    pub fn wants_merge(&self) -> bool {
+        self.indexes
+            .values()
+            .any(|index| index.due_merge(&self.options).is_some())
+    }
+
+    /// Begins the cheapest merge that is due.
+    pub fn begin_merge(&mut self, disk: &mut dyn Disk) -> Result<Option<Merge>, Error> {
+        let due = self
+            .indexes
+            .values_mut()
+            .filter_map(|index| Some((index.due_merge(&self.options)?, index)));
+        let Some(((bytes, run), index)) = due.min_by_key(|((bytes, _), _)| *bytes) else {
+            return Ok(None);
+        };
+        let writer = (bytes > self.options.small_bytes)
+            .then(|| self.segments.create(disk))
+            .transpose()?;
+        Ok(Some(index.begin_merge(run, writer)))
+    }
+
+    /// Puts the result of a merge in the place of its parts. Their files are removed when the store is saved.
+    ///
+    /// # Errors
+    /// If the merge has failed. The parts stay as they were.
+    pub fn finish_merge(&mut self, disk: &mut dyn Disk, merged: Merged) -> Result<(), Error> {
+        let Merged { mut merge, result } = merged;
+        let index = self
+            .indexes
+            .values()
+            .find(|index| index.inputs_of(&merge).is_some());
+        let is_void = index.is_none() || !result.as_ref().is_ok_and(|packed| packed.documents > 0);
+        if let Some(writer) = merge.writer.take_if(|_| is_void) {
+            self.segments.abandon(disk, writer);
+        }
+        let Some(index) = index else { return Ok(()) };
+        let part = match (result?, merge.writer.take()) {
+            (Packed { documents: 0, .. }, _) => None,
+            (packed, None) => Some((Part::open(packed, &index.definition)?, None)),
+            (_, Some(writer)) => {
+                let file = self.segments.finish(disk, writer)?;
+                Some((self.open_part(disk, file, &index.definition)?, Some(file)))
+            }
+        };
+        for file in self
+            .index(&index.head.name.clone())?
+            .end_merge(&merge, part)
+        {
+            self.segments.forget(file);
+        }
+        Ok(())
+    }
+
+    /// The bytes of files that only the saved state still needs.
+    pub fn obsolete_bytes(&self) -> u64 {
+        let used: std::collections::BTreeSet<Segment> = self.part_files().collect();
+        self.segments
+            .current()
+            .segments
+            .iter()
+            .skip(1)
+            .filter(|file| !used.contains(file))
+            .map(|file| file.length)
+            .sum()
+    }
+
+    pub(super) fn part_files(&self) -> impl Iterator<Item = Segment> {
+        self.indexes
+            .values()
+            .flat_map(|index| &index.parts)
+            .filter_map(|held| held.file)
+    }
+}
