@@ -21,6 +21,11 @@ impl DiskGroup {
         self.0.borrow().clone()?.err()
     }
 
+    /// The replica, if the group has begun. It may have no leader.
+    pub fn begun(&self) -> Option<DiskHandle> {
+        self.0.borrow().clone()?.ok()
+    }
+
     /// Waits until the group has begun and has a leader.
     ///
     /// # Errors

@@ -171,7 +171,7 @@ impl Handler for Dispatcher {
                 let mut body = Upload::new(&head.headers, body);
                 let answer = self.answer(found, &mut body, &mut witness).await;
                 body.drain(host).await;
-                answer.unwrap_or_else(Problem::into_response)
+                answer.unwrap_or_else(|problem| problem.into_response_for(&head.headers))
             };
             if witness.actor != Actor::Anonymous {
                 let end = refused(self.backend.clone(), head.headers.clone());

@@ -1,6 +1,6 @@
 use crate::ReplyBody;
 use bytes::Bytes;
-use http::{HeaderName, HeaderValue, Response, StatusCode, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::fmt;
@@ -388,6 +388,22 @@ impl Problem {
             extra: document.extra,
             headers: Vec::new(),
         })
+    }
+
+    /// The response to a request with these headers. Elasticsearch's clients can read only plain JSON with a member `error`.
+    pub(crate) fn into_response_for(self, request: &HeaderMap) -> Response<ReplyBody> {
+        let accepted = request
+            .get(header::ACCEPT)
+            .map_or(&[][..], HeaderValue::as_bytes);
+        if !accepted.starts_with(b"application/vnd.elasticsearch") {
+            return self.into_response();
+        }
+        let mut error = serde_json::json!({"type": self.kind.slug(), "reason": self.detail});
+        error["root_cause"] = vec![error.clone()].into();
+        let json = HeaderValue::from_static("application/json");
+        let mut response = self.with("error", error).into_response();
+        response.headers_mut().insert(header::CONTENT_TYPE, json);
+        response
     }
 
     /// The response.

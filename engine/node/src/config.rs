@@ -7,6 +7,7 @@ mod http;
 mod set;
 
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
+pub use crate::search::SearchSection;
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, TlsSection, parse_grant};
 pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
@@ -57,6 +58,8 @@ pub struct NodeConfig {
     pub discovery: DiscoverySection,
     /// `[ledger]`: the double-entry ledger.
     pub ledger: LedgerSection,
+    /// `[search]`: full-text search.
+    pub search: SearchSection,
     /// `[tls]`: how clients' connections are kept secret.
     pub tls: TlsSection,
 }

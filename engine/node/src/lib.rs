@@ -79,6 +79,7 @@ mod mutant;
 mod node;
 mod recover;
 mod rig;
+mod search;
 mod services;
 pub mod wire;
 

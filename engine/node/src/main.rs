@@ -42,6 +42,10 @@ fn main() -> ExitCode {
             None => production::run(|host| cli::links::run(host, links, connection)),
         },
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
+        #[cfg(feature = "search")]
+        cli::Command::Search(search) => {
+            production::run(|host| cli::search::run(host, search, connection))
+        }
         cli::Command::Kv(kv) => production::run(|host| cli::kv::run(host, kv, connection)),
     }
 }

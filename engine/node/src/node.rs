@@ -41,7 +41,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(100);
 /// The time between two looks at whether the data folder is still there.
 const FOLDER_CHECK: Duration = Duration::from_secs(2);
 /// The longest time that a member may take to tell its data version.
-const VERSION_PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const VERSION_PATIENCE: Duration = Duration::from_secs(1);
 /// Largest page cache of the tables, KiB.
 const TABLES_CACHE_KIB: u32 = 16 << 10;
 /// Largest file of trusted certificates.
@@ -70,7 +70,8 @@ pub struct Node {
     api: Arc<Api>,
     server: Server,
     starter: Starter,
-    ledger: Option<ledger::Running>,
+    /// The tasks that start and tend other groups.
+    group_tasks: Vec<TaskHandle>,
     lame_duck: Duration,
 }
 
@@ -284,7 +285,7 @@ impl Node {
                 api,
                 server,
                 starter,
-                ledger,
+                group_tasks,
             }) => Ok(Node {
                 host,
                 folder,
@@ -298,7 +299,7 @@ impl Node {
                 api,
                 server,
                 starter,
-                ledger,
+                group_tasks,
                 lame_duck: config.node.lame_duck,
             }),
             Err(error) => {
@@ -391,9 +392,7 @@ impl Node {
         if let Some(dht) = &self.dht {
             dht.shutdown().await;
         }
-        if let Some(ledger) = &self.ledger {
-            ledger.task.abort();
-        }
+        self.group_tasks.iter().for_each(TaskHandle::abort);
         self.starter.groups.shutdown().await;
         self.replica.shutdown().await;
         self.birth.await;
@@ -551,6 +550,15 @@ async fn serve(
         .with_ledger(ledger.as_ref().map(|ledger| ledger.handle.clone()))
         .with_blobs(blobs.clone())
         .with_grpc(rig.grpc);
+    #[cfg(feature = "search")]
+    let (api, search) = crate::search::start(api, config, &starter, &rig.planted);
+    #[cfg(not(feature = "search"))]
+    let search = None;
+    let group_tasks = ledger
+        .map(|ledger| ledger.task)
+        .into_iter()
+        .chain(search)
+        .collect();
     let api = Arc::new(api);
     let limits = HttpLimits {
         max_connections: config.limits.connections,
@@ -581,7 +589,7 @@ async fn serve(
         api,
         server,
         starter,
-        ledger,
+        group_tasks,
     })
 }
 
@@ -607,7 +615,8 @@ struct Parts {
     api: Arc<Api>,
     server: Server,
     starter: Starter,
-    ledger: Option<ledger::Running>,
+    /// The tasks that start and tend other groups.
+    group_tasks: Vec<TaskHandle>,
 }
 
 /// The service's settings, with the certificates that it is to trust.

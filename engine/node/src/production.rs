@@ -1,6 +1,9 @@
 //! The one place that knows it runs on an operating system: runtime, logs, signals.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
+#[cfg(feature = "search")]
+pub mod files;
+
 use crate::cli::LogFormat;
 use holdfast_host::{Host, tokio_host};
 use holdfast_node::{

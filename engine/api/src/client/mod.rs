@@ -487,7 +487,8 @@ fn is_passing(kind: ProblemKind) -> bool {
 fn refusal(answer: &Answer) -> ClientError {
     let problem = serde_json::from_slice(&answer.body)
         .ok()
-        .and_then(Problem::from_document);
+        .and_then(Problem::from_document)
+        .or_else(|| in_words_of_elasticsearch(answer));
     match problem {
         Some(problem) if problem.kind == ProblemKind::OutcomeUnknown => {
             ClientError::Unknown(problem.detail)
@@ -496,6 +497,17 @@ fn refusal(answer: &Answer) -> ClientError {
         // Not the words of a node: a proxy may have passed the request on.
         None => ClientError::Unknown(format!("an answer with status {}", answer.status)),
     }
+}
+
+/// Reads an error of Elasticsearch's API.
+fn in_words_of_elasticsearch(answer: &Answer) -> Option<Problem> {
+    let body: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
+    let kind = match answer.status.as_u16() {
+        429 => ProblemKind::Overloaded,
+        400..500 => ProblemKind::BadRequest,
+        _ => ProblemKind::OutcomeUnknown,
+    };
+    Some(Problem::new(kind, body["error"]["reason"].as_str()?))
 }
 
 /// Decodes an answer.

@@ -278,6 +278,13 @@ impl Api {
         self
     }
 
+    /// Adds state that the operations of a service share.
+    #[must_use]
+    pub fn with_part(mut self, part: impl std::any::Any + Send + Sync) -> Self {
+        self.0.parts.insert(part);
+        self
+    }
+
     /// The same with the gRPC services that `change` makes of the node's.
     #[must_use]
     pub fn with_grpc(mut self, change: Option<fn(GrpcServices) -> GrpcServices>) -> Self {

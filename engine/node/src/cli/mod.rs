@@ -6,6 +6,8 @@ pub mod keys;
 pub mod kv;
 pub mod links;
 pub mod operations;
+#[cfg(feature = "search")]
+pub mod search;
 pub mod serve;
 pub mod status;
 
@@ -67,6 +69,10 @@ pub enum Command {
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),
+    /// Index documents, and search them with Lucene's query syntax
+    #[cfg(feature = "search")]
+    #[command(subcommand)]
+    Search(search::Search),
 }
 
 /// A command line that was read.

@@ -1,0 +1,51 @@
+//! The files that commands import and export. They may be pipes, which a `Disk` cannot use.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
+};
+
+/// Lists the files in a folder and below it, without hidden ones and links to folders. Any other path stands for itself.
+pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if path == "-" || !path.metadata()?.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in fs::read_dir(path)? {
+        let entry = entry?;
+        if !entry.file_name().as_encoded_bytes().starts_with(b".")
+            && (entry.file_type()?.is_dir() || entry.path().is_file())
+        {
+            // A folder that cannot be listed stays in the list, and is reported when it is read.
+            files.extend(files_within(&entry.path()).unwrap_or_else(|_| vec![entry.path()]));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Reads a file, or standard input for `-`, unless it has more than `most` bytes.
+pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
+    let (mut bytes, input): (_, Box<dyn Read>) = (
+        Vec::new(),
+        if path == "-" {
+            Box::new(io::stdin())
+        } else {
+            Box::new(File::open(path)?)
+        },
+    );
+    if path.metadata().is_ok_and(|file| file.len() > most)
+        || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most
+    {
+        return Err(io::Error::other(format!(
+            "it has more than {most} bytes, which is the limit; split it"
+        )));
+    }
+    Ok(bytes)
+}
+
+/// Creates or empties a file.
+pub fn create_output(name: &str) -> io::Result<impl Write + Send + use<>> {
+    File::create(name).map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))
+}

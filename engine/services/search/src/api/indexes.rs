@@ -1,0 +1,258 @@
+//! Creates, describes and deletes indexes.
+
+use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
+use crate::handle::{Reach, Refusal};
+use holdfast_api::{
+    Asked, Carrying, Typed,
+    call::decode,
+    show,
+    table::{Operation, Reply},
+};
+use holdfast_fulltext::{Absent, Command, Error, IndexInfo};
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// Names an index.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct IndexRequest {
+    /// The name of the index.
+    pub index: String,
+}
+
+/// An index.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct IndexReply {
+    /// Its name.
+    pub index: String,
+    /// The number of its documents.
+    pub documents: u64,
+    /// Its newest version. Each change of a document makes one.
+    pub version: u64,
+    /// The oldest version that can be read.
+    pub oldest_version: u64,
+    /// Its size on this node.
+    pub bytes: u64,
+    /// The number of its parts on this node.
+    pub parts: usize,
+    /// The type of each field.
+    pub fields: BTreeMap<String, String>,
+    /// Its `settings`, `mappings` and `aliases`, as Elasticsearch takes them.
+    pub definition: Value,
+}
+
+impl IndexReply {
+    fn of(info: &IndexInfo) -> IndexReply {
+        let definition = &info.definition;
+        IndexReply {
+            index: info.name.clone(),
+            documents: info.documents,
+            version: info.version,
+            oldest_version: info.oldest,
+            bytes: info.bytes,
+            parts: info.parts,
+            fields: definition.fields()[1..]
+                .iter()
+                .map(|field| (field.name.clone(), field.kind.name().to_owned()))
+                .collect(),
+            definition: json!({"settings": definition.settings(), "mappings": definition.mappings(), "aliases": crate::elastic::aliases(info, "*")}),
+        }
+    }
+
+    async fn named(reach: Reach<'_>, name: &str) -> Result<IndexReply, Refusal> {
+        match &reach.describe(name, Absent::Refused).await?[..] {
+            [] => Err(Error::no_index(name).into()),
+            [info] => Ok(IndexReply::of(info)),
+            _ => Err(format!("[{name}] stands for more than one index").into()),
+        }
+    }
+
+    /// Lists the fields with their types.
+    pub fn field_list(&self) -> String {
+        let own = self.fields.iter().filter(|(name, _)| {
+            name.strip_suffix(".keyword")
+                .is_none_or(|name| !self.fields.contains_key(name))
+        });
+        own.map(|(name, kind)| format!("{name} ({kind})"))
+            .collect::<Vec<_>>()
+            .join(", ")
+    }
+}
+
+/// Describes an index.
+pub struct Show;
+
+impl Typed for Show {
+    type Request = IndexRequest;
+    type Reply = IndexReply;
+    const PATH: &'static str = "/v1/search/indexes/{index}";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "searchShow",
+        READS,
+        "Show an index and its fields",
+        "The index.",
+    )
+    .refusing(OF_READS)
+    .verb("show", &[]);
+
+    fn show(reply: &IndexReply) -> String {
+        show::lines(&[
+            ("index", reply.index.clone()),
+            ("documents", reply.documents.to_string()),
+            (
+                "versions",
+                format!("{} to {}", reply.oldest_version, reply.version),
+            ),
+            (
+                "size",
+                format!("{} bytes in {} parts", reply.bytes, reply.parts),
+            ),
+            ("fields", reply.field_list()),
+            ("settings", reply.definition["settings"].to_string()),
+        ])
+    }
+
+    fn carry_out(asked: Asked<'_>, request: IndexRequest) -> Carrying<'_, IndexReply> {
+        Box::pin(async move {
+            Ok(IndexReply::named(reach(&asked)?, &request.index)
+                .await?
+                .into())
+        })
+    }
+}
+
+/// Asks for all indexes.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "IndexListRequest")]
+pub struct ListRequest {}
+
+/// All indexes.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "IndexList")]
+pub struct ListReply {
+    /// By name.
+    pub indexes: Vec<IndexReply>,
+}
+
+/// Lists the indexes.
+pub struct List;
+
+impl Typed for List {
+    type Request = ListRequest;
+    type Reply = ListReply;
+    const PATH: &'static str = "/v1/search/indexes";
+    const OPERATION: Operation =
+        Operation::read::<Self>("searchList", READS, "List the indexes", "The indexes.")
+            .refusing(OF_READS)
+            .verb("list", &[]);
+
+    fn show(reply: &ListReply) -> String {
+        let line = |one: &IndexReply| {
+            format!(
+                "{}\t{} documents\t{} bytes\tversion {}\n",
+                one.index, one.documents, one.bytes, one.version
+            )
+        };
+        reply.indexes.iter().map(line).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, _: ListRequest) -> Carrying<'_, ListReply> {
+        Box::pin(async move {
+            let all = reach(&asked)?.describe("*", Absent::Skipped).await?;
+            Ok(ListReply {
+                indexes: all.iter().map(IndexReply::of).collect(),
+            }
+            .into())
+        })
+    }
+}
+
+/// Asks for a new index.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "NewIndex")]
+pub struct CreateRequest {
+    /// The name of the index.
+    pub index: String,
+    /// The language of its texts, such as english or german. Words then match their other forms.
+    pub language: Option<String>,
+    /// JSON with settings, mappings and aliases, as Elasticsearch takes them.
+    #[schemars(extend("format" = "file"))]
+    pub definition: Option<String>,
+}
+
+/// Creates an index.
+pub struct Create;
+
+impl Typed for Create {
+    type Request = CreateRequest;
+    type Reply = IndexReply;
+    const PATH: &'static str = Show::PATH;
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::PUT,
+        "searchCreate",
+        WRITES,
+        "Create an index",
+        Reply::json::<IndexReply>("The index."),
+    )
+    .with_body::<Self>("Its language and definition.")
+    .taking(&[])
+    .refusing(OF_CHANGES)
+    .verb("create", &[]);
+
+    fn show(reply: &IndexReply) -> String {
+        format!("created {}\n", reply.index)
+    }
+
+    fn carry_out(asked: Asked<'_>, request: CreateRequest) -> Carrying<'_, IndexReply> {
+        Box::pin(async move {
+            let mut definition: Value =
+                decode(request.definition.as_deref().unwrap_or("{}").as_bytes())?;
+            if let (Some(language), settings @ (Value::Null | Value::Object(_))) =
+                (request.language, &mut definition["settings"])
+            {
+                settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
+            }
+            let reach = reach(&asked)?;
+            reach
+                .propose(Command::Create(
+                    request.index.clone(),
+                    definition.to_string(),
+                ))
+                .await?;
+            Ok(IndexReply::named(reach, &request.index).await?.into())
+        })
+    }
+}
+
+/// Deletes an index.
+pub struct Drop;
+
+impl Typed for Drop {
+    type Request = IndexRequest;
+    type Reply = ();
+    const PATH: &'static str = Show::PATH;
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::DELETE,
+        "searchDrop",
+        WRITES,
+        "Delete an index with all its documents",
+        Reply::nothing("It is gone."),
+    )
+    .taking(&[])
+    .refusing(OF_CHANGES)
+    .verb("drop", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: IndexRequest) -> Carrying<'_, ()> {
+        Box::pin(async move {
+            reach(&asked)?
+                .propose(Command::Drop(vec![request.index]))
+                .await?;
+            Ok(().into())
+        })
+    }
+}

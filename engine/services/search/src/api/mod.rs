@@ -1,0 +1,54 @@
+//! The REST operations of search.
+
+mod documents;
+mod indexes;
+mod query;
+mod words;
+
+use crate::handle::Reach;
+pub use documents::{
+    Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, Refused, Writes, WritesReply,
+    WritesRequest,
+};
+use holdfast_api::{
+    Asked, Problem, ProblemKind as P, Scope, backend::READ, table::Service, typed_paths,
+};
+pub use indexes::{
+    Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,
+};
+pub use query::{Facet, Find, FindReply, FindRequest, Found, QueryOperator, QuerySyntax};
+pub use words::{Complete, CompleteReply, CompleteRequest};
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "search",
+    about: "Full-text search in JSON documents, with Lucene's query syntax. Elasticsearch's clients use it under /elasticsearch.",
+    paths: typed_paths!("search":
+        Find;
+        Complete;
+        List;
+        Show, Create, Drop;
+        Get, Delete;
+        Writes;
+    ),
+    foreign: crate::elastic::PATHS,
+    ..Service::BARE
+};
+
+pub(crate) const READS: Scope = Scope::new("search:read");
+pub(crate) const WRITES: Scope = Scope::new("search:write");
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];
+const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::OutcomeUnknown], READ];
+
+fn reach<'a>(asked: &Asked<'a>) -> Result<Reach<'a>, Problem> {
+    Reach::new(asked.backend, asked.parts)
+}
+
+/// Cuts a list with commas.
+fn listed(names: Option<&str>) -> impl Iterator<Item = &str> {
+    names
+        .unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+}

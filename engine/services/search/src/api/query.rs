@@ -1,0 +1,421 @@
+//! Searches an index with a query in Lucene's syntax.
+
+use super::{OF_READS, READS, documents::raw, listed, reach, words};
+use crate::{
+    elastic::{Budget, MAX_HITS, key_text},
+    handle::Reach,
+};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use holdfast_api::{Asked, Carrying, Consistency, Problem, ProblemKind, Typed, table::Operation};
+use holdfast_fulltext::{
+    Asking, By, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing, Page,
+    Search, Sort, View,
+    lucene::{Operator, ParseError, Parsed, Query, Syntax},
+    options::excerpt,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, value::RawValue};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+/// A syntax of queries.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum QuerySyntax {
+    /// Lucene's classic syntax.
+    #[default]
+    Classic,
+    /// Lucene's simple syntax, which has no syntax errors.
+    Simple,
+    /// The classic syntax, in which AND binds before OR.
+    Strict,
+}
+
+/// The meaning of words side by side.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum QueryOperator {
+    /// One must match.
+    #[default]
+    #[serde(alias = "or")]
+    Or,
+    /// All must match.
+    #[serde(alias = "and")]
+    And,
+}
+
+/// A search.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FindRequest {
+    /// The index.
+    pub index: String,
+    /// The query, such as: river AND year:[1990 TO *]. Without it, all documents match.
+    pub q: Option<String>,
+    /// The syntax of the query; classic by default.
+    #[serde(default)]
+    pub syntax: QuerySyntax,
+    /// The meaning of words side by side; OR by default.
+    #[serde(default)]
+    pub operator: QueryOperator,
+    /// The fields for words that name none, such as title^2,text. All texts and keywords by default.
+    pub fields: Option<String>,
+    /// The order, such as year:desc,title. By score by default.
+    pub sort: Option<String>,
+    /// Fields whose commonest values are counted, such as author,year.
+    pub facets: Option<String>,
+    /// The number of values of each facet; 10 by default.
+    pub facet_size: Option<usize>,
+    /// The number of hits; 10 by default.
+    pub size: Option<usize>,
+    /// Goes on after an earlier page of the same search, in the same version of the index.
+    pub after: Option<String>,
+    /// An earlier version of the index.
+    pub version: Option<u64>,
+    /// With stale, the node answers from what it has, also without a majority.
+    #[serde(default)]
+    pub consistency: Consistency,
+}
+
+/// A document that matches.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SearchHit")]
+pub struct Found {
+    /// Its id.
+    pub id: String,
+    /// Its score.
+    pub score: f32,
+    /// Its fields.
+    #[schemars(with = "Map<String, Value>")]
+    pub document: Box<RawValue>,
+    /// Fragments by field, as HTML with `<em>` around the matches.
+    pub highlights: BTreeMap<String, Vec<String>>,
+}
+
+/// A value, and how common it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Facet {
+    /// The value.
+    pub value: String,
+    /// The number of documents with it.
+    pub documents: u64,
+}
+
+/// A page of hits.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SearchPage")]
+pub struct FindReply {
+    /// The version of the index that was searched.
+    pub version: u64,
+    /// The query as it was understood, in Lucene's canonical form.
+    pub query: String,
+    /// The number of matches on all pages.
+    pub total: u64,
+    /// The hits.
+    pub hits: Vec<Found>,
+    /// The commonest values among all matches, by field.
+    pub facets: BTreeMap<String, Vec<Facet>>,
+    /// Explains parts of the query that may not mean what they seem to.
+    pub notes: Vec<String>,
+    /// The query with unknown words corrected.
+    pub did_you_mean: Option<String>,
+    /// The parameter `after` for the next page, if there is one.
+    pub after: Option<String>,
+}
+
+/// The place after a page. Any node can go on from it.
+#[derive(Serialize, Deserialize)]
+struct After {
+    index: u64,
+    version: u64,
+    now: i64,
+    keys: Vec<Key>,
+}
+
+/// Searches an index.
+pub struct Find;
+
+impl Typed for Find {
+    type Request = FindRequest;
+    type Reply = FindReply;
+    const PATH: &'static str = "/v1/search/indexes/{index}/query";
+    const OPERATION: Operation =
+        Operation::read::<Self>("searchQuery", READS, "Search an index", "A page of hits.")
+            .refusing(OF_READS)
+            .verb("query", &[("q", "")]);
+
+    fn show(reply: &FindReply) -> String {
+        let mut lines = vec![format!(
+            "{} found in version {}",
+            reply.total, reply.version
+        )];
+        for hit in &reply.hits {
+            lines.push(format!("{:8.3}  {}", hit.score, hit.id));
+            lines.extend(hit.highlights.iter().map(|(field, fragments)| {
+                format!("          {field}: {}", plain(&fragments.join(" … ")))
+            }));
+            lines.extend(
+                hit.highlights
+                    .is_empty()
+                    .then(|| format!("          {}", excerpt(hit.document.get()))),
+            );
+        }
+        for (field, values) in &reply.facets {
+            let values: Vec<String> = values
+                .iter()
+                .map(|facet| format!("{} ({})", facet.value, facet.documents))
+                .collect();
+            lines.push(format!("{field}: {}", values.join(", ")));
+        }
+        lines.extend(
+            reply
+                .did_you_mean
+                .iter()
+                .map(|query| format!("did you mean: {query}")),
+        );
+        lines.extend(reply.notes.iter().map(|note| format!("note: {note}")));
+        lines.extend(
+            reply
+                .after
+                .iter()
+                .map(|after| format!("more: --after={after}")),
+        );
+        lines
+            .iter()
+            .map(|line| line.replace(char::is_control, " ") + "\n")
+            .collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: FindRequest) -> Carrying<'_, FindReply> {
+        Box::pin(async move {
+            let reach = Reach {
+                consistency: request.consistency,
+                ..reach(&asked)?
+            };
+            let foreign = || {
+                Problem::new(
+                    ProblemKind::InvalidCursor,
+                    "`after` is not from a page of this index",
+                )
+            };
+            let read =
+                |text| postcard::from_bytes::<After>(&URL_SAFE_NO_PAD.decode(text).ok()?).ok();
+            let after = request
+                .after
+                .as_ref()
+                .map(|text| read(text).ok_or_else(foreign))
+                .transpose()?;
+            let view = reach
+                .view(
+                    &request.index,
+                    after
+                        .as_ref()
+                        .map(|after| after.version)
+                        .or(request.version),
+                )
+                .await?;
+            let after = after.unwrap_or(After {
+                index: view.id,
+                version: view.version,
+                now: reach.now(),
+                keys: Vec::new(),
+            });
+            if after.index != view.id {
+                return Err(foreign());
+            }
+            let found = reach.search(move || match request.parse(&view.definition, after.now) {
+                Ok(parsed) => request.answer(view, parsed, after).map(Ok),
+                Err(error) => Ok(Err(error)),
+            });
+            let refused = |error: ParseError| {
+                Problem::bad_request(error.to_string())
+                    .with("position", error.position)
+                    .with("suggestion", error.suggestion)
+            };
+            Ok(found.await?.map_err(refused)?.into())
+        })
+    }
+}
+
+/// Turns a fragment into one line of plain text, with stars around the matches.
+fn plain(html: &str) -> String {
+    let pairs = [
+        ("<em>", "*"),
+        ("</em>", "*"),
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&quot;", "\""),
+        ("&#x27;", "'"),
+        ("&amp;", "&"),
+    ];
+    pairs.iter().fold(
+        html.split_whitespace().collect::<Vec<_>>().join(" "),
+        |text, (from, to)| text.replace(from, to),
+    )
+}
+
+/// The field with the whole values of a field: for a text, its keyword.
+fn whole<'a>(definition: &'a Definition, name: &str) -> Result<&'a Field, String> {
+    let field = definition.known(name)?;
+    let keyword = definition
+        .fields()
+        .iter()
+        .find(|other| other.path == name && other.kind == Kind::Keyword);
+    Ok(keyword
+        .filter(|_| field.kind == Kind::Text)
+        .unwrap_or(field))
+}
+
+fn sort(definition: &Definition, level: &str) -> Result<Sort, String> {
+    let descending = level.strip_suffix(":desc").or(level.strip_prefix('-'));
+    let name = descending.or(level.strip_suffix(":asc")).unwrap_or(level);
+    let by = match name {
+        "_score" => By::Score,
+        "_doc" => By::Written,
+        _ if descending.is_some() => {
+            By::Greatest(whole(definition, name)?.name.clone(), Missing::Last)
+        }
+        _ => By::Least(whole(definition, name)?.name.clone(), Missing::Last),
+    };
+    Ok(Sort {
+        by,
+        is_descending: descending.is_some() || level == "_score",
+    })
+}
+
+impl FindRequest {
+    fn text(&self) -> &str {
+        self.q
+            .as_deref()
+            .filter(|text| !text.trim().is_empty())
+            .unwrap_or("*")
+    }
+
+    fn parse(&self, definition: &Definition, now: i64) -> Result<Parsed, ParseError> {
+        let mut asking = Asking::new(definition, now);
+        if self.fields.is_some() {
+            asking.fields = listed(self.fields.as_deref()).map(str::to_owned).collect();
+        }
+        asking.context.operator = match self.operator {
+            QueryOperator::Or => Operator::Or,
+            QueryOperator::And => Operator::And,
+        };
+        let syntax = match self.syntax {
+            QuerySyntax::Classic => Syntax::Classic,
+            QuerySyntax::Simple => Syntax::Simple,
+            QuerySyntax::Strict => Syntax::Strict,
+        };
+        asking.parse(syntax, self.text())
+    }
+
+    fn answer(&self, view: Arc<View>, parsed: Parsed, after: After) -> Result<FindReply, Error> {
+        let (search, queries) = (
+            Search(std::slice::from_ref(&view)),
+            std::slice::from_ref(&parsed.query),
+        );
+        let size = self.size.unwrap_or(10);
+        if size > MAX_HITS {
+            return Err(format!(
+                "`size` is {size}, and the limit is {MAX_HITS}; go on with `after`"
+            )
+            .into());
+        }
+        let sort = listed(self.sort.as_deref())
+            .map(|level| sort(&view.definition, level))
+            .collect::<Result<_, _>>()?;
+        // One more tells whether there is a next page.
+        let found = search.top(
+            queries,
+            &Page {
+                size: size + 1,
+                sort,
+                after: after.keys,
+                counted: u64::MAX,
+                ..Page::default()
+            },
+        )?;
+        let (hits, more) = found.hits.split_at(size.min(found.hits.len()));
+        let next = hits.last().filter(|_| !more.is_empty()).map(|last| After {
+            keys: last.keys.clone(),
+            ..after
+        });
+        Ok(FindReply {
+            version: view.version,
+            query: parsed.query.canonical(""),
+            total: found.total,
+            hits: documents(search, &parsed.query, hits)?,
+            facets: self.count_facets(search, queries)?,
+            notes: parsed.notes.into_iter().map(str::to_owned).collect(),
+            did_you_mean: words::corrected(&view, &parsed.query, self.text())?,
+            after: next.map(|next| {
+                URL_SAFE_NO_PAD.encode(postcard::to_stdvec(&next).expect("a place encodes"))
+            }),
+        })
+    }
+
+    fn count_facets(
+        &self,
+        search: Search<'_>,
+        queries: &[Query],
+    ) -> Result<BTreeMap<String, Vec<Facet>>, Error> {
+        let matches = if self.facets.is_some() {
+            search.matches(queries)?
+        } else {
+            Vec::new()
+        };
+        let facet = |name: &str| {
+            let field = whole(&search.0[0].definition, name)?;
+            let mut groups: Vec<_> = search
+                .groups(&field.name, &matches)?
+                .into_iter()
+                .filter(|(key, _)| *key != Key::Missing)
+                .collect();
+            groups.sort_by_key(|(_, documents)| Reverse(documents.len()));
+            let commonest = groups.iter().take(self.facet_size.unwrap_or(10));
+            let value = |key| key_text(field, key).unwrap_or_else(|| key.to_string());
+            Ok((
+                name.to_owned(),
+                commonest
+                    .map(|(key, documents)| Facet {
+                        value: value(key),
+                        documents: documents.len() as u64,
+                    })
+                    .collect(),
+            ))
+        };
+        listed(self.facets.as_deref()).map(facet).collect()
+    }
+}
+
+fn documents(search: Search<'_>, query: &Query, hits: &[Hit]) -> Result<Vec<Found>, Error> {
+    let (definition, highlighter, budget) = (
+        &search.0[0].definition,
+        Highlighter::new(query)?,
+        Budget::default(),
+    );
+    let shape = Fragments {
+        count: 2,
+        escapes: true,
+        ..Fragments::default()
+    };
+    let found = |hit: &Hit| {
+        let document = search.document(hit.address)?;
+        budget.spend_bytes(document.source.len())?;
+        let fields = definition.fields().iter().map(|field| {
+            (
+                field.name.clone(),
+                highlighter.fragments(definition, field, &document.source, &shape),
+            )
+        });
+        let highlights = fields
+            .filter(|(_, fragments)| !fragments.is_empty())
+            .collect();
+        Ok(Found {
+            id: document.id,
+            score: hit.score,
+            document: raw(document.source),
+            highlights,
+        })
+    };
+    hits.iter().map(found).collect()
+}

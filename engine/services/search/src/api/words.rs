@@ -1,0 +1,157 @@
+//! Completes and corrects the words of queries.
+
+use super::{Facet, OF_READS, READS, listed, reach};
+use holdfast_api::{Asked, Carrying, Typed, table::Operation};
+use holdfast_fulltext::{
+    Error, Field, Kind, View,
+    lucene::{Query, Test},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The most completions.
+const MAX_WORDS: usize = 100;
+
+/// Asks how a text may go on.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CompleteRequest {
+    /// The index.
+    pub index: String,
+    /// The text that was typed.
+    pub q: String,
+    /// The fields to take words from, such as title,text. All texts by default.
+    pub fields: Option<String>,
+    /// The number of completions; 10 by default.
+    pub size: Option<usize>,
+}
+
+/// Ways in which a text may go on.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Completions")]
+pub struct CompleteReply {
+    /// The text with its last word completed, the commonest word first.
+    pub completions: Vec<Facet>,
+}
+
+/// Completes a word.
+pub struct Complete;
+
+impl Typed for Complete {
+    type Request = CompleteRequest;
+    type Reply = CompleteReply;
+    const PATH: &'static str = "/v1/search/indexes/{index}/complete";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "searchComplete",
+        READS,
+        "Complete the last word of a text",
+        "The completions.",
+    )
+    .refusing(OF_READS)
+    .verb("complete", &[("q", "")]);
+
+    fn show(reply: &CompleteReply) -> String {
+        reply
+            .completions
+            .iter()
+            .map(|one| format!("{}\n", one.value))
+            .collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: CompleteRequest) -> Carrying<'_, CompleteReply> {
+        Box::pin(async move {
+            let reach = reach(&asked)?;
+            let view = reach.view(&request.index, None).await?;
+            Ok(CompleteReply {
+                completions: reach.search(move || request.answer(&view)).await?,
+            }
+            .into())
+        })
+    }
+}
+
+impl CompleteRequest {
+    fn answer(&self, view: &View) -> Result<Vec<Facet>, Error> {
+        let mut fields = listed(self.fields.as_deref())
+            .map(|name| view.definition.known(name))
+            .collect::<Result<Vec<_>, _>>()?;
+        if fields.is_empty() {
+            fields.extend(
+                view.definition
+                    .fields()
+                    .iter()
+                    .filter(|field| field.kind == Kind::Text),
+            );
+        }
+        let size = self.size.unwrap_or(10);
+        if size > MAX_WORDS
+            || fields
+                .iter()
+                .any(|field| !matches!(field.kind, Kind::Text | Kind::Keyword))
+        {
+            return Err(format!(
+                "`size` may be up to {MAX_WORDS}, and `fields` must be texts or keywords"
+            )
+            .into());
+        }
+        let (before, last) = self
+            .q
+            .split_at(self.q.trim_end_matches(char::is_alphanumeric).len());
+        let words = if last.is_empty() {
+            Vec::new()
+        } else {
+            view.complete_word(&fields, last, size)?
+        };
+        Ok(words
+            .into_iter()
+            .map(|(word, documents)| Facet {
+                value: format!("{before}{word}"),
+                documents,
+            })
+            .collect())
+    }
+}
+
+/// Returns the text of a query with the words corrected that no searched field has, if there are any.
+pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option<String>, Error> {
+    let (mut names, mut terms) = (BTreeSet::new(), BTreeSet::new());
+    query.wanted(&mut |name, test| {
+        match test {
+            Test::Term(term) => terms.extend([term.as_str()]),
+            Test::Phrase(phrase) => terms.extend(
+                phrase
+                    .places
+                    .iter()
+                    .flat_map(|(_, terms)| terms)
+                    .map(String::as_str),
+            ),
+            _ => return,
+        }
+        names.insert(name);
+    });
+    let fields: Vec<&Field> = names
+        .iter()
+        .filter_map(|name| view.definition.field(name))
+        .filter(|field| field.kind == Kind::Text)
+        .collect();
+    // Operators, patterns and names of fields are no terms of the query.
+    let is_term = |word: &str| {
+        fields.iter().any(|field| {
+            field
+                .search_analyzer
+                .tokens(word)
+                .iter()
+                .any(|(term, _)| terms.contains(term))
+        })
+    };
+    let mut better = text.to_owned();
+    for (bytes, word) in view
+        .corrections(&fields, &text.replace(':', " "), &is_term)?
+        .into_iter()
+        .rev()
+    {
+        better.replace_range(bytes, &word);
+    }
+    Ok((better != text).then_some(better))
+}

@@ -1,0 +1,142 @@
+//! Many writes in one request. A document that is refused names its line, and the others are taken.
+
+use super::{
+    Answer, Request,
+    documents::{action, describe, if_version},
+    reply::Object,
+};
+use crate::handle::Refusal;
+use holdfast_fulltext::{Error, Write, Written, options::Options};
+use serde_json::Value;
+
+const VERBS: [&str; 4] = ["index", "create", "update", "delete"];
+/// The most actions in a request.
+const MAX_ACTIONS: usize = 500_000;
+
+/// An action of the request.
+struct Item {
+    verb: &'static str,
+    index: String,
+    id: Option<String>,
+    if_version: Option<u64>,
+    /// The line of its document, from 1.
+    line: usize,
+    /// The reason why it is not even tried.
+    fault: Option<String>,
+}
+
+fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, String> {
+    let expected = || r#"expected an action on one line, such as {"index":{"_id":"1"}}"#.to_owned();
+    let action: Value = serde_json::from_str(text).map_err(|_| expected())?;
+    let (verb, options) = Options::of("action", &action)
+        .and_then(|action| action.other("one action"))
+        .map_err(|_| expected())?;
+    let verb = VERBS
+        .into_iter()
+        .find(|known| *known == verb)
+        .ok_or_else(expected)?;
+    let options = Options::of(verb, options)?;
+    let index = options
+        .text("_index")?
+        .or(index.map(str::to_owned))
+        .ok_or("[_index] is missing")?;
+    let id = if matches!(verb, "update" | "delete") {
+        Some(options.required("_id")?)
+    } else {
+        options.text("_id")?
+    };
+    let if_version = if_version(options.text("if_seq_no")?.as_deref())?;
+    options.ignore(&["if_primary_term", "routing", "retry_on_conflict", "_type"]);
+    options.finish().map(|()| Item {
+        verb,
+        index,
+        id,
+        if_version,
+        line,
+        fault: None,
+    })
+}
+
+/// Returns all items, and the writes of those without a fault.
+fn read(body: &str, index: Option<&str>) -> Result<(Vec<Item>, Vec<Write>), String> {
+    let mut lines = (1..)
+        .zip(body.lines())
+        .filter(|(_, text)| !text.trim().is_empty());
+    let (mut items, mut writes) = (Vec::new(), Vec::new());
+    while let Some((line, mut text)) = lines.next() {
+        let mut item = read_action(text, line, index)
+            .map_err(|fault| format!("Malformed action/metadata line [{line}]: {fault}"))?;
+        if item.verb != "delete" {
+            (item.line, text) = lines
+                .next()
+                .ok_or_else(|| format!("the action in line [{line}] has no document after it"))?;
+        }
+        match action(item.verb, text) {
+            Ok(action) => writes.push(Write {
+                index: item.index.clone(),
+                id: item.id.clone(),
+                action,
+                if_version: item.if_version,
+            }),
+            Err(fault) => item.fault = Some(fault),
+        }
+        if items.len() == MAX_ACTIONS {
+            return Err(format!(
+                "the request has more than {MAX_ACTIONS} actions, which is the limit"
+            ));
+        }
+        items.push(item);
+    }
+    if items.is_empty() {
+        Err("the request has no actions".to_owned())
+    } else {
+        Ok((items, writes))
+    }
+}
+
+fn answer(items: Vec<Item>, results: Vec<Result<Written, Refusal>>) -> Object {
+    let (mut results, mut answers, mut has_errors) = (results.into_iter(), Vec::new(), false);
+    for item in items {
+        let result = item.fault.map_or_else(
+            || results.next().expect("each write has a result"),
+            |fault| Err(fault.into()),
+        );
+        has_errors |= result.is_err();
+        let answer = match result.map(|written| describe(&written)) {
+            Ok((status, answer)) => answer.with("status", status),
+            Err(Refusal::Index(error)) => Object::naming(&item.index, item.id).refusing(
+                &Error {
+                    message: format!("line {}: {error}", item.line),
+                    ..error
+                }
+                .into(),
+            ),
+            Err(refusal) => Object::naming(&item.index, item.id).refusing(&refusal),
+        };
+        answers.push(Object::default().raw(item.verb, answer.json()));
+    }
+    Object::default()
+        .with("errors", has_errors)
+        .list("items", &answers)
+}
+
+pub(super) async fn bulk(request: &Request<'_>) -> Answer {
+    // A large body would hold up the tasks that keep the cluster together.
+    let (host, body, index) = (
+        &request.reach.backend.host,
+        request.body.clone(),
+        request.indexes.clone(),
+    );
+    let (items, writes) = host
+        .blocking(move |_| read(&body, index.as_deref()))
+        .await?;
+    let results = request.reach.write(writes).await;
+    if let Some(Err(refusal @ Refusal::Node(_))) = results.first() {
+        return Err(refusal.clone());
+    }
+    Ok(host
+        .blocking(move |_| answer(items, results))
+        .await
+        .with("took", request.took())
+        .into())
+}

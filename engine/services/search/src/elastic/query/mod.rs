@@ -1,0 +1,264 @@
+//! Reads Elasticsearch's query language: compound queries and those for exact values.
+
+mod text;
+
+use holdfast_fulltext::{
+    Context, Definition, Error, Field, ID, Kind, View,
+    date::{DateFormat, Zone},
+    lucene::{Case, End, Leaf, Occur, Query, Test},
+    options::{Options, fits, instead, text_of},
+};
+use serde_json::{Value, json};
+use std::{cell::Cell, sync::Arc};
+pub(super) use text::fuzziness;
+
+const KNOWN: [&str; 21] = [
+    "bool",
+    "constant_score",
+    "dis_max",
+    "exists",
+    "fuzzy",
+    "ids",
+    "match",
+    "match_all",
+    "match_bool_prefix",
+    "match_none",
+    "match_phrase",
+    "match_phrase_prefix",
+    "multi_match",
+    "prefix",
+    "query_string",
+    "range",
+    "regexp",
+    "simple_query_string",
+    "term",
+    "terms",
+    "wildcard",
+];
+/// The most values of a `terms` query.
+const MAX_TERMS: usize = 65_536;
+
+/// Reads a query for an index. `null` matches everything.
+pub(super) fn read(view: &View, query: &Value, now: i64) -> Result<Query, Error> {
+    let reader = Reader {
+        index: &view.name,
+        definition: &view.definition,
+        now,
+        clauses: Cell::new(0),
+    };
+    let query = if query.is_null() {
+        Ok(Query::All)
+    } else {
+        reader.query(query)
+    };
+    query.map_err(|error| Error {
+        index: Some(view.name.clone()),
+        ..error
+    })
+}
+
+pub(super) fn read_all(views: &[Arc<View>], query: &Value, now: i64) -> Result<Vec<Query>, Error> {
+    views.iter().map(|view| read(view, query, now)).collect()
+}
+
+/// Reads `time_zone` and `format`.
+pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, String> {
+    let zone = options
+        .text("time_zone")?
+        .map_or(Ok(Zone::UTC), |name| Zone::named(&name))?;
+    Ok(Context {
+        zone,
+        format: options
+            .text("format")?
+            .map(|format| DateFormat::new(&format))
+            .transpose()?,
+        ..Context::at(now)
+    })
+}
+
+struct Reader<'a> {
+    index: &'a str,
+    definition: &'a Definition,
+    now: i64,
+    /// The leaves that were read.
+    clauses: Cell<usize>,
+}
+
+impl Reader<'_> {
+    fn query(&self, query: &Value) -> Result<Query, Error> {
+        let (kind, mut body) = Options::of("query", query)?.other("one kind of query")?;
+        let (mut field, long);
+        field = "";
+        let main = match kind {
+            "match" | "match_phrase" | "match_phrase_prefix" | "match_bool_prefix" => Some("query"),
+            "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" | "range" => Some("value"),
+            _ => None,
+        };
+        if let Some(main) = main {
+            (field, body) = Options::of(kind, body)?.other("one field")?;
+            long = json!({main: body});
+            body = if body.is_object() { body } else { &long };
+        }
+        let (options, before) = (Options::of(kind, body)?, self.clauses.get());
+        let boost = options.number("boost")?.unwrap_or(1.0) as f32;
+        let query = self.of_kind(kind, field, &options)?;
+        if kind != "terms" {
+            options.finish()?;
+        }
+        self.clauses.set(before + query.clauses());
+        Query::check_clauses(self.clauses.get())?;
+        Ok(query.boosted(boost))
+    }
+
+    fn of_kind(&self, kind: &str, field: &str, options: &Options<'_>) -> Result<Query, Error> {
+        Ok(match kind {
+            "match_all" => Query::All,
+            "match_none" => Query::Nothing,
+            "bool" => self.boolean(options)?,
+            "constant_score" => Query::Constant(Box::new(self.query(options.value("filter"))?)),
+            "dis_max" => {
+                let queries = options
+                    .list("queries")
+                    .iter()
+                    .map(|query| self.query(query))
+                    .collect::<Result<_, _>>()?;
+                Query::Best(
+                    queries,
+                    options.number("tie_breaker")?.unwrap_or(0.0) as f32,
+                )
+            }
+            "exists" => self.definition.exists(&options.required("field")?),
+            "ids" => self.any_of(ID, &options.texts("values")?)?,
+            "terms" => {
+                let (name, values) = options.other("one field")?;
+                let values: Option<Vec<String>> = values
+                    .as_array()
+                    .and_then(|values| values.iter().map(text_of).collect());
+                self.any_of(
+                    name,
+                    &values.ok_or_else(|| {
+                        format!("[terms] needs a list of strings or numbers for [{name}]")
+                    })?,
+                )?
+            }
+            "range" => self.range(field, options)?,
+            "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" => {
+                self.single(kind, field, options)?
+            }
+            "query_string" | "simple_query_string" => self.query_string(kind, options)?,
+            _ if KNOWN.contains(&kind) => self.matching(kind, field, options)?,
+            _ => {
+                return Err(format!(
+                    "the query [{kind}] is not supported{}",
+                    instead(kind, &KNOWN)
+                )
+                .into());
+            }
+        })
+    }
+
+    fn boolean(&self, options: &Options<'_>) -> Result<Query, Error> {
+        let mut clauses = Vec::new();
+        for (name, occur) in [
+            ("must", Occur::Must),
+            ("must_not", Occur::MustNot),
+            ("should", Occur::Should),
+            ("filter", Occur::Filter),
+        ] {
+            for clause in options.list(name) {
+                clauses.push((occur, self.query(clause)?));
+            }
+        }
+        options.ignore(&["adjust_pure_negative"]);
+        let mut query = text::Minimum::read(options)?.apply(if clauses.is_empty() {
+            Query::All
+        } else {
+            Query::of(clauses)
+        });
+        query.exclude_from_all();
+        Ok(query)
+    }
+
+    fn any_of(&self, name: &str, values: &[String]) -> Result<Query, String> {
+        match self.definition.field(name) {
+            _ if values.len() > MAX_TERMS => Err(format!(
+                "the query has {} values, and the limit is {MAX_TERMS}",
+                values.len()
+            )),
+            None if name == "_index" && values.iter().any(|pattern| fits(pattern, self.index)) => {
+                Ok(Query::All)
+            }
+            None => Ok(Query::Nothing),
+            Some(field) => field.any_of(values, &Context::at(self.now)),
+        }
+    }
+
+    fn range(&self, name: &str, options: &Options<'_>) -> Result<Query, String> {
+        let end = |[beyond, from, old, includes]: [&'static str; 4]| {
+            let (beyond, includes) = (
+                options.text(beyond)?,
+                options.flag(includes)?.unwrap_or(true),
+            );
+            Ok::<_, String>(End {
+                is_included: beyond.is_none() && includes,
+                text: beyond.or(options.text(from)?).or(options.text(old)?),
+            })
+        };
+        let range = Leaf::Range(
+            end(["gt", "gte", "from", "include_lower"])?,
+            end(["lt", "lte", "to", "include_upper"])?,
+        );
+        let context = read_context(options, self.now)?;
+        Ok(self
+            .definition
+            .field(name)
+            .map(|field| field.query(&range, &context))
+            .transpose()?
+            .flatten()
+            .unwrap_or(Query::Nothing))
+    }
+
+    /// Reads a query with one value, which is not analysed.
+    fn single(&self, kind: &str, name: &str, options: &Options<'_>) -> Result<Query, String> {
+        let value = options
+            .text("wildcard")?
+            .map_or_else(|| options.required("value"), Ok)?;
+        let case = options
+            .choice(
+                "case_insensitive",
+                &[("true", Case::Ignored), ("false", Case::Exact)],
+            )?
+            .unwrap_or(Case::Exact);
+        let slips = text::Slips::read(
+            options,
+            ["prefix_length", "max_expansions", "transpositions"],
+        )?;
+        options.choice("flags", &[("ALL", ())])?;
+        options.ignore(&["rewrite", "max_determinized_states"]);
+        let field: &Field = match self.definition.field(name) {
+            Some(field) if !field.kind.is_numeric() => field,
+            Some(field) if kind != "term" => {
+                return Err(format!(
+                    "[{kind}] needs text or keywords, and [{name}] is of type [{}]",
+                    field.kind.name()
+                ));
+            }
+            _ => return self.any_of(name, &[value]),
+        };
+        let value = if field.kind == Kind::Keyword && kind != "regexp" {
+            field.keyword(&value)
+        } else {
+            value
+        };
+        let literal = || holdfast_fulltext::lucene::escape(&value);
+        Ok(field.test(match (kind, case) {
+            ("term", Case::Exact) => Test::Term(value),
+            ("prefix", Case::Exact) => Test::Prefix(value),
+            ("term", _) => Test::Wildcard(literal(), case),
+            ("prefix", _) => Test::Wildcard(literal() + "*", case),
+            ("wildcard", _) => Test::Wildcard(value, case),
+            ("regexp", _) => Test::Regexp(value, case),
+            _ => Test::Fuzzy(slips.of(value)),
+        }))
+    }
+}

@@ -1,0 +1,338 @@
+//! Reads the queries whose text is analysed.
+
+use super::{Reader, read_context};
+use holdfast_fulltext::{
+    Asking, Error, ErrorKind, Mismatch, Spread,
+    lucene::{Fuzziness, Fuzzy, Leaf, Occur, Operator, Query, Syntax, Test},
+    options::{Options, excerpt},
+};
+
+const AUTO: Fuzziness = Fuzziness::ByLength(3, 6);
+
+/// Reads `fuzziness`.
+pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzziness>, String> {
+    let read = |text: String| match text.to_uppercase().strip_prefix("AUTO") {
+        Some("") => Some(AUTO),
+        Some(lengths) => lengths
+            .strip_prefix(':')?
+            .split_once(',')
+            .and_then(|(one, two)| Some(Fuzziness::ByLength(one.parse().ok()?, two.parse().ok()?))),
+        None => text
+            .parse()
+            .ok()
+            .filter(|edits| *edits <= 2)
+            .map(Fuzziness::Edits),
+    };
+    options
+        .text("fuzziness")?
+        .map(|text| read(text).ok_or_else(|| options.wrong("fuzziness", "0, 1, 2 or AUTO")))
+        .transpose()
+}
+
+/// The misspellings that a query allows.
+pub(super) struct Slips {
+    fuzziness: Option<Fuzziness>,
+    prefix: usize,
+    closest: Option<usize>,
+}
+
+impl Slips {
+    pub fn read(
+        options: &Options<'_>,
+        [prefix, closest, swaps]: [&'static str; 3],
+    ) -> Result<Slips, String> {
+        options.choice(swaps, &[("true", ())])?;
+        Ok(Slips {
+            fuzziness: fuzziness(options)?,
+            prefix: options.count(prefix)?.unwrap_or(0),
+            closest: options.count(closest)?,
+        })
+    }
+
+    pub fn of(&self, term: String) -> Fuzzy {
+        Fuzzy {
+            prefix: self.prefix,
+            closest: self.closest,
+            ..self.fuzziness.unwrap_or(AUTO).of(term)
+        }
+    }
+}
+
+/// The rules of `minimum_should_match`: above a number of clauses, a count or a percentage, which may be negative.
+pub(super) struct Minimum(Vec<(i64, i64, bool)>);
+
+impl Minimum {
+    pub fn read(options: &Options<'_>) -> Result<Minimum, String> {
+        let rule = |rule: &str| {
+            let (above, amount) = rule.split_once('<').unwrap_or(("-1", rule));
+            Some((
+                above.parse().ok()?,
+                amount.trim_end_matches('%').parse::<i32>().ok()?.into(),
+                amount.ends_with('%'),
+            ))
+        };
+        let rules: Option<_> = options
+            .text("minimum_should_match")?
+            .unwrap_or_default()
+            .split_whitespace()
+            .map(rule)
+            .collect();
+        rules
+            .map(Minimum)
+            .ok_or_else(|| options.wrong("minimum_should_match", "like 2, -1, 75% or 3<90%"))
+    }
+
+    pub fn apply(&self, mut query: Query) -> Query {
+        match &mut query {
+            _ if self.0.is_empty() => {}
+            Query::Bool {
+                clauses,
+                minimum: minimum @ 0,
+            } => {
+                let optional = clauses
+                    .iter()
+                    .filter(|(occur, _)| *occur == Occur::Should)
+                    .count() as i64;
+                let wanted = self.0.iter().rfind(|(above, ..)| optional > *above).map_or(
+                    optional,
+                    |&(_, amount, is_share)| {
+                        let count = if is_share {
+                            optional * amount / 100
+                        } else {
+                            amount
+                        };
+                        if amount < 0 { optional + count } else { count }
+                    },
+                );
+                *minimum = if optional > 0 {
+                    wanted.max(0) as usize
+                } else {
+                    0
+                };
+            }
+            Query::Best(queries, _) => {
+                *queries = queries.drain(..).map(|query| self.apply(query)).collect()
+            }
+            Query::Boost(inner, _) => {
+                **inner = self.apply(std::mem::replace(inner, Query::Nothing))
+            }
+            _ => {}
+        }
+        query
+    }
+}
+
+/// The way in which the words of a text must match.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Way {
+    BestFields,
+    MostFields,
+    CrossFields,
+    Phrase,
+    PhrasePrefix,
+    BoolPrefix,
+}
+
+const WAYS: [(&str, Way); 6] = [
+    ("best_fields", Way::BestFields),
+    ("most_fields", Way::MostFields),
+    ("cross_fields", Way::CrossFields),
+    ("phrase", Way::Phrase),
+    ("phrase_prefix", Way::PhrasePrefix),
+    ("bool_prefix", Way::BoolPrefix),
+];
+
+/// Lets the last word of a term or a phrase be a prefix.
+fn open_end(query: &mut Query) {
+    let Query::Field(field, test) = query else {
+        return;
+    };
+    match test {
+        Test::Term(term) => *test = Test::Prefix(std::mem::take(term)),
+        Test::Phrase(phrase) => phrase.ends_open = true,
+        Test::Synonyms(terms) => {
+            let prefixes = terms
+                .drain(..)
+                .map(|term| Query::Field(field.clone(), Test::Prefix(term)));
+            *query = Query::Best(prefixes.collect(), 0.0);
+        }
+        _ => {}
+    }
+}
+
+impl Reader<'_> {
+    /// `operator` is the name of that option.
+    fn asking(
+        &self,
+        options: &Options<'_>,
+        fields: Vec<String>,
+        way: Way,
+        operator: &'static str,
+    ) -> Result<Asking<'_>, String> {
+        let mut context = read_context(options, self.now)?;
+        context.operator = options
+            .choice(operator, &[("or", Operator::Or), ("and", Operator::And)])?
+            .unwrap_or_default();
+        context.analyzer = options
+            .text("analyzer")?
+            .map(|name| self.definition.analyzer(&name.into()))
+            .transpose()?;
+        options.choice("auto_generate_synonyms_phrase_query", &[("true", ())])?;
+        options.ignore(&["fuzzy_rewrite"]);
+        Ok(Asking {
+            definition: self.definition,
+            context,
+            fields: [fields, self.definition.default_fields()]
+                .into_iter()
+                .find(|fields| !fields.is_empty())
+                .unwrap_or(vec!["*".to_owned()]),
+            spread: if way == Way::CrossFields {
+                Spread::ByWord
+            } else {
+                Spread::ByField
+            },
+            others: options
+                .number("tie_breaker")?
+                .unwrap_or(matches!(way, Way::MostFields | Way::BoolPrefix).into())
+                as f32,
+            mismatch: if options.flag("lenient")? == Some(true) {
+                Mismatch::Forgiven
+            } else {
+                Mismatch::FieldsForgiven
+            },
+        })
+    }
+
+    /// Reads `match`, its relatives, and `multi_match`.
+    pub(super) fn matching(
+        &self,
+        kind: &str,
+        field: &str,
+        options: &Options<'_>,
+    ) -> Result<Query, String> {
+        let (fields, way) = match kind {
+            "multi_match" => (options.texts("fields")?, options.choice("type", &WAYS)?),
+            _ => (
+                vec![field.to_owned()],
+                WAYS.iter()
+                    .find(|(name, _)| kind.strip_prefix("match_") == Some(name))
+                    .map(|(_, way)| *way),
+            ),
+        };
+        let (way, text, slop) = (
+            way.unwrap_or(Way::BestFields),
+            options.required("query")?,
+            options.count("slop")?.unwrap_or(0),
+        );
+        let is_phrase = matches!(way, Way::Phrase | Way::PhrasePrefix);
+        let (minimum, slips) = (
+            Minimum::read(options)?,
+            Slips::read(
+                options,
+                ["prefix_length", "max_expansions", "fuzzy_transpositions"],
+            )?,
+        );
+        if is_phrase && slips.fuzziness.is_some() {
+            return Err("[fuzziness] is not allowed for phrases".to_owned());
+        }
+        let adjust = |mut query: Query| {
+            match (way, &mut query) {
+                (Way::BoolPrefix, Query::Bool { clauses, .. }) => clauses
+                    .iter_mut()
+                    .rev()
+                    .take(1)
+                    .for_each(|(_, last)| last.change(&mut open_end)),
+                (Way::BoolPrefix | Way::PhrasePrefix, query) => query.change(&mut open_end),
+                _ => {}
+            }
+            query.change(&mut |query| {
+                if let (Query::Field(_, test), Some(_)) = (query, slips.fuzziness)
+                    && let Test::Term(term) = test
+                {
+                    *test = Test::Fuzzy(slips.of(std::mem::take(term)));
+                }
+            });
+            if is_phrase {
+                query
+            } else {
+                minimum.apply(query)
+            }
+        };
+        let leaf = if is_phrase {
+            Leaf::Phrase(text, slop as u32)
+        } else {
+            Leaf::Words(text)
+        };
+        let without_terms = options.choice(
+            "zero_terms_query",
+            &[("none", &Query::Nothing), ("all", &Query::All)],
+        )?;
+        Ok(self
+            .asking(options, fields, way, "operator")?
+            .leaf(&leaf, &adjust)?
+            .or(without_terms.cloned())
+            .unwrap_or(Query::Nothing))
+    }
+
+    /// Reads `query_string` and `simple_query_string`.
+    pub(super) fn query_string(&self, kind: &str, options: &Options<'_>) -> Result<Query, Error> {
+        let (syntax, way) = match kind {
+            "query_string" => (
+                Syntax::Classic,
+                options
+                    .choice("type", &WAYS[..3])?
+                    .unwrap_or(Way::BestFields),
+            ),
+            _ => (Syntax::Simple, Way::MostFields),
+        };
+        let fields = [options.texts("fields")?, options.texts("default_field")?].concat();
+        let (asking, text) = (
+            self.asking(options, fields, way, "default_operator")?,
+            options.required("query")?,
+        );
+        let slips = Slips::read(
+            options,
+            [
+                "fuzzy_prefix_length",
+                "fuzzy_max_expansions",
+                "fuzzy_transpositions",
+            ],
+        )?;
+        let (minimum, slop) = (
+            Minimum::read(options)?,
+            options.count("phrase_slop")?.unwrap_or(0) as u32,
+        );
+        options.choice("flags", &[("ALL", ()), ("-1", ())])?;
+        options.choice("allow_leading_wildcard", &[("true", ())])?;
+        options.ignore(&[
+            "analyze_wildcard",
+            "rewrite",
+            "max_determinized_states",
+            "enable_position_increments",
+        ]);
+        if text.trim().is_empty() {
+            return Ok(Query::Nothing);
+        }
+        let refused = |error| {
+            ErrorKind::Syntax.because(format!(
+                "Failed to parse query [{}] {error}",
+                excerpt(&text)
+            ))
+        };
+        let mut query = asking.parse(syntax, &text).map_err(refused)?.query;
+        query.change(&mut |query| match query {
+            Query::Field(_, Test::Phrase(phrase)) if phrase.slop == 0 => phrase.slop = slop,
+            Query::Field(_, Test::Fuzzy(fuzzy)) => {
+                let allowed = slips.of(std::mem::take(&mut fuzzy.text));
+                *fuzzy = Fuzzy {
+                    edits: slips
+                        .fuzziness
+                        .map_or(fuzzy.edits, |_| fuzzy.edits.min(allowed.edits)),
+                    ..allowed
+                };
+            }
+            _ => {}
+        });
+        Ok(minimum.apply(query))
+    }
+}

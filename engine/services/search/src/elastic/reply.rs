@@ -1,0 +1,209 @@
+//! Writes answers and errors.
+
+use super::Request;
+use crate::handle::Refusal;
+use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
+use holdfast_fulltext::{ErrorKind, source::Selection};
+use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// Says that the only shard has answered.
+pub(super) const SHARDS: &str = r#"{"total":1,"successful":1,"skipped":0,"failed":0}"#;
+
+/// A JSON object that is written member by member, so that documents stand in it as they were sent.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Object(String);
+
+impl Object {
+    /// Adds a member whose value is JSON already.
+    pub fn raw(mut self, name: &'static str, json: &str) -> Object {
+        let before = if self.0.pop().is_some() { ",\"" } else { "{\"" };
+        self.0.extend([before, name, "\":", json, "}"]);
+        self
+    }
+
+    pub fn with(self, name: &'static str, value: impl Serialize) -> Object {
+        self.raw(name, &serde_json::to_string(&value).expect("values encode"))
+    }
+
+    pub fn maybe(self, name: &'static str, value: Option<impl Serialize>) -> Object {
+        match value {
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+
+    pub fn list(self, name: &'static str, items: &[Object]) -> Object {
+        self.raw(
+            name,
+            &format!(
+                "[{}]",
+                items.iter().map(Object::json).collect::<Vec<_>>().join(",")
+            ),
+        )
+    }
+
+    /// Adds the members `error` and `status`.
+    pub fn refusing(self, refusal: &Refusal) -> Object {
+        let (status, error) = describe(refusal);
+        self.with("error", error).with("status", status)
+    }
+
+    pub fn json(&self) -> &str {
+        if self.0.is_empty() { "{}" } else { &self.0 }
+    }
+
+    pub fn value(&self) -> Result<Value, String> {
+        serde_json::from_str(self.json())
+            .map_err(|error| format!("a document cannot be shown here: {error}"))
+    }
+}
+
+/// Returns the status and the error object.
+pub(super) fn describe(refusal: &Refusal) -> (u16, Value) {
+    let error = match refusal {
+        Refusal::Index(error) => error,
+        Refusal::Node(problem) => {
+            let (status, kind) = match problem.kind.status().as_u16() {
+                _ if problem.kind == ProblemKind::Overloaded => {
+                    (429, "es_rejected_execution_exception")
+                }
+                status @ 500.. => (status, "unavailable_shards_exception"),
+                status => (status, "illegal_argument_exception"),
+            };
+            return (status, json!({"type": kind, "reason": problem.to_string()}));
+        }
+    };
+    let (status, kind) = match error.kind {
+        ErrorKind::Invalid | ErrorKind::Expired => (400, "illegal_argument_exception"),
+        ErrorKind::Syntax => (400, "query_shard_exception"),
+        ErrorKind::Document => (400, "document_parsing_exception"),
+        ErrorKind::Exists => (400, "resource_already_exists_exception"),
+        ErrorKind::NoIndex => (404, "index_not_found_exception"),
+        ErrorKind::NoDocument => (404, "document_missing_exception"),
+        ErrorKind::NoPin => (404, "search_context_missing_exception"),
+        ErrorKind::Conflict => (409, "version_conflict_engine_exception"),
+        ErrorKind::Storage => (503, "corrupt_index_exception"),
+    };
+    let mut told = json!({"type": kind, "reason": error.message, "index": error.index});
+    if error.kind == ErrorKind::NoIndex {
+        (
+            told["resource.type"],
+            told["resource.id"],
+            told["index_uuid"],
+        ) = (
+            "index_or_alias".into(),
+            told["index"].clone(),
+            "_na_".into(),
+        );
+    }
+    (status, told)
+}
+
+pub(super) struct Reply {
+    pub status: u16,
+    /// A JSON object or list, or else a table as text.
+    pub body: String,
+}
+
+impl From<Object> for Reply {
+    fn from(object: Object) -> Reply {
+        Reply::ok(object.0)
+    }
+}
+
+impl From<Value> for Reply {
+    fn from(value: Value) -> Reply {
+        Reply::ok(value.to_string())
+    }
+}
+
+impl Reply {
+    pub fn ok(body: String) -> Reply {
+        Reply { status: 200, body }
+    }
+
+    pub fn refusing(refusal: &Refusal) -> Reply {
+        let (status, cause) = describe(refusal);
+        let mut error = match refusal {
+            Refusal::Index(error) if error.kind == ErrorKind::Syntax => json!({
+                "type": "search_phase_execution_exception", "reason": "all shards failed", "phase": "query", "grouped": true,
+                "failed_shards": [{"shard": 0, "index": error.index, "node": "holdfast", "reason": cause}],
+            }),
+            _ => cause.clone(),
+        };
+        error["root_cause"] = json!([cause]);
+        Reply {
+            status,
+            ..json!({"error": error, "status": status}).into()
+        }
+    }
+
+    fn is_json(&self) -> bool {
+        self.body.ends_with(['}', ']'])
+    }
+
+    /// Applies `filter_path`.
+    pub fn filtered(self, request: &Request<'_>) -> Reply {
+        let mut selection = Selection::default();
+        for path in request.list("filter_path") {
+            match path.strip_prefix('-') {
+                Some(path) => selection.excludes.push(path.to_owned()),
+                None => selection.includes.push(path.to_owned()),
+            }
+        }
+        match self.is_json() && selection != Selection::default() {
+            true => Reply {
+                body: selection.of(&self.body),
+                ..self
+            },
+            false => self,
+        }
+    }
+
+    /// Puts each member on a line.
+    pub fn indented(self) -> Reply {
+        if !self.is_json() {
+            return self;
+        }
+        let (mut body, mut depth, mut is_quoted, mut last) = (String::new(), 0, false, ' ');
+        for letter in self.body.chars() {
+            if is_quoted {
+                is_quoted = letter != '"' || last == '\\';
+            } else if letter.is_whitespace() {
+                continue;
+            } else {
+                let (opened, closes) = (matches!(last, '{' | '['), matches!(letter, '}' | ']'));
+                depth = depth + usize::from(opened) - usize::from(closes);
+                if opened != closes || last == ',' {
+                    body.extend(["\n", &"  ".repeat(depth)]);
+                }
+                body.extend((last == ':').then_some(' '));
+                is_quoted = letter == '"';
+            }
+            body.push(letter);
+            last = if last == '\\' { ' ' } else { letter };
+        }
+        Reply { body, ..self }
+    }
+
+    pub fn into_response(self) -> Response<ReplyBody> {
+        let (kind, end) = if self.is_json() {
+            ("application/json", "\n")
+        } else {
+            ("text/plain; charset=UTF-8", "")
+        };
+        let mut response = json_response(self.body + end);
+        *response.status_mut() = StatusCode::from_u16(self.status).expect("it is a status");
+        response
+            .headers_mut()
+            .insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+        // The official clients refuse a server without it.
+        response.headers_mut().insert(
+            "x-elastic-product",
+            HeaderValue::from_static("Elasticsearch"),
+        );
+        response
+    }
+}

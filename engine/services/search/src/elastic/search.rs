@@ -1,0 +1,316 @@
+//! Searches, scrolls and points in time. The last two are pins in the replicated state, so any node can go on with them.
+
+use super::{
+    Answer, Reply, Request, aggregations,
+    hits::{Budget, Scope, Wanted},
+    query,
+    reply::{Object, SHARDS},
+    request::object,
+    suggest,
+};
+use crate::handle::Refusal;
+use holdfast_fulltext::{
+    Command, Error, ErrorKind, Key, Search, View,
+    date::duration,
+    lucene::{Occur, Query},
+    options::{Options, listed, text_of},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The longest time for which a scroll or a point in time may be left alone.
+const MAX_KEEP: &str = "24h";
+
+/// A search that is under way. A scroll keeps it between its pages.
+#[derive(Serialize, Deserialize)]
+struct Progress {
+    body: Value,
+    now: i64,
+    /// Names aggregations and suggestions with their types.
+    is_typed: bool,
+    /// Gives the total as a bare number.
+    is_total_bare: bool,
+    /// The keys of the last hit, in postcard's encoding, which keeps every bit of a number.
+    after: Vec<u8>,
+    /// The total that the first page has found.
+    total: Option<u64>,
+}
+
+impl Progress {
+    fn new(request: &Request<'_>, body: Value) -> Progress {
+        let (is_typed, is_total_bare) = (
+            request.flag("typed_keys"),
+            request.flag("rest_total_hits_as_int"),
+        );
+        Progress {
+            body,
+            now: request.reach.now(),
+            is_typed,
+            is_total_bare,
+            after: Vec::new(),
+            total: None,
+        }
+    }
+
+    fn next_page(&mut self, views: &[Arc<View>]) -> Result<Object, Error> {
+        let body = Options::of("search", &self.body)?;
+        let queries = query::read_all(views, body.value("query"), self.now)?;
+        let scope = Scope {
+            search: Search(views),
+            queries: &queries,
+            now: self.now,
+            is_typed: self.is_typed,
+            budget: Budget::default(),
+        };
+        let (aggregations, suggestions) = (
+            body.get("aggs").or(body.get("aggregations")),
+            body.get("suggest"),
+        );
+        let only_suggests =
+            suggestions.is_some() && aggregations.is_none() && body.get("query").is_none();
+        let mut wanted = Wanted::of_search(&scope, &body)?;
+        let shown = match body.get("post_filter") {
+            _ if only_suggests => vec![Query::Nothing; views.len()],
+            None => queries.clone(),
+            Some(filter) => {
+                let filters = query::read_all(views, filter, self.now)?
+                    .into_iter()
+                    .zip(queries.clone());
+                filters
+                    .map(|(filter, query)| {
+                        Query::of(vec![(Occur::Must, query), (Occur::Filter, filter)])
+                    })
+                    .collect()
+            }
+        };
+        body.ignore(&["timeout", "stats"]);
+        body.finish()?;
+        if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
+            (wanted.page.after, wanted.page.counted) = (after, 0);
+        } else if self.is_total_bare {
+            wanted.page.counted = u64::MAX;
+        }
+        let found = scope.search.top(&shown, &wanted.page)?;
+        let total = match self.total.unwrap_or(found.total) {
+            total if self.is_total_bare => Some(json!(total)),
+            total if self.total.is_some() => Some(json!({"value": total, "relation": "eq"})),
+            total => wanted.total(total),
+        };
+        let hits = wanted.write(&scope, total, &found.hits)?;
+        let mut answer = Object::default()
+            .with("timed_out", false)
+            .raw("_shards", SHARDS)
+            .raw("hits", hits.json());
+        if self.total.is_none() {
+            answer = answer.maybe(
+                "aggregations",
+                aggregations
+                    .map(|all| aggregations::of(&scope, all, &wanted.all_matches(&scope)?))
+                    .transpose()?,
+            );
+            answer = answer.maybe(
+                "suggest",
+                suggestions
+                    .map(|all| suggest::of(&scope, all, wanted.selection.as_ref()))
+                    .transpose()?,
+            );
+        }
+        if let Some(last) = found.hits.last() {
+            self.after = postcard::to_stdvec(&last.keys).expect("keys encode");
+        }
+        self.total.get_or_insert(found.total);
+        Ok(answer)
+    }
+
+    async fn go_on(
+        mut self,
+        request: &Request<'_>,
+        views: Vec<Arc<View>>,
+    ) -> Result<(Object, Progress), Refusal> {
+        let (answer, progress) = request
+            .reach
+            .search(move || Ok((self.next_page(&views)?, self)))
+            .await?;
+        Ok((answer.with("took", request.took()), progress))
+    }
+}
+
+fn keep(text: &str) -> Result<i64, String> {
+    match duration(text)? {
+        keep if keep <= duration(MAX_KEEP)? => Ok(keep),
+        _ => Err(format!(
+            "keep alive [{text}] is over the limit of [{MAX_KEEP}]"
+        )),
+    }
+}
+
+fn pin_named(id: &str) -> Result<u64, String> {
+    u64::from_str_radix(id, 16)
+        .map_err(|_| format!("[{id}] is not the id of a scroll or a point in time"))
+}
+
+async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, Refusal> {
+    Ok(request
+        .reach
+        .propose(Command::Pin(request.names().to_owned(), keep))
+        .await?
+        .pins[0])
+}
+
+async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), Refusal> {
+    let found = request
+        .reach
+        .look(move |store, disk| store.pinned(disk, pin))
+        .await?;
+    Ok(found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?)
+}
+
+async fn once(request: &Request<'_>, names: &str, body: Value) -> Result<Object, Refusal> {
+    let point = body["pit"]["id"].as_str().map(str::to_owned);
+    let views = match &point {
+        None => request.reach.views(names, request.absent()).await?,
+        Some(id) => {
+            let (views, note) = pinned(request, pin_named(id)?).await?;
+            if let Some(time) = body["pit"]["keep_alive"].as_str() {
+                request
+                    .reach
+                    .propose(Command::Renew(pin_named(id)?, keep(time)?, note))
+                    .await?;
+            }
+            views
+        }
+    };
+    Ok(Progress::new(request, body)
+        .go_on(request, views)
+        .await?
+        .0
+        .maybe("pit_id", point))
+}
+
+pub(super) async fn search(request: &Request<'_>) -> Answer {
+    let mut body = request.search()?;
+    let Some(keep) = request.parameter("scroll").map(keep).transpose()? else {
+        return Ok(once(request, request.names(), body).await?.into());
+    };
+    if text_of(&body["from"]).is_some_and(|from| from != "0") {
+        return Err("using [from] is not allowed in a scroll".to_owned().into());
+    }
+    body["track_total_hits"] = true.into();
+    let pin = pin(request, keep).await?;
+    let answer = turn_page(request, pin, keep, Some(Progress::new(request, body))).await;
+    if answer.is_err() {
+        // It would expire anyway.
+        let _ = request.reach.propose(Command::Unpin(Some(vec![pin]))).await;
+    }
+    answer
+}
+
+async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Progress>) -> Answer {
+    let (views, note) = pinned(request, pin).await?;
+    let progress = first
+        .or_else(|| serde_json::from_str(&note).ok())
+        .ok_or_else(|| "this is a point in time, not a scroll".to_owned())?;
+    let (answer, progress) = progress.go_on(request, views).await?;
+    request
+        .reach
+        .propose(Command::Renew(
+            pin,
+            keep,
+            serde_json::to_string(&progress).expect("it was JSON"),
+        ))
+        .await?;
+    Ok(answer.with("_scroll_id", format!("{pin:x}")).into())
+}
+
+pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> Answer {
+    let body = request.json_with(&["scroll", "scroll_id"])?;
+    let pin = pin_named(body["scroll_id"].as_str().or(id).unwrap_or_default())?;
+    turn_page(
+        request,
+        pin,
+        keep(body["scroll"].as_str().unwrap_or("0"))?,
+        None,
+    )
+    .await
+}
+
+pub(super) async fn open_point(request: &Request<'_>) -> Answer {
+    let pin = pin(
+        request,
+        keep(
+            request
+                .parameter("keep_alive")
+                .ok_or_else(|| "[keep_alive] is missing".to_owned())?,
+        )?,
+    )
+    .await?;
+    Ok(Object::default()
+        .with("id", format!("{pin:x}"))
+        .raw("_shards", SHARDS)
+        .into())
+}
+
+pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
+    let body = request.json_with(&["scroll_id"])?;
+    let named = listed(body.get("id").unwrap_or(&body["scroll_id"]))
+        .iter()
+        .filter_map(Value::as_str)
+        .chain(ids);
+    let ids: Vec<&str> = named.flat_map(|ids| ids.split(',')).collect();
+    let pins = (ids != ["_all"])
+        .then(|| ids.iter().map(|id| pin_named(id)).collect())
+        .transpose()?;
+    let freed = request
+        .reach
+        .propose(Command::Unpin(pins))
+        .await?
+        .pins
+        .len();
+    Ok(Reply {
+        status: if freed > 0 || ids == ["_all"] {
+            200
+        } else {
+            404
+        },
+        ..json!({"succeeded": true, "num_freed": freed}).into()
+    })
+}
+
+pub(super) async fn many(request: &Request<'_>) -> Answer {
+    let (lines, mut answers, budget) = (
+        request.body.trim_end().lines().collect::<Vec<_>>(),
+        Vec::new(),
+        Budget::default(),
+    );
+    let (pairs, []) = lines.as_chunks() else {
+        return Err("each search needs two lines: a header and a body"
+            .to_owned()
+            .into());
+    };
+    for [header, body] in pairs {
+        let names = listed(&object(header)?["index"])
+            .iter()
+            .filter_map(text_of)
+            .collect::<Vec<_>>()
+            .join(",");
+        let answer = once(
+            request,
+            if names.is_empty() {
+                request.names()
+            } else {
+                &names
+            },
+            object(body)?,
+        )
+        .await;
+        answers.push(budget.spend(answer.map_or_else(
+            |refusal| Object::default().refusing(&refusal),
+            |answer| answer.with("status", 200),
+        ))?);
+    }
+    Ok(Object::default()
+        .with("took", request.took())
+        .list("responses", &answers)
+        .into())
+}

@@ -1,0 +1,252 @@
+//! The suggesters `term`, `phrase` and `completion`.
+
+use super::{hits::Scope, inspect::units, query::fuzziness, reply::Object};
+use holdfast_fulltext::{
+    Error, Field, Kind, Similar, View,
+    lucene::{Fuzziness, Fuzzy},
+    options::{Options, instead},
+    source::Selection,
+};
+use serde_json::{Map, Value, json};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+/// The longest text to correct or complete.
+const MAX_TEXT_BYTES: usize = 1024;
+
+struct Suggester<'a> {
+    /// The indexes that have the field.
+    fields: Vec<(&'a View, &'a Field)>,
+    options: Options<'a>,
+    text: String,
+    size: usize,
+}
+
+pub(super) fn of(
+    scope: &Scope<'_>,
+    all: &Value,
+    selection: Option<&Selection>,
+) -> Result<Value, Error> {
+    let all = Options::of("suggest", all)?;
+    let (common, mut answers) = (all.text("text")?, Map::new());
+    for (name, one) in all.others() {
+        let one = Options::of(name, one)?;
+        let text = one
+            .text("text")?
+            .or(one.text("prefix")?)
+            .or(common.clone())
+            .filter(|text| text.len() <= MAX_TEXT_BYTES);
+        let text = text.ok_or_else(|| {
+            format!("[{name}] needs a [text] or [prefix] of at most {MAX_TEXT_BYTES} bytes")
+        })?;
+        let (kind, options) = one.other("one suggester")?;
+        let options = Options::of(kind, options)?;
+        let field = options.required("field")?;
+        let fields: Vec<_> = scope
+            .search
+            .0
+            .iter()
+            .filter_map(|view| Some((&**view, view.definition.field(&field)?)))
+            .collect();
+        if fields.is_empty()
+            || fields
+                .iter()
+                .any(|(_, field)| (field.kind == Kind::Completion) != (kind == "completion"))
+        {
+            return Err(format!(
+                "[{field}] must be a field of type [{}]",
+                if kind == "completion" { kind } else { "text" }
+            )
+            .into());
+        }
+        let suggester = Suggester {
+            fields,
+            size: options.count("size")?.unwrap_or(5),
+            options,
+            text,
+        };
+        let entries = match kind {
+            "term" => suggester.terms()?,
+            "phrase" => vec![suggester.entry(0..suggester.text.len(), suggester.phrase()?)],
+            "completion" => vec![suggester.entry(
+                0..suggester.text.len(),
+                suggester.completions(scope, selection)?,
+            )],
+            _ => {
+                return Err(format!(
+                    "unknown suggester [{kind}]{}",
+                    instead(kind, &["term", "phrase", "completion"])
+                )
+                .into());
+            }
+        };
+        suggester.options.finish()?;
+        answers.insert(scope.key(kind, name), entries.into());
+    }
+    Ok(answers.into())
+}
+
+impl Suggester<'_> {
+    fn entry(&self, bytes: Range<usize>, options: Vec<Value>) -> Value {
+        let text = &self.text[bytes.clone()];
+        json!({"text": text, "offset": units(&self.text[..bytes.start]), "length": units(text), "options": options})
+    }
+
+    fn terms(&self) -> Result<Vec<Value>, Error> {
+        let options = &self.options;
+        // A suggestion must be commoner than the word itself by more than this factor.
+        let factor = options
+            .choice(
+                "suggest_mode",
+                &[("missing", u64::MAX), ("popular", 1), ("always", 0)],
+            )?
+            .unwrap_or(u64::MAX);
+        let edits = options
+            .choice("max_edits", &[("1", 1), ("2", 2)])?
+            .unwrap_or(2);
+        let (prefix, shortest) = (
+            options.count("prefix_length")?.unwrap_or(1),
+            options.count("min_word_length")?.unwrap_or(4),
+        );
+        let is_by_count = options
+            .choice("sort", &[("score", false), ("frequency", true)])?
+            .unwrap_or(false);
+        let mut entries = Vec::new();
+        for (word, token) in self.fields[0].1.search_analyzer.tokens(&self.text).iter() {
+            let mut all = BTreeMap::new();
+            for (view, field) in self
+                .fields
+                .iter()
+                .filter(|_| word.chars().count() >= shortest)
+            {
+                for similar in view.similar(
+                    field,
+                    &Fuzzy {
+                        text: word.to_owned(),
+                        edits,
+                        prefix,
+                        closest: None,
+                    },
+                )? {
+                    all.entry(similar.term.clone())
+                        .and_modify(|known: &mut Similar| known.documents += similar.documents)
+                        .or_insert(similar);
+                }
+            }
+            let least = factor.saturating_mul(all.remove(word).map_or(0, |own| own.documents));
+            let mut good: Vec<Similar> = all
+                .into_values()
+                .filter(|similar| similar.documents > least && similar.score >= 0.5)
+                .collect();
+            good.sort_by_key(|one| {
+                Reverse((
+                    is_by_count.then_some(one.documents),
+                    one.score.to_bits(),
+                    one.documents,
+                ))
+            });
+            let best = good
+                .iter()
+                .take(self.size)
+                .map(|one| json!({"text": one.term, "score": one.score, "freq": one.documents}));
+            entries.push(self.entry(token.bytes(), best.collect()));
+        }
+        Ok(entries)
+    }
+
+    /// Replaces each word that the field lacks. There is no language model, so its options have no effect.
+    fn phrase(&self) -> Result<Vec<Value>, Error> {
+        self.options.ignore(&[
+            "gram_size",
+            "direct_generator",
+            "confidence",
+            "max_errors",
+            "real_word_error_likelihood",
+            "smoothing",
+        ]);
+        let tags = Options::of("highlight", self.options.value("highlight"))?;
+        let (before, after) = (
+            tags.text("pre_tag")?.unwrap_or_default(),
+            tags.text("post_tag")?.unwrap_or_default(),
+        );
+        let mut options = Vec::new();
+        for (view, field) in &self.fields {
+            let (mut text, mut marked) = (self.text.clone(), self.text.clone());
+            let corrections = view.corrections(&[field], &self.text, &|_| true)?;
+            for (bytes, word) in corrections.iter().rev() {
+                text.replace_range(bytes.clone(), word);
+                marked.replace_range(bytes.clone(), &format!("{before}{word}{after}"));
+            }
+            let option = json!({"text": text, "highlighted": marked, "score": 1.0 / (1 + corrections.len()) as f64});
+            if !corrections.is_empty() && !options.contains(&option) && options.len() < self.size {
+                options.push(option);
+            }
+        }
+        Ok(options)
+    }
+
+    fn typed(&self) -> Result<Fuzzy, String> {
+        let fuzzy = match self.options.value("fuzzy") {
+            Value::Null | Value::Bool(false) => {
+                return Ok(Fuzziness::Edits(0).of(self.text.clone()));
+            }
+            Value::Bool(true) => Options::of("fuzzy", &Value::Null)?,
+            fuzzy => Options::of("fuzzy", fuzzy)?,
+        };
+        let allowed = fuzziness(&fuzzy)?.unwrap_or(Fuzziness::Edits(1));
+        let allowed = if self.text.chars().count() < fuzzy.count("min_length")?.unwrap_or(3) {
+            Fuzziness::Edits(0)
+        } else {
+            allowed
+        };
+        let prefix = fuzzy.count("prefix_length")?.unwrap_or(1);
+        fuzzy.ignore(&["transpositions", "unicode_aware"]);
+        fuzzy.finish().map(|()| Fuzzy {
+            prefix,
+            ..allowed.of(self.text.clone())
+        })
+    }
+
+    fn completions(
+        &self,
+        scope: &Scope<'_>,
+        selection: Option<&Selection>,
+    ) -> Result<Vec<Value>, Error> {
+        let (typed, skips_duplicates) = (
+            self.typed()?,
+            self.options.flag("skip_duplicates")?.unwrap_or(false),
+        );
+        let (mut found, mut texts) = (Vec::new(), BTreeSet::new());
+        for (view, field) in &self.fields {
+            let (mut completions, mut ids) = (view.completions(field, &typed)?, BTreeSet::new());
+            while ids.len() < self.size
+                && let Some(one) = completions.next().transpose()?
+            {
+                if !ids.contains(&one.document.id)
+                    && (texts.insert(one.text.clone()) || !skips_duplicates)
+                {
+                    let option = Object::naming(&view.name, &one.document.id)
+                        .with("text", &one.text)
+                        .with("_score", f64::from(one.weight));
+                    found.push((
+                        one.weight,
+                        scope
+                            .budget
+                            .spend(option.with_source(&one.document, selection))?
+                            .value()?,
+                    ));
+                    ids.insert(one.document.id);
+                }
+            }
+        }
+        found.sort_by_key(|(weight, _)| Reverse(*weight));
+        Ok(found
+            .into_iter()
+            .take(self.size)
+            .map(|(_, option)| option)
+            .collect())
+    }
+}

@@ -1,0 +1,281 @@
+//! The way from a request to the indexes of its node.
+
+use crate::machine::{encode, with_store};
+use holdfast_api::{Backend, Consistency, DiskGroup, Parts, Problem, ProblemKind, backend::unread};
+use holdfast_fulltext::{
+    Absent, Action, Command, Done, Error, ErrorKind, IndexInfo, Mutant, Store, View, Write,
+    Written, reading,
+};
+use holdfast_host::{BoxFuture, Disk};
+use holdfast_replica::{DiskHandle, Rejection, RequestError};
+use std::{sync::Arc, time::Duration};
+use tokio::sync::Semaphore;
+
+/// The bytes of documents that go into one command, unless a single one has more.
+const BATCH_BYTES: usize = 1 << 20;
+/// More than a command takes for a write beside its texts.
+const WRITE_OVERHEAD: usize = 64;
+/// The most searches that run at once. Others wait.
+const SEARCHES: usize = 16;
+/// A command that was certainly not carried out is proposed again so often, with this pause.
+const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
+
+/// Gives a cluster the group for its indexes when the first one is needed.
+pub trait Founder: Send + Sync {
+    /// Tells whether the cluster has the group.
+    fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
+
+    /// Founds the group, unless the cluster has it.
+    fn found(&self) -> BoxFuture<'_, Result<(), Problem>>;
+}
+
+/// Bounds on requests.
+#[derive(Clone, Copy, Debug)]
+pub struct SearchLimits {
+    /// The largest command, and so the largest document.
+    pub command_bytes: usize,
+    /// The largest body of a bulk request.
+    pub bulk_bytes: usize,
+}
+
+/// Reaches the indexes of a node.
+#[derive(Clone)]
+pub struct SearchHandle {
+    group: DiskGroup,
+    founder: Arc<dyn Founder>,
+    pub(crate) limits: SearchLimits,
+    searches: Arc<Semaphore>,
+    mutant: Option<Mutant>,
+}
+
+impl SearchHandle {
+    /// Makes a handle to a group that starts when it is founded.
+    pub fn new(
+        group: DiskGroup,
+        founder: Arc<dyn Founder>,
+        limits: SearchLimits,
+        mutant: Option<Mutant>,
+    ) -> SearchHandle {
+        SearchHandle {
+            group,
+            founder,
+            limits,
+            searches: Arc::new(Semaphore::new(SEARCHES)),
+            mutant,
+        }
+    }
+}
+
+/// The reason why a request was not carried out.
+#[derive(Clone, Debug)]
+pub(crate) enum Refusal {
+    Index(Error),
+    Node(Problem),
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Refusal {
+        Refusal::Index(error)
+    }
+}
+
+impl From<String> for Refusal {
+    fn from(message: String) -> Refusal {
+        Refusal::Index(message.into())
+    }
+}
+
+impl From<Problem> for Refusal {
+    fn from(problem: Problem) -> Refusal {
+        Refusal::Node(problem)
+    }
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        let error = match refusal {
+            Refusal::Index(error) => error,
+            Refusal::Node(problem) => return problem,
+        };
+        let kind = match error.kind {
+            ErrorKind::Invalid | ErrorKind::Syntax | ErrorKind::Document => ProblemKind::BadRequest,
+            ErrorKind::NoIndex | ErrorKind::NoDocument | ErrorKind::NoPin => ProblemKind::NotFound,
+            ErrorKind::Exists | ErrorKind::Conflict => ProblemKind::WrongStatus,
+            ErrorKind::Expired => ProblemKind::Compacted,
+            ErrorKind::Storage => ProblemKind::Unavailable,
+        };
+        Problem::new(kind, error.message)
+    }
+}
+
+/// The indexes, as one request reaches them.
+#[derive(Clone, Copy)]
+pub(crate) struct Reach<'a> {
+    pub handle: &'a SearchHandle,
+    pub backend: &'a Backend,
+    pub consistency: Consistency,
+}
+
+impl<'a> Reach<'a> {
+    pub fn new(backend: &'a Backend, parts: &'a Parts) -> Result<Reach<'a>, Problem> {
+        let off = || {
+            Problem::new(
+                ProblemKind::NotFound,
+                "this node has no search: its configuration says `search.enabled = false`",
+            )
+        };
+        let handle = parts.get::<SearchHandle>().ok_or_else(off)?;
+        match handle.group.fault() {
+            Some(fault) => Err(Problem::new(ProblemKind::Unavailable, fault)),
+            None => Ok(Reach {
+                handle,
+                backend,
+                consistency: Consistency::Linearizable,
+            }),
+        }
+    }
+
+    pub fn now(self) -> i64 {
+        crate::upkeep::now(&self.backend.host)
+    }
+
+    async fn replica(self) -> Result<DiskHandle, Problem> {
+        match self
+            .handle
+            .group
+            .begun()
+            .filter(|_| self.consistency == Consistency::Stale)
+        {
+            Some(replica) => Ok(replica),
+            None => self
+                .handle
+                .group
+                .replica(&self.backend.host)
+                .await
+                .map_err(unread),
+        }
+    }
+
+    /// Looks at the store, which holds up commands. `None`: the cluster has never had an index.
+    pub async fn look<T: Send + 'static>(
+        self,
+        look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Send + 'static,
+    ) -> Result<Option<T>, Refusal> {
+        if !self.handle.founder.is_founded().await? {
+            return Ok(None);
+        }
+        let consistency = if Mutant::StaleRead.is_in(self.handle.mutant) {
+            Consistency::Stale
+        } else {
+            self.consistency
+        };
+        Ok(Some(
+            with_store(&self.replica().await?, consistency.into(), look)
+                .await
+                .map_err(unread)??,
+        ))
+    }
+
+    pub async fn describe(self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, Refusal> {
+        let asked = names.to_owned();
+        let found = self
+            .look(move |store, _| store.describe(&asked, absent))
+            .await?;
+        Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
+    }
+
+    pub async fn views(self, names: &str, absent: Absent) -> Result<Vec<Arc<View>>, Refusal> {
+        let asked = names.to_owned();
+        let found = self
+            .look(move |store, disk| store.views(disk, &asked, absent))
+            .await?;
+        Ok(found.map_or_else(|| absent.check(names).map(|()| Vec::new()), Ok)?)
+    }
+
+    pub async fn view(self, name: &str, version: Option<u64>) -> Result<Arc<View>, Refusal> {
+        let asked = name.to_owned();
+        Ok(self
+            .look(move |store, disk| store.view(disk, &asked, version))
+            .await?
+            .ok_or_else(|| Error::no_index(name))?)
+    }
+
+    /// Reads views, beside commands and other searches.
+    pub async fn search<T: Send + 'static>(
+        self,
+        search: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        // The job keeps its turn when the client has gone.
+        let turn = self.handle.searches.clone().acquire_owned().await;
+        let (found, _) = self
+            .backend
+            .host
+            .blocking(move |disk| (reading(disk, search), turn))
+            .await;
+        if let Some(error) = found
+            .as_ref()
+            .err()
+            .filter(|error| error.kind == ErrorKind::Storage)
+            .cloned()
+        {
+            // The machine notes the damage.
+            let _ = self.look(|_, _| Err::<(), _>(error)).await;
+        }
+        Ok(found?)
+    }
+
+    pub async fn propose(self, command: Command) -> Result<Done, Refusal> {
+        self.backend.begin_proposal()?;
+        self.handle.founder.found().await?;
+        let (replica, payload, mut retries) = (self.replica().await?, encode(&command), RETRIES.0);
+        loop {
+            match replica.propose(payload.clone()).await {
+                Ok((_, outcome)) => {
+                    return Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)
+                        .expect("this node has encoded it")?);
+                }
+                Err(RequestError::Rejected(
+                    Rejection::NoLeader | Rejection::LeaderChanged | Rejection::Overloaded,
+                )) if retries > 0 => retries -= 1,
+                Err(error) => return Err(self.backend.not_proposed(error).into()),
+            }
+            self.backend.host.sleep(RETRIES.1).await;
+        }
+    }
+
+    /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.
+    pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, Refusal>> {
+        let (count, most) = (writes.len(), self.handle.limits.command_bytes);
+        let (mut results, mut writes) = (Vec::with_capacity(count), writes.into_iter().peekable());
+        while let Some(first) = writes.next() {
+            let (mut bytes, mut batch) = (bytes_of(&first), vec![first]);
+            if bytes > most {
+                results.push(Err(format!("the document needs {bytes} bytes, and the limit is {most} (limits.command_bytes)").into()));
+                continue;
+            }
+            while let Some(next) =
+                writes.next_if(|next| bytes + bytes_of(next) <= most.min(BATCH_BYTES))
+            {
+                bytes += bytes_of(&next);
+                batch.push(next);
+            }
+            match self.propose(Command::Write(batch)).await {
+                Ok(done) => results.extend(done.written.into_iter().map(|written| Ok(written?))),
+                Err(refusal) => {
+                    results.resize(count, Err(refusal));
+                    break;
+                }
+            }
+        }
+        results
+    }
+}
+
+fn bytes_of(write: &Write) -> usize {
+    let source = match &write.action {
+        Action::Put(source) | Action::Create(source) => source.len(),
+        Action::Update(change, new) => change.len() + new.as_ref().map_or(0, String::len),
+        Action::Delete => 0,
+    };
+    WRITE_OVERHEAD + write.index.len() + write.id.as_ref().map_or(0, String::len) + source
+}

@@ -1,0 +1,137 @@
+//! Finds the objects in a JSON file. A line that cannot be read costs only itself.
+
+use super::{Lines, Record, Records, text_mapping};
+use holdfast_fulltext::{
+    date::{DateFormat, Rounding, Zone},
+    options::text_of,
+    source::{members, scalars},
+};
+use serde_json::{Deserializer, Value, json, value::RawValue};
+use std::collections::BTreeMap;
+
+/// The most fields whose values are looked at. An index cannot have as many.
+const MAX_PATHS: usize = 10_000;
+
+pub(super) fn read(text: &str) -> Records<'_> {
+    Records {
+        mappings: mappings(records(text)),
+        doubts: Vec::new(),
+        records: Box::new(records(text)),
+    }
+}
+
+/// Returns the bytes between the brackets of a list of documents, which may be the only member of an object. Otherwise all bytes.
+fn content(text: &str) -> std::ops::Range<usize> {
+    let is_list = |json: &str| {
+        json.strip_prefix('[')
+            .is_some_and(|items| items.trim_start().starts_with(['{', ']']))
+    };
+    let is_wrapped = matches!(members(text).as_deref(), Ok([(name, only)]) if is_list(only) && !name.contains('['));
+    match text.find('[') {
+        Some(open) if is_wrapped || is_list(text.trim_start()) => {
+            let close = if is_wrapped {
+                text.rfind(']')
+            } else {
+                text.trim_end().strip_suffix(']').map(str::len)
+            };
+            open + 1..close.unwrap_or(text.len())
+        }
+        _ => 0..text.len(),
+    }
+}
+
+fn records(text: &str) -> impl Iterator<Item = Record> + Send {
+    let (mut bytes, mut lines) = (content(text), Lines::of(text));
+    let mut values = std::iter::from_fn(move || {
+        let rest = text[bytes.clone()].trim_start_matches([' ', '\t', '\r', '\n', ',', '\u{feff}']);
+        let (begin, value) = (
+            bytes.end - rest.len(),
+            Deserializer::from_str(rest)
+                .into_iter::<&RawValue>()
+                .next()?,
+        );
+        // After a fault, the next document is the next object that is indented like this one.
+        let next = || {
+            rest.find(&format!(
+                "\n{}{{",
+                &text[text[..begin].trim_end_matches([' ', '\t']).len()..begin]
+            ))
+            .unwrap_or(rest.len())
+        };
+        bytes.start = begin
+            + value
+                .as_ref()
+                .map_or_else(|_| next(), |value| value.get().len());
+        let source = value
+            .map(|value| value.get().to_owned())
+            .map_err(|error| format!("it is not JSON: {error} of this document"));
+        Some(Record {
+            line: lines.at(begin),
+            id: None,
+            source,
+        })
+    });
+    std::iter::from_fn(move || {
+        let first = values.next()?;
+        match first.source.as_deref().ok().and_then(bulk_action) {
+            Some(action) => values.next().map(|record| Record {
+                id: text_of(&action["_id"]),
+                ..record
+            }),
+            None => Some(first),
+        }
+    })
+}
+
+/// Reads a line such as `{"index": {"_id": "1"}}`.
+fn bulk_action(json: &str) -> Option<Value> {
+    match &members(json).ok()?[..] {
+        [(verb, options)]
+            if matches!(&**verb, "index" | "create")
+                && members(options)
+                    .ok()?
+                    .iter()
+                    .all(|(name, _)| name.starts_with('_')) =>
+        {
+            options.parse().ok()
+        }
+        _ => None,
+    }
+}
+
+/// Makes a field of numbers `double` if any has a fraction, and a field text if it begins with a date and has other strings.
+fn mappings(records: impl Iterator<Item = Record>) -> BTreeMap<String, Value> {
+    let (mut firsts, mut mappings, format) =
+        (BTreeMap::new(), BTreeMap::new(), DateFormat::default());
+    let is_date = |json: &str| {
+        json.len() > 11
+            && json.starts_with('"')
+            && format
+                .read(json.trim_matches('"'), &Zone::UTC, Rounding::Down)
+                .is_ok()
+    };
+    for source in records.filter_map(|record| record.source.ok()) {
+        for value in scalars(&source)
+            .unwrap_or_default()
+            .into_iter()
+            .filter(|value| value.json != "null" && value.path != "_id")
+        {
+            let is_whole = value.json.parse::<i64>().is_ok();
+            let mapping = match firsts.get(&*value.path) {
+                Some((true, _)) if !is_whole && value.json.parse::<f64>().is_ok() => {
+                    json!({"type": "double"})
+                }
+                Some((_, true)) if value.json.starts_with('"') && !is_date(value.json) => {
+                    text_mapping()
+                }
+                None if firsts.len() < MAX_PATHS => {
+                    firsts.insert(value.path.into_owned(), (is_whole, is_date(value.json)));
+                    continue;
+                }
+                _ => continue,
+            };
+            mappings.insert(value.path.into_owned(), mapping);
+        }
+    }
+    mappings
+}

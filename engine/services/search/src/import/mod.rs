@@ -1,0 +1,188 @@
+//! Reads documents from files as people save them: tables, JSON, and texts.
+
+mod column;
+mod json;
+mod page;
+mod table;
+
+use encoding_rs::{Encoding, WINDOWS_1252};
+use holdfast_fulltext::source::{Scalar, members, object};
+use serde_json::{Value, json};
+use std::{collections::BTreeMap, io::Read};
+
+/// The largest file, also after it is unpacked. It is read into memory.
+pub const MAX_FILE_BYTES: u64 = 2 << 30;
+
+/// The way in which a file holds documents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// One in each row, under a header.
+    Csv,
+    /// JSON objects: one in each line, in a list, or in the body of a bulk request.
+    Json,
+    /// The whole file is one, with a `path`, a `title` and a `text`.
+    Text,
+}
+
+/// A document of a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Record {
+    /// The line in which it begins.
+    pub line: usize,
+    /// Its id, if the file gives one beside the document.
+    pub id: Option<String>,
+    /// Its JSON, or the reason why it cannot be read.
+    pub source: Result<String, String>,
+}
+
+/// The documents of a file.
+pub struct Records<'a> {
+    /// The mappings of fields that Elasticsearch's rules, which look at the first value only, would get wrong.
+    pub mappings: BTreeMap<String, Value>,
+    /// Tells of values that could be read in two ways.
+    pub doubts: Vec<String>,
+    /// The documents.
+    pub records: Box<dyn Iterator<Item = Record> + Send + 'a>,
+}
+
+/// Unpacks and decodes a file: UTF-8, UTF-16 with its mark, or else Windows-1252. `None`: it is not text.
+pub fn decode(mut bytes: Vec<u8>) -> Result<Option<String>, String> {
+    if bytes.starts_with(&[0x1f, 0x8b]) {
+        let packed = std::mem::take(&mut bytes);
+        let read = flate2::read::MultiGzDecoder::new(&packed[..])
+            .take(MAX_FILE_BYTES + 1)
+            .read_to_end(&mut bytes);
+        read.map_err(|error| format!("it cannot be unpacked: {error}"))?;
+    }
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(format!(
+            "it has more than {MAX_FILE_BYTES} bytes, which is the limit; split it"
+        ));
+    }
+    let text = match Encoding::for_bom(&bytes) {
+        Some((encoding, _)) => encoding.decode(&bytes).0.into_owned(),
+        None if bytes.starts_with(b"%PDF") || bytes.iter().take(8192).any(|byte| *byte == 0) => {
+            return Ok(None);
+        }
+        // Line by line, so that one stray byte does not spoil a file in UTF-8.
+        None => String::from_utf8(bytes).unwrap_or_else(|error| {
+            let lines = error.as_bytes().split_inclusive(|byte| *byte == b'\n');
+            lines
+                .map(|line| {
+                    str::from_utf8(line).map_or_else(|_| WINDOWS_1252.decode(line).0, Into::into)
+                })
+                .collect()
+        }),
+    };
+    Ok(Some(if text.contains('\n') {
+        text
+    } else {
+        text.replace('\r', "\n")
+    }))
+}
+
+fn extension(name: &str) -> String {
+    name.to_lowercase()
+        .trim_end_matches(".gz")
+        .rsplit_once('.')
+        .map(|(_, extension)| extension.to_owned())
+        .unwrap_or_default()
+}
+
+fn text_mapping() -> Value {
+    json!({"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}})
+}
+
+impl Format {
+    /// Tells the format by the name of a file, or else by its first line.
+    pub fn of(name: &str, text: &str) -> Format {
+        match extension(name).as_str() {
+            "csv" | "tsv" => Format::Csv,
+            "json" | "jsonl" | "ndjson" => Format::Json,
+            _ if text
+                .trim_start()
+                .lines()
+                .next()
+                .is_some_and(|line| members(line).is_ok()) =>
+            {
+                Format::Json
+            }
+            _ => Format::Text,
+        }
+    }
+
+    /// Reads the documents of the file with this name. `known` has the types of the fields that the index has already.
+    pub fn read<'a>(
+        self,
+        name: &str,
+        text: &'a str,
+        known: &BTreeMap<String, String>,
+    ) -> Records<'a> {
+        let mut read = match self {
+            Format::Csv => table::read(text, known),
+            Format::Json => json::read(text),
+            Format::Text => page::read(name, text),
+        };
+        read.mappings.retain(|name, _| !known.contains_key(name));
+        read
+    }
+}
+
+impl Record {
+    /// Returns the id and the JSON. The id is in the field that is named, or in `_id` or `id`; or else it is the file's name and the line.
+    pub fn identified(self, file: &str, field: Option<&str>) -> Result<(String, String), String> {
+        let source = self.source?;
+        let members = members(&source)?;
+        let value = |wanted: &str| {
+            let (path, json) = members
+                .iter()
+                .find(|(name, _)| name.eq_ignore_ascii_case(wanted))?
+                .clone();
+            Scalar { path, json }
+                .text()
+                .ok()
+                .filter(|text| !text.is_empty() && json != "null")
+                .map(String::from)
+        };
+        let id = match field {
+            Some(field) => value(field)
+                .ok_or_else(|| format!("it has no value in [{field}], which is its id"))?,
+            None => self
+                .id
+                .or_else(|| value("_id"))
+                .or_else(|| value("id"))
+                .unwrap_or_else(|| format!("{file}:{}", self.line)),
+        };
+        match members.iter().any(|(name, _)| name == "_id") {
+            true => Ok((
+                id,
+                object(members.into_iter().filter(|(name, _)| name != "_id")),
+            )),
+            false => Ok((id, source)),
+        }
+    }
+}
+
+/// Finds the lines of rising places in a text.
+struct Lines<'a> {
+    text: &'a str,
+    at: usize,
+    line: usize,
+}
+
+impl Lines<'_> {
+    fn of(text: &str) -> Lines<'_> {
+        Lines {
+            text,
+            at: 0,
+            line: 1,
+        }
+    }
+
+    fn at(&mut self, at: usize) -> usize {
+        self.line += self.text[std::mem::replace(&mut self.at, at)..at]
+            .matches('\n')
+            .count();
+        self.line
+    }
+}

@@ -1,0 +1,19 @@
+//! Replicated full-text search that Elasticsearch's clients use.
+//!
+//! - [`Indexes`] is the disk machine of a Raft group of its own. The log has documents, and each replica indexes and merges by itself.
+//! - [`api`] has the REST operations and Elasticsearch's, which reach the indexes by a [`SearchHandle`].
+//! - [`import`] reads documents from files as people save them.
+//!
+//! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
+
+pub mod api;
+mod elastic;
+mod handle;
+pub mod import;
+mod machine;
+mod upkeep;
+
+pub use handle::{Founder, SearchHandle, SearchLimits};
+pub use holdfast_fulltext as fulltext;
+pub use machine::{Indexes, IndexesOptions};
+pub use upkeep::{Due, keep_up};

@@ -1,0 +1,225 @@
+//! The indexes as the disk machine of a Raft group.
+
+use crate::Due;
+use bytes::Bytes;
+use holdfast_fulltext::{Command, Error, ErrorKind, Store, StoreOptions};
+use holdfast_host::{Disk, UnixTime};
+use holdfast_replica::{
+    Consistency, DiskCommand, DiskHandle, DiskMachine, DiskMachineError, HeldFile, RequestError,
+    SegmentFiles, SharedFiles,
+};
+use holdfast_segments::{SegmentsError, Version, noted_damage};
+use std::{any::Any, path::Path, sync::Arc};
+use tokio::sync::watch;
+
+/// The settings of [`Indexes`].
+#[derive(Clone, Debug)]
+pub struct IndexesOptions {
+    /// Those of the store.
+    pub store: StoreOptions,
+    /// True if a damaged file ends the machine, so that the next start asks other members for it.
+    pub mends: bool,
+}
+
+/// All indexes of a node. The log keeps what came after the last [`persist`](DiskMachine::persist).
+pub struct Indexes {
+    store: Store,
+    files: SegmentFiles,
+    /// The version that another replica is being sent.
+    held: Option<Version>,
+    due: watch::Sender<Due>,
+}
+
+pub(crate) fn encode(command: &Command) -> Bytes {
+    postcard::to_stdvec(command)
+        .expect("commands encode")
+        .into()
+}
+
+/// Works with the store of a replica, between two commands.
+pub(crate) async fn with_store<T: Send + 'static>(
+    replica: &DiskHandle,
+    consistency: Consistency,
+    work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Send + 'static,
+) -> Result<Result<T, Error>, RequestError> {
+    let done = replica.call(consistency, |access| {
+        let machine: &mut dyn Any = access.machine;
+        machine
+            .downcast_mut::<Indexes>()
+            .expect("the group keeps indexes")
+            .work(access.disk, work)
+    });
+    done.await
+}
+
+impl Indexes {
+    /// Opens the indexes as they were persisted last.
+    ///
+    /// # Errors
+    /// If files are damaged, also if that was noted before, or if the disk refuses.
+    pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
+        let (directory, identity) = (options.store.directory.clone(), options.store.identity);
+        let noted = noted_damage(disk, &directory)?.filter(|_| options.mends);
+        let mut store = Store::open(disk, options.store)?;
+        if let Some(file) = noted.filter(|file| {
+            store
+                .segments()
+                .current()
+                .segments
+                .iter()
+                .any(|used| used.file_name() == *file)
+        }) {
+            store.close(disk);
+            return Err(SegmentsError::Damaged {
+                file,
+                why: "as was found before",
+            });
+        }
+        let files = SegmentFiles {
+            owner: "search",
+            directory,
+            identity,
+            mends: options.mends,
+            damage: Arc::default(),
+        };
+        Ok(Indexes {
+            due: watch::Sender::new(Due::of(&store)),
+            store,
+            files,
+            held: None,
+        })
+    }
+
+    /// Tells the work that is due, as it changes.
+    pub fn due(&self) -> watch::Receiver<Due> {
+        self.due.subscribe()
+    }
+
+    /// Works with the store, and notes damage that the work finds.
+    pub fn work<T>(
+        &mut self,
+        disk: &mut dyn Disk,
+        work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let done = work(&mut self.store, disk);
+        if let Err(
+            error @ Error {
+                kind: ErrorKind::Storage,
+                ..
+            },
+        ) = &done
+        {
+            self.files.fail(disk, &self.store.cause(error));
+        }
+        let due = Due::of(&self.store);
+        self.due
+            .send_if_modified(|known| std::mem::replace(known, due) != due);
+        done
+    }
+}
+
+fn fatal(error: Error) -> DiskMachineError {
+    DiskMachineError(format!("search: {error}"))
+}
+
+fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Result<Bytes, Error> {
+    // To skip it would make this replica differ from the others.
+    let unknown = |_| {
+        ErrorKind::Storage.because(format!(
+            "entry {} is a command of a later version: upgrade this node",
+            command.index
+        ))
+    };
+    match store.apply(
+        disk,
+        command.index,
+        (command.time / 1_000_000) as i64,
+        &postcard::from_bytes(&command.payload).map_err(unknown)?,
+    ) {
+        Err(error) if error.kind == ErrorKind::Storage => Err(error),
+        outcome => Ok(postcard::to_stdvec(&outcome)
+            .expect("outcomes encode")
+            .into()),
+    }
+}
+
+impl DiskMachine for Indexes {
+    fn applied(&self) -> u64 {
+        self.store.applied()
+    }
+
+    fn apply(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        commands: &[DiskCommand],
+    ) -> Result<Vec<Bytes>, DiskMachineError> {
+        self.work(disk, |store, disk| {
+            commands
+                .iter()
+                .map(|command| apply(store, disk, command))
+                .collect()
+        })
+        .map_err(fatal)
+    }
+
+    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        self.work(disk, Store::save).map_err(fatal)
+    }
+
+    fn hold(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.persist(disk, now)?;
+        Ok(self
+            .files
+            .hold(self.held.insert(self.store.segments().current())))
+    }
+
+    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        self.held = None;
+        self.store.segments().let_go(disk);
+        Ok(())
+    }
+
+    fn replace(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        source: &Path,
+    ) -> Result<(), DiskMachineError> {
+        self.held = None;
+        let files = self.files.clone();
+        let replaced = self.work(disk, |store, disk| {
+            let saved = files.receive(disk, store.segments(), source)?;
+            store.replace(disk, saved)?;
+            Ok(disk.remove(source)?)
+        });
+        replaced.map_err(fatal)
+    }
+
+    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
+        Some(Arc::new(self.files.clone()))
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.files.damage.get().cloned()
+    }
+
+    fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+        self.work(disk, Store::digest).map_err(fatal)
+    }
+
+    fn close(
+        mut self: Box<Self>,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<(), DiskMachineError> {
+        let persisted = self.persist(disk, now);
+        self.store.close(disk);
+        persisted
+    }
+}

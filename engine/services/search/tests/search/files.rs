@@ -1,0 +1,104 @@
+//! Files as people save them.
+
+use crate::Dice;
+use holdfast_search::import::{Format, decode};
+use serde_json::{Value, json};
+
+/// Returns each document, or the line of one that is refused.
+fn read(name: &str, bytes: &[u8]) -> Value {
+    let text = decode(bytes.to_vec()).expect("no gzip").expect("text");
+    let records = Format::of(name, &text)
+        .read(name, &text, &Default::default())
+        .records;
+    records
+        .map(|record| {
+            record
+                .clone()
+                .identified(name, None)
+                .map_or(record.line.into(), |(_, json)| {
+                    json.parse::<Value>().expect("JSON")
+                })
+        })
+        .collect()
+}
+
+#[test]
+fn tables_and_lists_give_the_same_documents() {
+    let plain = "name,price,day\nCafé,1234.5,2026-01-31\nTea,,2026-02-01\n";
+    let wide: Vec<u8> = format!("\u{feff}{}", plain.replace(',', "\t"))
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    let expected = json!([{"name": "Café", "price": 1234.5, "day": "2026-01-31"}, {"name": "Tea", "day": "2026-02-01"}]);
+    for table in [
+        plain.as_bytes(),
+        &wide,
+        plain.replace('\n', "\r").as_bytes(),
+        b"sep=;\r\nname;price;day\r\nCaf\xe9;1.234,50;31.01.2026\r\n;;\r\nTea;-;01.02.2026",
+        "\u{feff}Price list,,\n\n name , price , day\nCafé,\"1,234.50\",1/31/2026\nname,price,day\nTea,N/A,2/1/2026\n".as_bytes(),
+    ] {
+        assert_eq!(read("A.CSV", table), expected, "{}", table.escape_ascii());
+    }
+    for list in [
+        format!("{expected:#}"),
+        format!("{}\r\n\r\n{}", expected[0], expected[1]),
+        json!({"items": expected}).to_string(),
+    ] {
+        assert_eq!(read("a.json", list.as_bytes()), expected, "{list}");
+    }
+}
+
+#[test]
+fn doubtful_values_stay_text_and_a_bad_line_costs_only_itself() {
+    assert_eq!(
+        read("a.csv", b"zip,day\n01234,1/2/2026\n\n\"open,x\ny,z\n"),
+        json!([{"zip": "01234", "day": "1/2/2026"}, 4])
+    );
+    assert_eq!(
+        read("a.jsonl", b"{\"a\":1}\n{\"a\":\n{\"a\":3}\n7\n"),
+        json!([{"a": 1}, 2, {"a": 3}, 4])
+    );
+    let mappings = Format::Json
+        .read("a", r#"{"price":9} {"price":9.5}"#, &Default::default())
+        .mappings;
+    assert_eq!(json!(mappings), json!({"price": {"type": "double"}}));
+}
+
+#[test]
+fn any_text_gives_documents_or_lines() {
+    let pieces = [
+        ",",
+        ";",
+        "\n",
+        "\n",
+        "\r",
+        "\"",
+        " ",
+        "é",
+        "1",
+        ".",
+        "-",
+        "e",
+        "{",
+        "}",
+        "[",
+        "]",
+        "\"a\":",
+        "{\"index\":{}}",
+        "<p>",
+        "\u{feff}",
+        "2026-01-31",
+    ];
+    let mut dice = Dice::new();
+    for _ in 0..5000 {
+        let text = dice.text(&pieces, 16);
+        let lines = text.split(['\n', '\r']).count() as u64;
+        let all = read(dice.pick(&["a.csv", "a.json", "a.html"]), text.as_bytes());
+        assert!(
+            crate::items(&all)
+                .iter()
+                .all(|one| one.is_object() || one.as_u64() <= Some(lines)),
+            "{text:?}"
+        );
+    }
+}

@@ -1,0 +1,389 @@
+//! Queries, patterns and scores beside Lucene's own, and the ranking on Cranfield.
+
+use crate::{Dice, elastic, items, put_all, text};
+use holdfast_fixtures::{Engine, public, skip};
+use holdfast_search::{
+    fulltext::{
+        Definition,
+        lucene::{Case, Operator, Parser, Pattern, Syntax},
+    },
+    import::decode,
+};
+use serde_json::{Value, json};
+use std::{
+    fs,
+    io::Write,
+    process::{Command, Stdio},
+};
+
+/// The files of Debian's `liblucene8-java`.
+const JARS: [&str; 3] = ["core", "queryparser", "analyzers-common"];
+
+fn ask_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
+    let jars = JARS.map(|jar| {
+        format!("/usr/share/maven-repo/org/apache/lucene/lucene-{jar}/8.x/lucene-{jar}-8.x.jar")
+    });
+    if fs::metadata(&jars[0]).is_err() || Command::new("javac").arg("-version").output().is_err() {
+        skip("search: there is no Lucene, or no Java compiler");
+        return None;
+    }
+    let mut java = Command::new("java");
+    java.args([
+        "-XX:TieredStopAtLevel=1",
+        "-cp",
+        &jars.join(":"),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/search/Oracle.java"),
+    ]);
+    let mut java = java
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("it starts");
+    java.stdin
+        .take()?
+        .write_all(
+            requests
+                .map(|request| request + "\0")
+                .collect::<String>()
+                .as_bytes(),
+        )
+        .expect("it reads");
+    let output = java.wait_with_output().expect("it ends");
+    assert!(output.status.success());
+    Some(
+        String::from_utf8_lossy(&output.stdout)
+            .split_terminator('\0')
+            .map(str::to_owned)
+            .collect(),
+    )
+}
+
+/// Compares our answer to each request with Lucene's.
+fn compare(cases: Vec<(String, String)>) {
+    let Some(theirs) = ask_lucene(cases.iter().map(|(request, _)| request.clone())) else {
+        return;
+    };
+    let mut wrong: Vec<String> = cases
+        .iter()
+        .zip(&theirs)
+        .filter(|((_, ours), theirs)| ours != *theirs)
+        .map(|case| format!("{case:?}"))
+        .collect();
+    wrong.sort_by_key(String::len);
+    assert!(
+        wrong.is_empty(),
+        "{} differ (request, ours, Lucene's):\n{}",
+        wrong.len(),
+        wrong[..wrong.len().min(25)].join("\n")
+    );
+    assert!(theirs.iter().filter(|answer| *answer != "refused").count() > cases.len() / 3);
+}
+
+#[test]
+fn random_queries_print_as_lucene_prints_them() {
+    let words = "a,Bc,wi-fi,É,42,日本,it's,x.y, , , , , , a , b , AND , OR , NOT , -, +,f:,(a b),\"a B\",[a TO B},\"a\"~3";
+    let marks = r#"&&,||,|,!,-,+,(,),(,),",",*,?,~,~1,~0.6,~1.5,^2,^0.0001,^,:,*:*,[,],{,}, TO ,/,/A+/,\,\*,\ ,\u0041,\u12,1,."#;
+    let words: Vec<&str> = words.split(',').collect();
+    let all: Vec<&str> = marks
+        .split(',')
+        .chain(words.clone())
+        .chain(["\t", "\u{3000}"])
+        .collect();
+    let (mut dice, index) = (
+        Dice::new(),
+        Definition::new(&Value::Null, &Value::Null).expect("it is empty"),
+    );
+    let case = |number: usize| {
+        let (query, name) = (
+            dice.text(
+                if number.is_multiple_of(4) {
+                    &words
+                } else {
+                    &all
+                },
+                10,
+            ),
+            dice.pick(&["simple", "whitespace", "standard"]),
+        );
+        let (syntax, operator) = (
+            dice.pick(&[Syntax::Classic, Syntax::Classic, Syntax::Simple]),
+            dice.pick(&[Operator::Or, Operator::And]),
+        );
+        let (analyzer, leading_wildcards) = (
+            index.analyzer(&name.into()).expect("it is built in"),
+            dice.pick(&[true, false]),
+        );
+        let parsed = Parser {
+            syntax,
+            operator,
+            leading_wildcards,
+        }
+        .parse(&query, &|field, leaf| {
+            leaf.on(field.unwrap_or("field"), &*analyzer, operator)
+        });
+        let request =
+            format!("{syntax:?}\x01{name}\x01{operator:?}\x01{leading_wildcards}\x01{query}");
+        (
+            request,
+            parsed.map_or("refused".to_owned(), |parsed| {
+                parsed.query.canonical("field")
+            }),
+        )
+    };
+    // Lucene 9 has classes such as `\d`, and refuses other letters there. Debian has Lucene 8.
+    let may_have_class = |query: &str| {
+        query.split('/').skip(1).any(|rest| {
+            rest.split('\\')
+                .skip(1)
+                .any(|rest| rest.starts_with(char::is_alphabetic))
+        })
+    };
+    compare(
+        (0..)
+            .map(case)
+            .filter(|(request, _)| !may_have_class(request))
+            .take(100_000)
+            .collect(),
+    );
+}
+
+#[test]
+fn random_regular_expressions_match_as_in_lucene() {
+    let pieces: Vec<&str> = r#"a a b 1 é . . * * + ? | | & ~ ( ) (ab) (a|1) [a-b] [^a] [ ] {2} {1,2} {1,} @ "a." \. <1-12> <08-11> <0-9>"#.split(' ').collect();
+    let terms = [
+        "", "a", "b", "aa", "ab", "ba", "abab", "a1", "a.", "é", "aé", "0", "1", "01", "09", "11",
+        "12", "13", "011",
+    ];
+    let mut dice = Dice::new();
+    let case = |_| {
+        let text = dice.text(&pieces, 6);
+        let matching = |mut pattern: Pattern| {
+            format!(
+                "[{}]",
+                terms
+                    .into_iter()
+                    .filter(|term| pattern.matches(term))
+                    .collect::<Vec<_>>()
+                    .join(", ")
+            )
+        };
+        (
+            format!("match\x01{text}\x01{}", terms.join("\x01")),
+            Pattern::regexp(&text, Case::Exact).map_or("refused".to_owned(), matching),
+        )
+    };
+    compare((0..20_000).map(case).collect());
+}
+
+#[test]
+fn the_recorded_examples_print_as_in_lucene() {
+    let (Some(file), Some(node)) = (
+        public("lucene-queries/examples.json"),
+        Engine::start("search-parse"),
+    ) else {
+        return;
+    };
+    for example in items(
+        &fs::read_to_string(file)
+            .expect("a file")
+            .parse()
+            .expect("JSON"),
+    ) {
+        let [syntax, analyzer, operator, query] =
+            ["parser", "analyzer", "default_operator", "query"].map(|name| text(&example[name]));
+        let mut command = vec![
+            "search",
+            "parse",
+            "--syntax",
+            syntax,
+            "--analyzer",
+            analyzer,
+            "--operator",
+            operator,
+            query,
+        ];
+        command.extend((example["leading_wildcard"] == true).then_some("--leading-wildcards"));
+        match example["parsed"].as_str() {
+            Some(parsed) => assert_eq!(node.out(&command), format!("{parsed}\n")),
+            None => assert!(
+                matches!(node.refused(&command), (Some(1), told) if told.contains("at position"))
+            ),
+        }
+    }
+}
+
+/// Returns the documents, with title and text as one, and the questions.
+fn cranfield() -> Option<(Vec<String>, Vec<Value>)> {
+    let read = |name: &str| -> Option<Vec<Value>> {
+        let lines = decode(fs::read(public(&format!("cranfield/{name}"))?).expect("a file"))
+            .expect("gzip")?;
+        Some(
+            lines
+                .lines()
+                .map(|line| line.parse().expect("JSON"))
+                .collect(),
+        )
+    };
+    Some((
+        read("documents.jsonl.gz")?
+            .iter()
+            .map(|one| format!("{} {}", text(&one["title"]), text(&one["text"])))
+            .collect(),
+        read("queries.jsonl")?,
+    ))
+}
+
+#[test]
+fn scores_are_those_of_lucene_whatever_was_deleted() {
+    let (Some((documents, questions)), Some(node)) = (cranfield(), Engine::start("search-scores"))
+    else {
+        return;
+    };
+    let mut queries = Vec::new();
+    for question in &questions {
+        let words: Vec<&str> = text(&question["text"])
+            .split(|letter: char| !letter.is_alphabetic())
+            .filter(|word| !word.is_empty())
+            .collect();
+        let [a, b, c] = *words.last_chunk().expect("three words");
+        queries.extend([
+            words.join(" "),
+            format!("+{a} {b}^3 -{c}x of"),
+            format!("{b} AND {c} NOT flow"),
+            format!("\"{a} {b}\""),
+        ]);
+        queries.extend([
+            format!("\"{c} {b}\"~4"),
+            format!("\"the {c} of\"~9"),
+            format!("\"the {c} the\"~6"),
+            format!("{c:.3}* {b}"),
+            a.to_owned(),
+        ]);
+        queries.extend((c.len() > 5).then(|| format!("{c}~1")));
+    }
+    let added = documents.iter().map(|text| format!("add\x01{text}"));
+    let Some(answers) =
+        ask_lucene(added.chain(queries.iter().map(|query| format!("search\x01{query}"))))
+    else {
+        return;
+    };
+    put_all(
+        &node,
+        "cranfield",
+        (0..500).map(|id| (id, json!({"text": "the flow of the wing"}))),
+    );
+    for part in (0..).zip(&documents).collect::<Vec<_>>().chunks(600) {
+        put_all(
+            &node,
+            "cranfield",
+            part.iter().map(|(id, text)| (*id, json!({"text": text}))),
+        );
+        elastic(&node, "GET", "cranfield/_count", "");
+    }
+    let mut wrong = Vec::new();
+    for (query, answer) in queries.iter().zip(&answers[documents.len()..]) {
+        let (total, theirs): (u64, Vec<(u64, f64)>) = serde_json::from_str(answer).expect("hits");
+        let search = json!({"query": {"query_string": {"query": query, "default_field": "text"}}, "track_total_hits": true, "_source": false});
+        let ours = &elastic(&node, "POST", "cranfield/_search", search)["hits"];
+        let agrees = |(hit, (id, score)): (&Value, &(u64, f64))| {
+            text(&hit["_id"]).parse() == Ok(*id)
+                && (hit["_score"].as_f64().expect("a score") - score).abs() <= 1e-6 * score
+        };
+        if ours["total"]["value"] != total
+            || items(&ours["hits"])
+                .iter()
+                .zip(&theirs)
+                .filter(|pair| agrees(*pair))
+                .count()
+                != theirs.len()
+        {
+            wrong.push(format!("{query}: {answer}, and here {ours}"));
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "{} of {} differ:\n{}",
+        wrong.len(),
+        queries.len(),
+        wrong.join("\n")
+    );
+}
+
+/// Returns the average precision, nDCG@10 and P@10 of a ranking.
+fn measures(hits: &[Value], relevant: &[Value]) -> [f64; 3] {
+    let is_relevant =
+        |hit: &Value| relevant.contains(&text(&hit["_id"]).parse().expect("a number"));
+    let ranks: Vec<f64> = (1..)
+        .zip(hits)
+        .filter(|(_, hit)| is_relevant(hit))
+        .map(|(rank, _)| f64::from(rank))
+        .collect();
+    let (first, gain) = (
+        ranks.iter().copied().filter(|rank| *rank <= 10.0),
+        |rank: f64| 1.0 / (rank + 1.0).log2(),
+    );
+    [
+        (1..)
+            .zip(&ranks)
+            .map(|(found, rank)| f64::from(found) / rank)
+            .sum::<f64>()
+            / relevant.len() as f64,
+        first.clone().map(gain).sum::<f64>()
+            / (1..=10)
+                .take(relevant.len())
+                .map(f64::from)
+                .map(gain)
+                .sum::<f64>(),
+        first.count() as f64 / 10.0,
+    ]
+}
+
+#[test]
+fn cranfield_is_ranked_well() {
+    let (Some((documents, questions)), Some(node)) =
+        (cranfield(), Engine::start("search-cranfield"))
+    else {
+        return;
+    };
+    let mut missed = Vec::new();
+    for (analyzer, least) in [
+        // The collection's figures are for runs of letters and digits.
+        ("pattern", [0.2835, 0.3672, 0.2319]),
+        ("standard", [0.2835, 0.3672, 0.23]),
+        ("english", [0.315, 0.3672, 0.2319]),
+    ] {
+        elastic(
+            &node,
+            "PUT",
+            analyzer,
+            json!({"mappings": {"properties": {"text": {"type": "text", "analyzer": analyzer}}}}),
+        );
+        put_all(
+            &node,
+            analyzer,
+            (1..).zip(documents.iter().map(|text| json!({"text": text}))),
+        );
+        let rate = |question: &Value| {
+            let search = json!({"query": {"match": {"text": question["text"]}}, "size": 1000, "_source": false});
+            measures(
+                items(
+                    &elastic(&node, "POST", &format!("{analyzer}/_search"), search)["hits"]["hits"],
+                ),
+                items(&question["relevant"]),
+            )
+        };
+        let rated: Vec<[f64; 3]> = questions.iter().map(rate).collect();
+        let means = [0, 1, 2].map(|measure| {
+            (rated.iter().map(|one| one[measure]).sum::<f64>() / rated.len() as f64 * 1e4).round()
+                / 1e4
+        });
+        println!("{analyzer}: MAP, nDCG@10, P@10: {means:?}");
+        missed.extend(
+            means
+                .into_iter()
+                .zip(least)
+                .filter(|(mean, least)| mean < least),
+        );
+    }
+    assert_eq!(missed, []);
+}
