@@ -16,6 +16,8 @@ pub mod links;
 mod machine;
 pub mod raft_kv;
 mod record;
+#[cfg(feature = "search")]
+pub mod search;
 pub mod segments;
 pub mod web;
 mod zoo;
@@ -171,6 +173,8 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &flags::Flags,
     &groups::Groups,
     &ledger::Ledger,
+    #[cfg(feature = "search")]
+    &search::FullText,
     &links::BrokenLinks,
     &kademlia::Kademlia,
     &discovery::Discovery,

@@ -3,13 +3,13 @@
 mod links;
 
 use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo, clients};
+use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
 use holdfast_record::worker::BenchRow;
 use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 15] = [
+pub const BENCHES: [(&str, &str); 16] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -67,6 +67,10 @@ pub const BENCHES: [(&str, &str); 15] = [
         "feature flags: evaluations beside flagd's evaluator for Node.js, over HTTP beside a plain read, and 10,000 listeners",
     ),
     (
+        "search",
+        "full-text search: WordNet indexed and searched beside bare tantivy; the memory of a million documents",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -75,7 +79,7 @@ pub const BENCHES: [(&str, &str); 15] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags, search or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -146,6 +150,13 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         let options = ["--features", "rivals", "--release"];
         let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
         return Ok(vec![Worker::new(echo)]);
+    }
+    if name == "search" {
+        tools::provide(&[tools::WORDNET], output)?;
+        // As a release, in which the index and tantivy are optimised alike.
+        let wordnet = cargo::build_release(root, "holdfast-search-bench", "wordnet", output)?;
+        let engine = cargo::build_one(root, "engine", output)?;
+        return Ok(vec![Worker::new(wordnet).with_engine(engine)]);
     }
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],

@@ -60,6 +60,39 @@ pub fn build(
     built(&mut cargo, binaries, output)
 }
 
+/// The scenarios that need heavy crates, each with such a crate.
+pub const HEAVY: [(&str, &str); 1] = [("search", "tantivy")];
+
+/// True if the heavy crates have been compiled here. To leave them out would then only cost another build.
+pub fn has_heavy() -> bool {
+    let folder = std::env::current_exe().map(|xtask| xtask.with_file_name("deps"));
+    let files = folder
+        .and_then(std::fs::read_dir)
+        .into_iter()
+        .flatten()
+        .flatten();
+    let names: Vec<String> = files
+        .filter_map(|file| file.file_name().into_string().ok())
+        .filter(|name| name.ends_with(".rlib"))
+        .collect();
+    HEAVY.iter().all(|(_, library)| {
+        names
+            .iter()
+            .any(|name| name.starts_with(&format!("lib{library}-")))
+    })
+}
+
+/// Builds one binary without the heavy crates, and tells where it is.
+pub fn build_light(root: &Path, binary: &str, output: Output) -> Result<PathBuf, XtaskError> {
+    let mut cargo = command(root);
+    cargo
+        .arg("build")
+        .args(ENGINE)
+        .args(["--no-default-features", "--bin", binary]);
+    let mut built = built(&mut cargo, &[binary], output)?;
+    Ok(built.remove(binary).expect("built checks that it is there"))
+}
+
 /// Builds a package's binary as it ships, and tells where it is.
 pub fn build_release(
     root: &Path,

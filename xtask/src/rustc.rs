@@ -1,6 +1,6 @@
 //! Compiles tests without optimisation for `cargo xtask test`. The crates under test stay optimised.
 //!
-//! The largest test compiles in a sixth of the time. Tests of protocols and storage are small and compute much, and stay optimised, too.
+//! The largest test compiles in a sixth of the time. Tests of protocols and most of storage are small and compute much, and stay optimised, too.
 //!
 //! Cargo cannot be told so: its profiles are for packages, and a package's tests are in it. It runs whatever `RUSTC_WRAPPER` names in
 //! place of the compiler, and takes the results for those of the compiler.
@@ -17,7 +17,12 @@ const IS_COMPILER: &str = "HOLDFAST_XTASK_IS_RUSTC";
 const OPTIMISED: &str = "opt-level=3";
 const PLAIN: &str = "opt-level=0";
 /// Folders whose tests stay optimised, from the workspace's root.
-const COMPUTING: [&str; 2] = ["engine/protocols/", "engine/storage/"];
+const COMPUTING: [&str; 4] = [
+    "engine/protocols/",
+    "engine/storage/log/",
+    "engine/storage/segments/",
+    "engine/storage/sqlite/",
+];
 
 /// Sets this program as the compiler wrapper of a `cargo` command, unless the user has one already.
 pub fn set_up(cargo: &mut Command) -> Result<(), XtaskError> {

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 /// A program that some tests start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tool {
-    /// Its name in the search path.
+    /// Its name in the search path, or the whole path of one of its files.
     pub program: &'static str,
     /// The Debian package that has it.
     pub package: &'static str,
@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// Every such program.
-pub const TOOLS: [Tool; 3] = [
+pub const TOOLS: [Tool; 5] = [
     Tool {
         program: "curl",
         package: "curl",
@@ -32,7 +32,24 @@ pub const TOOLS: [Tool; 3] = [
         package: "hledger",
         needed_for: "exports of the ledger, checked by hledger",
     },
+    Tool {
+        program: "javac",
+        package: "default-jdk-headless",
+        needed_for: "running Lucene",
+    },
+    Tool {
+        program: "/usr/share/maven-repo/org/apache/lucene/lucene-core/8.x/lucene-core-8.x.jar",
+        package: "liblucene8-java",
+        needed_for: "queries and scores, compared with Lucene's",
+    },
 ];
+
+/// The text that the benchmark of search indexes.
+pub const WORDNET: Tool = Tool {
+    program: "/usr/share/wordnet/data.noun",
+    package: "wordnet-base",
+    needed_for: "the benchmark of search",
+};
 
 /// Looks for `tools` and installs what is missing, if this is root on a system with apt. Returns what is missing then.
 pub fn provide(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> {

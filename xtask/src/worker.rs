@@ -99,6 +99,7 @@ impl Job {
 pub struct Worker {
     program: PathBuf,
     patience: Duration,
+    engine: Option<PathBuf>,
 }
 
 impl Worker {
@@ -107,12 +108,21 @@ impl Worker {
         Worker {
             program,
             patience: Duration::from_secs(300),
+            engine: None,
         }
     }
 
     /// Changes how long one seed may take, in real time.
     pub fn with_patience(self, patience: Duration) -> Self {
         Worker { patience, ..self }
+    }
+
+    /// Tells a benchmark where the engine is.
+    pub fn with_engine(self, engine: PathBuf) -> Self {
+        Worker {
+            engine: Some(engine),
+            ..self
+        }
     }
 
     /// What there is to run.
@@ -129,6 +139,11 @@ impl Worker {
     pub fn ask<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, XtaskError> {
         let mut command = Command::new(&self.program);
         command.args(arguments);
+        command.envs(
+            self.engine
+                .iter()
+                .map(|engine| (holdfast_fixtures::ENGINE, engine)),
+        );
         let output = command
             .output()
             .map_err(XtaskError::io(format!("start {}", self.program.display())))?;

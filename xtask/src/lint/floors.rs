@@ -63,7 +63,8 @@ impl Room {
         match self {
             Host | Protocols | Record | Fixtures => &[],
             Fuzz => &[Protocols],
-            Http | Storage => &[Host, Protocols],
+            Http => &[Host, Protocols],
+            Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],
             Api => &[Host, Http, Protocols, Storage, Replication],
             Services => &[Host, Http, Protocols, Storage, Replication, Api],

@@ -83,6 +83,19 @@ fn minutes(text: &str) -> Result<f64, String> {
 }
 
 impl Arguments {
+    /// False for a first look, and for a scenario that does without heavy crates.
+    fn needs_heavy(&self) -> bool {
+        match &self.scenario {
+            Some(name) => cargo::HEAVY.iter().any(|(heavy, _)| heavy == name),
+            None => {
+                self.minutes.is_some()
+                    || self.seeds.is_some()
+                    || self.replay.is_some()
+                    || self.mutant.is_some()
+            }
+        }
+    }
+
     /// How long new seeds may begin; `None` when their number decides.
     fn time(&self) -> Option<Duration> {
         let nothing_said = self.scenario.is_none() && self.lane.is_none() && self.seeds.is_none();
@@ -120,7 +133,14 @@ pub struct Place {
 /// Builds the worker and runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let worker = Worker::new(cargo::build_one(root, "seeds", output)?);
+    let worker = Worker::new(if arguments.needs_heavy() || cargo::has_heavy() {
+        cargo::build_one(root, "seeds", output)?
+    } else {
+        for (scenario, library) in cargo::HEAVY.iter().filter(|_| arguments.scenario.is_none()) {
+            output.note(&format!("leaving out `{scenario}` until {library} is compiled: `cargo xtask simulate {scenario}` does that"));
+        }
+        cargo::build_light(root, "seeds", output)?
+    });
     let outcome = run_with(&worker, root, arguments)?;
     match output {
         Output::Json => println!("{}", crate::json(&outcome)),

@@ -1,0 +1,202 @@
+//! Indexes and searches WordNet with the engine's index and with bare tantivy, and prints what each took as JSON.
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "what is measured is real time; nothing here is simulated"
+)]
+
+#[path = "../../src/measure.rs"]
+#[allow(dead_code, reason = "other benchmarks use the rest")]
+mod measure;
+mod million;
+mod sides;
+
+use holdfast_fulltext::reading;
+use holdfast_host::{Disk, tokio_host};
+use holdfast_record::worker::BenchRow;
+use measure::{Result, beside, median, on_cpu};
+use sides::{Bare, Ours, Wanted};
+
+/// Rounds of each side, in turns.
+const ROUNDS: usize = 5;
+const RIVAL: &str = "tantivy";
+/// Each kind of query: its name, its number of words, what stands between them, and what around them.
+const KINDS: [(&str, usize, &str, &str); 5] = [
+    ("one word", 1, "", ""),
+    ("a OR b", 2, " ", ""),
+    ("five words with OR", 5, " ", ""),
+    ("a AND b", 2, " AND ", ""),
+    ("a phrase of two", 2, " ", "\""),
+];
+
+fn main() -> Result<()> {
+    let mut entries = Vec::new();
+    for kind in ["noun", "verb", "adj", "adv"] {
+        let text = std::fs::read_to_string(format!("/usr/share/wordnet/data.{kind}"))
+            .map_err(|error| format!("Debian's wordnet-base: {error}"))?;
+        entries.extend(
+            text.lines()
+                .filter(|line| !line.starts_with(' '))
+                .map(str::to_owned),
+        );
+    }
+    let (folder, runtime, all) = (
+        tempfile::tempdir()?,
+        tokio::runtime::Runtime::new()?,
+        entries.clone(),
+    );
+    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    let mut rows = runtime.block_on(host.blocking(move |disk| compare(disk, &all)))?;
+    rows.extend(million::rows(&entries)?);
+    println!("{}", serde_json::to_string(&rows)?);
+    Ok(())
+}
+
+/// The definition and the examples of an entry.
+fn gloss(entry: &str) -> &str {
+    entry
+        .split_once(" | ")
+        .map_or("", |(_, gloss)| gloss.trim())
+}
+
+/// Takes words as they follow each other in every 150th gloss, so that common words are asked for as often as they occur.
+fn queries(
+    entries: &[String],
+    (_, count, between, around): (&str, usize, &str, &str),
+) -> Vec<String> {
+    let query = |(number, entry): (usize, &String)| {
+        let words: Vec<&str> = gloss(entry).split(' ').collect();
+        let mut runs = words
+            .windows(count)
+            .filter(|run| {
+                run.iter().all(|word| {
+                    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase())
+                })
+            })
+            .cycle();
+        Some(format!(
+            "{around}{}{around}",
+            runs.nth(number % 7)?.join(between)
+        ))
+    };
+    entries
+        .iter()
+        .step_by(150)
+        .enumerate()
+        .filter_map(query)
+        .collect()
+}
+
+/// Runs both sides in turns. Each returns a count, on which they must nearly agree: their tokenizers differ a little.
+fn race(
+    name: &str,
+    amount: (f64, &str),
+    note: &str,
+    mut ours: impl FnMut() -> Result<u64>,
+    mut bare: impl FnMut() -> Result<u64>,
+) -> Result<BenchRow> {
+    let mut rates = (Vec::new(), Vec::new());
+    for _ in 0..ROUNDS {
+        let ((ours, our_time), (bare, bare_time)) = (on_cpu(&mut ours), on_cpu(&mut bare));
+        let (ours, bare) = (ours?, bare?);
+        if ours.abs_diff(bare) > bare / 10 {
+            return Err(format!("{name}: {ours} here, and {bare} with {RIVAL}").into());
+        }
+        rates.0.push(amount.0 / our_time);
+        rates.1.push(amount.0 / bare_time);
+    }
+    Ok(beside(
+        name,
+        median(rates.0),
+        amount.1,
+        (RIVAL, median(rates.1)),
+        note,
+    ))
+}
+
+fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
+    let documents: Vec<(usize, String)> = entries
+        .iter()
+        .map(|text| serde_json::json!({"text": text}).to_string())
+        .enumerate()
+        .collect();
+    let megabytes = entries.iter().map(String::len).sum::<usize>() as f64 / 1e6;
+    let note = format!(
+        "{} entries of WordNet, {megabytes:.1} MB, as JSON with ids, positions and stored text. Here each id is looked up, and parts are \
+         written with checksums, synced and merged. tantivy only adds, to one segment in memory",
+        entries.len()
+    );
+    let (mut ours, mut bare, mut round) = (None, None, 0);
+    let index_ours = || {
+        round += 1;
+        ours.insert(Ours::new(disk, &format!("round-{round}"))?)
+            .write(disk, &documents)
+    };
+    let mut rows = vec![race(
+        "indexing",
+        (megabytes, "MB/CPU s"),
+        &note,
+        index_ours,
+        || bare.insert(Bare::new()?).write(&documents),
+    )?];
+    let (mut ours, mut bare) = ours.zip(bare).ok_or("no round has run")?;
+    let all: Vec<String> = KINDS
+        .into_iter()
+        .flat_map(|kind| queries(entries, kind))
+        .collect();
+    for kind in KINDS {
+        rows.push(ask(
+            disk,
+            &format!("top 10, {}", kind.0),
+            (&ours, &bare),
+            &queries(entries, kind),
+            Wanted::Best,
+        )?);
+    }
+    rows.push(ask(
+        disk,
+        "top 10, all kinds",
+        (&ours, &bare),
+        &all,
+        Wanted::Best,
+    )?);
+    rows.push(ask(
+        disk,
+        "top 10 and count, all kinds",
+        (&ours, &bare),
+        &all,
+        Wanted::Counted,
+    )?);
+    let tenth: Vec<_> = documents.into_iter().step_by(10).collect();
+    ours.write(disk, &tenth).and(bare.write(&tenth))?;
+    rows.push(ask(
+        disk,
+        "top 10, all kinds, a tenth replaced",
+        (&ours, &bare),
+        &all,
+        Wanted::Best,
+    )?);
+    Ok(rows)
+}
+
+fn ask(
+    disk: &mut dyn Disk,
+    name: &str,
+    (ours, bare): (&Ours, &Bare),
+    queries: &[String],
+    wanted: Wanted,
+) -> Result<BenchRow> {
+    let ask_ours = || {
+        reading(disk, || {
+            queries.iter().map(|query| ours.ask(query, wanted)).sum()
+        })
+    };
+    let note = "from the text of a query to the places of its hits, each side with its own parser; the cache is warm";
+    race(
+        name,
+        (queries.len() as f64, "queries/CPU s"),
+        note,
+        ask_ours,
+        || queries.iter().map(|query| bare.ask(query, wanted)).sum(),
+    )
+}

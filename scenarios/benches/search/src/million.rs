@@ -1,0 +1,80 @@
+//! The memory of a whole node that indexes and searches a million documents.
+
+use crate::{
+    KINDS, gloss,
+    measure::{Result, alone},
+    queries,
+};
+use holdfast_fixtures::Engine;
+use holdfast_record::worker::BenchRow;
+use serde_json::{Value, json};
+use std::{
+    fs,
+    io::{BufWriter, Write},
+    time::Instant,
+};
+
+const DOCUMENTS: usize = 1_000_000;
+
+pub fn rows(entries: &[String]) -> Result<Vec<BenchRow>> {
+    let Some(node) = Engine::start("search-million") else {
+        return Ok(Vec::new());
+    };
+    let file = node.folder().join("million.jsonl");
+    let mut lines = BufWriter::new(fs::File::create(&file)?);
+    for id in 0..DOCUMENTS {
+        let entry = |turn: usize| {
+            entries[(id * 9 + turn).wrapping_mul(0x9e37_79b9_7f4a_7c15) % entries.len()].as_str()
+        };
+        let (word, text) = (
+            |place| entry(0).split(' ').nth(place),
+            (1..9).map(entry).map(gloss).collect::<Vec<_>>().join(". "),
+        );
+        writeln!(
+            lines,
+            "{}",
+            json!({"id": id, "title": word(4), "kind": word(1), "year": 1900 + id % 120, "text": text})
+        )?;
+    }
+    lines.flush()?;
+    let began = Instant::now();
+    let indexed: Value = node
+        .out(&[
+            "search",
+            "index",
+            "words",
+            &file.to_string_lossy(),
+            "--json",
+        ])
+        .parse()?;
+    let (seconds, asked) = (
+        began.elapsed().as_secs_f64(),
+        KINDS
+            .into_iter()
+            .flat_map(|kind| queries(entries, kind))
+            .step_by(8),
+    );
+    let count = asked
+        .map(|query| node.out(&["search", "query", "words", &query, "--facets", "kind"]))
+        .filter(|told| !told.starts_with('0'))
+        .count();
+    let status = fs::read_to_string(format!("/proc/{}/status", node.process()))?;
+    let kilobytes: f64 = status
+        .split("VmHWM:")
+        .nth(1)
+        .and_then(|rest| rest.split_whitespace().next())
+        .ok_or("no peak is told")?
+        .parse()?;
+    let note = format!(
+        "the peak of a development build with default settings: {} documents of eight glosses and four other fields, {} MB of JSON, indexed \
+         in {seconds:.0} s by `engine search index`; then {count} searches with highlights and a facet",
+        indexed["created"],
+        fs::metadata(&file)?.len() / 1_000_000,
+    );
+    Ok(vec![alone(
+        "a node with a million documents",
+        kilobytes * 1024.0 / 1e6,
+        "MB resident",
+        &note,
+    )])
+}

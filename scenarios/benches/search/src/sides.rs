@@ -1,0 +1,141 @@
+//! The engine's index and bare tantivy, behind the same two calls.
+
+use crate::measure::Result;
+use holdfast_fulltext::{
+    Absent, Action, Asking, Command, Page, Search, Store, StoreOptions, View, Write, lucene::Syntax,
+};
+use holdfast_host::Disk;
+use std::sync::Arc;
+use tantivy::{
+    Index, Searcher, TantivyDocument, Term,
+    collector::{Count, TopDocs},
+    query::QueryParser,
+    schema::{STORED, STRING, Schema, TEXT},
+};
+
+const INDEX: &str = "words";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Wanted {
+    /// The ten best hits.
+    Best,
+    /// Those, and the number of all matches.
+    Counted,
+}
+
+pub struct Ours {
+    store: Store,
+    views: Vec<Arc<View>>,
+}
+
+impl Ours {
+    pub fn new(disk: &mut dyn Disk, folder: &str) -> Result<Ours> {
+        let mut store = Store::open(disk, StoreOptions::new(folder.into(), 1))?;
+        store.apply(
+            disk,
+            1,
+            0,
+            &Command::Create(
+                INDEX.into(),
+                r#"{"mappings":{"properties":{"text":{"type":"text"}}}}"#.into(),
+            ),
+        )?;
+        Ok(Ours {
+            store,
+            views: Vec::new(),
+        })
+    }
+
+    /// Returns the number of documents afterwards.
+    pub fn write(&mut self, disk: &mut dyn Disk, documents: &[(usize, String)]) -> Result<u64> {
+        let write = |(id, json): &(usize, String)| Write {
+            index: INDEX.into(),
+            id: Some(id.to_string()),
+            action: Action::Put(json.clone()),
+            if_version: None,
+        };
+        for batch in documents.chunks(1000) {
+            self.store.apply(
+                disk,
+                self.store.applied() + 1,
+                0,
+                &Command::Write(batch.iter().map(write).collect()),
+            )?;
+        }
+        self.store.save(disk)?;
+        while let Some(merged) = self.store.begin_merge(disk)?.map(|merge| merge.run(disk)) {
+            self.store.finish_merge(disk, merged)?;
+        }
+        self.views = self.store.views(disk, INDEX, Absent::Refused)?;
+        Ok(self.store.describe(INDEX, Absent::Refused)?[0].documents)
+    }
+
+    /// Returns the number of hits or of matches.
+    pub fn ask(&self, text: &str, wanted: Wanted) -> Result<u64> {
+        let query = Asking::new(&self.views[0].definition, 0)
+            .parse(Syntax::Classic, text)?
+            .query;
+        let counted = if wanted == Wanted::Counted {
+            u64::MAX
+        } else {
+            0
+        };
+        let found = Search(&self.views).top(
+            &[query],
+            &Page {
+                size: 10,
+                counted,
+                ..Page::default()
+            },
+        )?;
+        Ok(found.total.max(found.hits.len() as u64))
+    }
+}
+
+pub struct Bare {
+    searcher: Searcher,
+    parser: QueryParser,
+}
+
+impl Bare {
+    pub fn new() -> Result<Bare> {
+        let mut schema = Schema::builder();
+        schema.add_text_field("id", STRING | STORED);
+        let text = schema.add_text_field("text", TEXT | STORED);
+        let index = Index::create_in_ram(schema.build());
+        Ok(Bare {
+            parser: QueryParser::for_index(&index, vec![text]),
+            searcher: index.reader()?.searcher(),
+        })
+    }
+
+    pub fn write(&mut self, documents: &[(usize, String)]) -> Result<u64> {
+        let (index, schema) = (self.searcher.index(), self.searcher.schema());
+        let (mut writer, field) = (
+            index.writer_with_num_threads(1, 500 << 20)?,
+            schema.get_field("id")?,
+        );
+        for (id, json) in documents {
+            if self.searcher.num_docs() > 0 {
+                writer.delete_term(Term::from_field_text(field, &id.to_string()));
+            }
+            let mut document = TantivyDocument::parse_json(schema, json)?;
+            document.add_text(field, id.to_string());
+            writer.add_document(document)?;
+        }
+        writer.commit()?;
+        self.searcher = index.reader()?.searcher();
+        Ok(self.searcher.num_docs())
+    }
+
+    pub fn ask(&self, text: &str, wanted: Wanted) -> Result<u64> {
+        let (query, best) = (
+            self.parser.parse_query(text)?,
+            TopDocs::with_limit(10).order_by_score(),
+        );
+        Ok(match wanted {
+            Wanted::Best => self.searcher.search(&query, &best)?.len(),
+            Wanted::Counted => self.searcher.search(&query, &(best, Count))?.1,
+        } as u64)
+    }
+}

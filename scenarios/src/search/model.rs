@@ -1,0 +1,339 @@
+//! Documents, questions, and the answers of a scan. It shares no code with the index.
+
+use holdfast_sim::draw::Draws;
+use serde_json::json;
+use std::{collections::BTreeMap, fmt};
+
+/// The first are the commonest.
+const WORDS: [&str; 12] = [
+    "sea", "sand", "salt", "wind", "wave", "kelp", "reef", "tide", "törn", "shell", "wreck",
+    "whale",
+];
+/// The last field is rare, so that it is younger than some parts.
+const FIELDS: [&str; 3] = ["text", "title", "remark"];
+const TAGS: [&str; 4] = ["blue", "green", "grey", "red"];
+
+/// The definition of the index. Its last field is added by the first document that has it.
+pub(super) fn definition(history: &str) -> String {
+    let fields = json!({"text": {"type": "text"}, "title": {"type": "text"}, "tag": {"type": "keyword"}, "size": {"type": "long"}});
+    json!({"settings": {"history": history}, "mappings": {"properties": fields}}).to_string()
+}
+
+fn word(draws: &mut Draws) -> &'static str {
+    WORDS[(draws.unit().powi(2) * WORDS.len() as f64) as usize]
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Note {
+    /// The values of each field. A field has at most 40 words, above which BM25 rounds lengths.
+    texts: [Vec<Vec<&'static str>>; 3],
+    tag: Option<&'static str>,
+    pub size: Option<u64>,
+}
+
+impl Note {
+    pub fn draw(draws: &mut Draws) -> Note {
+        let counts = [
+            draws.range(1, 3),
+            draws.range(0, 2),
+            draws.chance(0.03).into(),
+        ];
+        Note {
+            texts: counts.map(|count| {
+                (0..count)
+                    .map(|_| (0..draws.magnitude(1, 20)).map(|_| word(draws)).collect())
+                    .collect()
+            }),
+            tag: draws.chance(0.8).then(|| *draws.pick(&TAGS)),
+            size: draws.chance(0.8).then(|| draws.range(0, 20)),
+        }
+    }
+
+    pub fn json(&self) -> String {
+        let mut note = json!({"tag": self.tag, "size": self.size});
+        for (field, values) in FIELDS.iter().zip(&self.texts) {
+            note[field] = values.iter().map(|words| words.join(" ")).collect();
+        }
+        note.to_string()
+    }
+
+    fn words(&self, field: usize) -> impl Iterator<Item = &'static str> {
+        self.texts[field].iter().flatten().copied()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Question {
+    All,
+    /// One word, or a phrase, in a field.
+    Words(usize, Vec<&'static str>),
+    Prefix(&'static str),
+    Tag(&'static str),
+    Sizes(u64, u64),
+    /// Clauses with `+`, `-` or no sign, and a boost.
+    Group(Vec<(&'static str, Question)>, u64),
+}
+
+impl Question {
+    /// Draws a question about the first so many fields.
+    pub fn draw(draws: &mut Draws, fields: u64, depth: u32) -> Question {
+        let field = if draws.chance(0.7) {
+            0
+        } else {
+            draws.range(0, fields) as usize
+        };
+        match draws.range(0, 16 + 8 * u64::from(depth)) {
+            0..9 => Question::Words(field, vec![word(draws)]),
+            9..12 => Question::Words(field, (0..draws.range(2, 4)).map(|_| word(draws)).collect()),
+            12 => Question::Prefix(draws.pick::<&str>(&["s", "sa", "w", "tö"])),
+            13 => Question::Tag(draws.pick::<&str>(&TAGS)),
+            14 => Question::Sizes(draws.range(0, 15), draws.range(5, 25)),
+            15 => Question::All,
+            _ => {
+                let clauses = (0..draws.range(1, 5)).map(|_| {
+                    (
+                        *draws.pick(&["", "", "", "", "+", "-"]),
+                        Question::draw(draws, fields, depth - 1),
+                    )
+                });
+                Question::Group(clauses.collect(), draws.range(1, 4))
+            }
+        }
+    }
+
+    /// The score of each note that matches.
+    fn scores(&self, notes: &[&Note]) -> Vec<Option<f64>> {
+        let count =
+            |has: &dyn Fn(&Note) -> bool| notes.iter().filter(|note| has(note)).count() as f64;
+        let idf = |with: f64, all: f64| (1.0 + (all - with + 0.5) / (with + 0.5)).ln();
+        let constant = |score, has: &dyn Fn(&Note) -> bool| {
+            notes
+                .iter()
+                .map(|note| has(note).then_some(score))
+                .collect()
+        };
+        match self {
+            Question::All => constant(1.0, &|_| true),
+            Question::Prefix(prefix) => constant(1.0, &|note| {
+                note.words(0).any(|word| word.starts_with(prefix))
+            }),
+            Question::Sizes(from, to) => constant(1.0, &|note| {
+                note.size.is_some_and(|size| (*from..*to).contains(&size))
+            }),
+            Question::Tag(tag) => {
+                let has = |note: &Note| note.tag == Some(tag);
+                constant(
+                    idf(count(&has), count(&|note| note.tag.is_some())) / 2.2,
+                    &has,
+                )
+            }
+            Question::Words(field, words) => {
+                let all = count(&|note| !note.texts[*field].is_empty());
+                let average = notes.iter().flat_map(|note| note.words(*field)).count() as f64 / all;
+                let weight: f64 = words
+                    .iter()
+                    .map(|word| {
+                        idf(
+                            count(&|note| note.words(*field).any(|one| one == *word)),
+                            all,
+                        )
+                    })
+                    .sum();
+                let score = |note: &&Note| {
+                    let times = note.texts[*field]
+                        .iter()
+                        .flat_map(|value| value.windows(words.len()))
+                        .filter(|run| run == words)
+                        .count() as f64;
+                    (times > 0.0).then(|| {
+                        weight * times
+                            / (times
+                                + 1.2 * (0.25 + 0.75 * note.words(*field).count() as f64 / average))
+                    })
+                };
+                notes.iter().map(score).collect()
+            }
+            Question::Group(clauses, boost) => {
+                let scored: Vec<_> = clauses
+                    .iter()
+                    .map(|(sign, question)| (*sign, question.scores(notes)))
+                    .collect();
+                let score = |note: usize| {
+                    let each = || scored.iter().map(|(sign, scores)| (*sign, scores[note]));
+                    let is_allowed =
+                        each().all(|clause| !matches!(clause, ("+", None) | ("-", Some(_))));
+                    let is_wanted = each().any(|(_, score)| score.is_some())
+                        || each().all(|(sign, _)| sign == "-");
+                    (is_allowed && is_wanted)
+                        .then(|| each().filter_map(|(_, score)| score).sum::<f64>() * *boost as f64)
+                };
+                (0..notes.len()).map(score).collect()
+            }
+        }
+    }
+}
+
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Question::All => write!(f, "*:*"),
+            Question::Words(field, words) => {
+                write!(f, "{}:\"{}\"", FIELDS[*field], words.join(" "))
+            }
+            Question::Prefix(prefix) => write!(f, "text:{prefix}*"),
+            Question::Tag(tag) => write!(f, "tag:{tag}"),
+            Question::Sizes(from, to) => write!(f, "size:[{from} TO {to}}}"),
+            Question::Group(clauses, boost) => {
+                let clauses: Vec<String> = clauses
+                    .iter()
+                    .map(|(sign, question)| format!("{sign}{question}"))
+                    .collect();
+                write!(f, "({})^{boost}", clauses.join(" "))
+            }
+        }
+    }
+}
+
+/// The orders that are asked for, as the REST interface names them.
+pub(super) const ORDERS: [&str; 5] = ["_score", "_score", "_doc", "tag,size:desc", "size:desc,tag"];
+
+/// The pages that somebody has got for a question.
+#[derive(Clone, Debug)]
+pub(super) struct Told {
+    pub question: Question,
+    pub order: &'static str,
+    pub version: u64,
+    pub total: u64,
+    /// The id, the score and the JSON of each hit.
+    pub hits: Vec<(String, f32, String)>,
+    /// The number of matches with each tag.
+    pub tags: BTreeMap<String, u64>,
+    /// True after the last page.
+    pub is_whole: bool,
+}
+
+impl Told {
+    pub fn new(question: Question, order: &'static str) -> Told {
+        Told {
+            question,
+            order,
+            version: 0,
+            total: 0,
+            hits: Vec::new(),
+            tags: BTreeMap::new(),
+            is_whole: false,
+        }
+    }
+}
+
+/// The id and the new content of a document.
+pub(super) type Change = (String, Option<Note>);
+
+/// The change that made each version, from version 1 on.
+#[derive(Default)]
+pub(super) struct History(pub Vec<Change>);
+
+impl History {
+    pub fn newest(&self) -> u64 {
+        self.0.len() as u64
+    }
+
+    pub fn get(&self, id: &str) -> Option<&Note> {
+        self.0.iter().rfind(|(known, _)| known == id)?.1.as_ref()
+    }
+
+    /// The documents of a version, in the order in which they were written.
+    fn at(&self, version: u64) -> (Vec<&str>, Vec<&Note>) {
+        let changes = self.0.iter().take(version as usize).enumerate();
+        let mut last = BTreeMap::new();
+        last.extend(changes.clone().map(|(place, (id, _))| (id, place)));
+        changes
+            .filter(|(place, (id, _))| last[id] == *place)
+            .filter_map(|(_, (id, note))| Some((id.as_str(), note.as_ref()?)))
+            .unzip()
+    }
+
+    /// Compares an answer with a scan.
+    pub fn judge(&self, told: &Told) -> Result<(), String> {
+        let wrong = |what: String| {
+            Err(format!(
+                "{} by {} in version {}: {what}",
+                told.question, told.order, told.version
+            ))
+        };
+        let (ids, notes) = self.at(told.version);
+        let mut matches: Vec<(usize, f64)> = (0..)
+            .zip(told.question.scores(&notes))
+            .filter_map(|(place, score)| Some((place, score?)))
+            .collect();
+        let mut tags = BTreeMap::new();
+        for tag in matches.iter().filter_map(|(place, _)| notes[*place].tag) {
+            *tags.entry(tag.to_owned()).or_default() += 1;
+        }
+        if told.total != matches.len() as u64 || told.tags != tags {
+            return wrong(format!(
+                "{} matches with {:?} are told, and there are {} with {tags:?}",
+                told.total,
+                told.tags,
+                matches.len()
+            ));
+        }
+        for (id, score, json) in &told.hits {
+            match matches
+                .iter_mut()
+                .find(|(place, _)| ids[*place] == id && notes[*place].json() == *json)
+            {
+                // From here on the rounded score counts, which decides near ties.
+                Some((_, exact)) if (*exact - f64::from(*score)).abs() <= 1e-5 * *exact => {
+                    *exact = (*score).into()
+                }
+                Some((_, exact)) => {
+                    return wrong(format!(
+                        "{id} has the score {score}, and should have {exact}"
+                    ));
+                }
+                None => {
+                    return wrong(format!(
+                        "{id} is found as {json}, which is no match in this version"
+                    ));
+                }
+            }
+        }
+        // A match on a later page may be better by as much as rounding explains.
+        for (_, score) in matches
+            .iter_mut()
+            .filter(|(place, _)| told.hits.iter().all(|(id, ..)| id != ids[*place]))
+        {
+            *score *= 1.0 - 3e-5;
+        }
+        let (tag, size) = (
+            |place: usize| (notes[place].tag.is_none(), notes[place].tag),
+            |place: usize| std::cmp::Reverse(notes[place].size),
+        );
+        match told.order {
+            "_score" => {
+                matches.sort_by(|(_, one), (_, other)| (other + 0.0).total_cmp(&(one + 0.0)))
+            }
+            "tag,size:desc" => matches.sort_by_key(|(place, _)| (tag(*place), size(*place))),
+            "size:desc,tag" => matches.sort_by_key(|(place, _)| (size(*place), tag(*place))),
+            _ => {}
+        }
+        let wanted: Vec<&str> = matches
+            .iter()
+            .map(|(place, _)| ids[*place])
+            .take(if told.is_whole {
+                usize::MAX
+            } else {
+                told.hits.len()
+            })
+            .collect();
+        let found: Vec<&str> = told.hits.iter().map(|(id, ..)| id.as_str()).collect();
+        if found == wanted {
+            Ok(())
+        } else {
+            wrong(format!(
+                "the pages have {found:?}, and should have {wanted:?}"
+            ))
+        }
+    }
+}

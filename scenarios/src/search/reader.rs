@@ -1,0 +1,81 @@
+//! Pages through an answer in the fast lane, while everything else goes on.
+
+use super::model::Told;
+use holdfast_search::fulltext::{
+    Asking, By, Error, Key, Mismatch, Missing, Page, Search, Sort, View, lucene::Syntax,
+};
+use std::{slice::from_ref, sync::Arc};
+
+pub(super) struct Reader {
+    pub told: Told,
+    /// The pin that keeps its version, if there is one.
+    pub pin: Option<u64>,
+    /// The view of the last page. It is lost with the process.
+    pub view: Option<Arc<View>>,
+    pub after: Vec<Key>,
+}
+
+impl Reader {
+    pub fn turn_page(&mut self, view: Arc<View>, size: usize) -> Result<(), Error> {
+        let asking = Asking {
+            mismatch: Mismatch::FieldsForgiven,
+            ..Asking::new(&view.definition, 0)
+        };
+        let query = asking
+            .parse(Syntax::Classic, &self.told.question.to_string())
+            .map_err(|error| error.to_string())?
+            .query;
+        let sort = self.told.order.split(',').map(|level| match level {
+            "_score" => Sort {
+                by: By::Score,
+                is_descending: true,
+            },
+            "_doc" => Sort {
+                by: By::Written,
+                is_descending: false,
+            },
+            "tag" => Sort {
+                by: By::Least("tag".into(), Missing::Last),
+                is_descending: false,
+            },
+            _ => Sort {
+                by: By::Greatest("size".into(), Missing::Last),
+                is_descending: true,
+            },
+        });
+        // Both ways to count: beside the search for the best, and within it.
+        let counted = if size.is_multiple_of(3) {
+            1 << 20
+        } else {
+            u64::MAX
+        };
+        let (search, page) = (
+            Search(from_ref(&view)),
+            Page {
+                size,
+                sort: sort.collect(),
+                after: self.after.clone(),
+                counted,
+                ..Page::default()
+            },
+        );
+        let found = search.top(from_ref(&query), &page)?;
+        let tags = search
+            .groups("tag", &search.matches(from_ref(&query))?)?
+            .into_iter()
+            .filter(|(tag, _)| *tag != Key::Missing);
+        self.told.tags = tags
+            .map(|(tag, documents)| (tag.to_string(), documents.len() as u64))
+            .collect();
+        (self.told.total, self.told.is_whole) = (found.total, found.hits.len() < size);
+        for hit in found.hits {
+            let document = search.document(hit.address)?;
+            self.told
+                .hits
+                .push((document.id, hit.score, document.source));
+            self.after = hit.keys;
+        }
+        self.view = Some(view);
+        Ok(())
+    }
+}
