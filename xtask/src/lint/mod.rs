@@ -85,6 +85,16 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let mut checks = vec![vec!["fmt", "--all", "--check"]];
     if !arguments.quick {
         checks.extend([&cargo::ENGINE[..], &cargo::TOOLS, &cargo::REPORTS].map(clippy));
+        // Nothing else checks the build of the first `cargo xtask simulate`.
+        let light = [
+            "--no-default-features",
+            "--bin",
+            "seeds",
+            "--",
+            "-D",
+            "warnings",
+        ];
+        checks.push([&["clippy"], &cargo::ENGINE[..], &light].concat());
     }
     let mut results = Vec::new();
     for check in checks {

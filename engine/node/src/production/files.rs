@@ -49,3 +49,8 @@ pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
 pub fn create_output(name: &str) -> io::Result<impl Write + Send + use<>> {
     File::create(name).map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))
 }
+
+/// Returns the one path of a file, unless it is a pipe or a device.
+pub fn real_path(path: &Path) -> Option<PathBuf> {
+    path.canonicalize().ok().filter(|path| path.is_file())
+}

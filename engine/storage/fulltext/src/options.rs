@@ -193,7 +193,7 @@ pub fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-/// Ends a message about an unknown name: with the most similar known one, or with a list of them.
+/// Ends a message about an unknown name: with the most similar known one, or with a list if they are few.
 pub fn instead(name: &str, known: &[&str]) -> String {
     let name = excerpt(name).to_lowercase();
     let closest = known
@@ -209,8 +209,11 @@ pub fn instead(name: &str, known: &[&str]) -> String {
             let mut known = known.to_vec();
             known.sort_unstable();
             known.dedup();
-            known.truncate(60);
-            format!("; known: {}", known.join(", "))
+            if known.len() > 50 {
+                String::new()
+            } else {
+                format!("; known: {}", known.join(", "))
+            }
         }
     }
 }

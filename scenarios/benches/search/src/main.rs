@@ -176,6 +176,7 @@ fn compare(disk: &mut dyn Disk, entries: &[String]) -> Result<Vec<BenchRow>> {
         &all,
         Wanted::Best,
     )?);
+    rows[1].note = "all queries go from their text to the places of their hits, each side with its own parser, and caches are warm".into();
     Ok(rows)
 }
 
@@ -191,11 +192,11 @@ fn ask(
             queries.iter().map(|query| ours.ask(query, wanted)).sum()
         })
     };
-    let note = "from the text of a query to the places of its hits, each side with its own parser; the cache is warm";
+
     race(
         name,
         (queries.len() as f64, "queries/CPU s"),
-        note,
+        "",
         ask_ours,
         || queries.iter().map(|query| bare.ask(query, wanted)).sum(),
     )

@@ -3,7 +3,7 @@
 use super::{PATIENCE, progress};
 use crate::{
     cli::{Connection, Failure, print_json},
-    production::files::{files_within, read_input},
+    production::files::{files_within, read_input, real_path},
 };
 use clap::Args;
 use holdfast_api::{ProblemKind, Typed, percent_encode};
@@ -14,11 +14,11 @@ use holdfast_search::{
         Create, CreateRequest, IndexReply, IndexRequest, Put, Show, Writes, WritesReply,
         WritesRequest,
     },
-    import::{Format, MAX_FILE_BYTES, decode},
+    import::{Format, Known, MAX_FILE_BYTES, decode},
 };
 use http::Method;
 use indicatif::ProgressBar;
-use serde_json::{json, value::RawValue};
+use serde_json::{Value, json, value::RawValue};
 use std::{
     collections::BTreeMap,
     io::{self, Write},
@@ -50,14 +50,19 @@ pub struct Index {
     /// The format of all files [default: by their names]
     #[arg(long, value_parser = ["csv", "json", "jsonl", "text"])]
     format: Option<String>,
+    /// The type of a field, in place of a guess: text, keyword, long, double, date or boolean
+    #[arg(long = "type", value_name = "FIELD=TYPE")]
+    types: Vec<String>,
+    /// The order of day and month in dates such as 1/2/2027 [default: the one that fits all dates]
+    #[arg(long, value_parser = ["dmy", "mdy"])]
+    dates: Option<String>,
 }
 
 /// An import under way.
 struct Import<'a> {
     asked: &'a Index,
     client: Client,
-    /// The types of the fields that the index has.
-    fields: BTreeMap<String, String>,
+    known: Known,
     /// Documents to send, each with its file and line.
     batch: Vec<(Put, String)>,
     bytes: usize,
@@ -77,12 +82,16 @@ impl Index {
             );
         }
         let client = connection.client_for(host, Some(PATIENCE)).await?;
-        let fields = self.open(&client).await?.fields;
+        let known = Known {
+            index: self.index.clone(),
+            fields: self.open(&client).await?.fields,
+            is_day_first: self.dates.as_ref().map(|order| order == "dmy"),
+        };
         let (written, progress) = (WritesReply::default(), progress());
         let mut import = Import {
             asked: &self,
             client,
-            fields,
+            known,
             batch: Vec::new(),
             bytes: 0,
             written,
@@ -90,6 +99,17 @@ impl Index {
             skipped: 0,
             progress,
         };
+        let types = self
+            .types
+            .iter()
+            .map(|given| given.rsplit_once('=').unwrap_or((given, "")));
+        import
+            .define(
+                types
+                    .map(|(name, kind)| (name.to_owned(), json!({"type": kind})))
+                    .collect(),
+            )
+            .await?;
         for file in files {
             import.add_file(&file).await?;
         }
@@ -164,31 +184,22 @@ impl Import<'_> {
 
     async fn add_text(&mut self, name: &str, text: &str) -> Result<(), Failure> {
         let format = self.asked.format(name, text);
-        let mut read = format.read(name, text, &self.fields);
+        let mut read = format.read(name, text, &self.known);
         if !read.mappings.is_empty() && self.learn_fields().await? {
-            read = format.read(name, text, &self.fields);
+            read = format.read(name, text, &self.known);
         }
-        if !read.mappings.is_empty() {
-            let target = format!(
-                "/elasticsearch/{}/_mapping",
-                percent_encode(self.asked.index.as_bytes())
-            );
-            self.client
-                .send(
-                    &Call::new(Method::PUT, target, Effect::Read)
-                        .json(&json!({"properties": read.mappings})),
-                )
-                .await?;
-            self.learn_fields().await?;
-        }
+        self.define(read.mappings).await?;
         read.doubts
             .iter()
             .for_each(|doubt| self.progress.suspend(|| eprintln!("{name}: {doubt}")));
-        // Otherwise the lines of one input would replace those of the last.
-        let origin = if name == "-" {
-            format!("input-{:08x}", crc32c::crc32c(text.as_bytes()))
-        } else {
-            name.to_owned()
+        // One file has the same ids by any path, and two files of one name have different ones. A pipe is known by its content.
+        let origin = match real_path(name.as_ref()) {
+            Some(path) => format!(
+                "{}-{:08x}",
+                path.file_name().unwrap_or_default().display(),
+                crc32c::crc32c(path.as_os_str().as_encoded_bytes())
+            ),
+            None => format!("input-{:08x}", crc32c::crc32c(text.as_bytes())),
         };
         for record in read.records {
             let place = format!("{name}, line {}", record.line);
@@ -209,14 +220,31 @@ impl Import<'_> {
         Ok(())
     }
 
+    async fn define(&mut self, mappings: BTreeMap<String, Value>) -> Result<(), Failure> {
+        if !mappings.is_empty() {
+            let target = format!(
+                "/elasticsearch/{}/_mapping",
+                percent_encode(self.asked.index.as_bytes())
+            );
+            self.client
+                .send(
+                    &Call::new(Method::PUT, target, Effect::Read)
+                        .json(&json!({"properties": mappings})),
+                )
+                .await?;
+            self.learn_fields().await?;
+        }
+        Ok(())
+    }
+
     /// Asks for the fields, with those that waiting documents add. Returns true if there are new ones.
     async fn learn_fields(&mut self) -> Result<bool, Failure> {
         self.send().await?;
         let known = std::mem::replace(
-            &mut self.fields,
+            &mut self.known.fields,
             self.asked.show(&self.client).await?.fields,
         );
-        Ok(known != self.fields)
+        Ok(known != self.known.fields)
     }
 
     async fn add(&mut self, put: Put, place: String) -> Result<(), Failure> {
@@ -304,7 +332,7 @@ impl Import<'_> {
         match self.refused {
             0 => Ok(()),
             refused => Err(Failure::Incomplete(format!(
-                "{refused} refused; all others were indexed"
+                "{refused} refused, as told above"
             ))),
         }
     }

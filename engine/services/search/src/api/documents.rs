@@ -6,7 +6,7 @@ use holdfast_api::{
     Asked, Carrying, Problem, ProblemKind, Typed,
     table::{Operation, Reply},
 };
-use holdfast_fulltext::{Action, Effect, Write};
+use holdfast_fulltext::{Action, Effect, Write, options::text_of};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,12 @@ use serde_json::{Map, Value, value::RawValue};
 
 pub(super) fn raw(source: String) -> Box<RawValue> {
     RawValue::from_string(source).expect("it was checked when it was written")
+}
+
+/// Reads a string or a number.
+fn id<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    text_of(&Value::deserialize(deserializer)?)
+        .ok_or_else(|| serde::de::Error::custom("an id must be a string or a number"))
 }
 
 fn missing(index: &str, id: &str) -> Problem {
@@ -29,6 +35,7 @@ fn missing(index: &str, id: &str) -> Problem {
 #[schemars(rename = "IndexPut")]
 pub struct Put {
     /// Its id.
+    #[serde(deserialize_with = "id")]
     pub id: String,
     /// Its fields.
     #[schemars(with = "Map<String, Value>")]

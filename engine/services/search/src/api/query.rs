@@ -305,7 +305,8 @@ impl FindRequest {
             QuerySyntax::Simple => Syntax::Simple,
             QuerySyntax::Strict => Syntax::Strict,
         };
-        asking.parse(syntax, self.text())
+        // Phones and word processors write such quotes.
+        asking.parse(syntax, &self.text().replace(['“', '”', '„'], "\""))
     }
 
     fn answer(&self, view: Arc<View>, parsed: Parsed, after: After) -> Result<FindReply, Error> {
@@ -345,7 +346,12 @@ impl FindRequest {
             total: found.total,
             hits: documents(search, &parsed.query, hits)?,
             facets: self.count_facets(search, queries)?,
-            notes: parsed.notes.into_iter().map(str::to_owned).collect(),
+            notes: parsed
+                .notes
+                .into_iter()
+                .chain(words::notes(&parsed.query, found.total))
+                .map(str::to_owned)
+                .collect(),
             did_you_mean: words::corrected(&view, &parsed.query, self.text())?,
             after: next.map(|next| {
                 URL_SAFE_NO_PAD.encode(postcard::to_stdvec(&next).expect("a place encodes"))

@@ -155,3 +155,21 @@ pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option
     }
     Ok((better != text).then_some(better))
 }
+
+/// Explains why a query may find other documents than its author expects, or none.
+pub(super) fn notes(query: &Query, total: u64) -> BTreeSet<&'static str> {
+    let (mut notes, is_number) = (BTreeSet::new(), |text: &str| {
+        text.starts_with(|first: char| first.is_ascii_digit())
+    });
+    query.wanted(&mut |_, test| notes.extend(match test {
+Test::Range(lower, upper) if lower.text.iter().chain(&upper.text).any(|end| is_number(end)) => {
+Some("the field of this range holds text, which is compared letter by letter: 9 comes after 10")
+}
+Test::Prefix(_) | Test::Wildcard(..) | Test::Regexp(..) if total == 0 => {
+Some("* and ? make a pattern, which must match a whole term. With a language, terms are stems: `rivers` is indexed as `river`")
+}
+Test::Term(term) if total == 0 && is_number(term) => Some("fields of numbers and dates are searched by their names, as in year:1999 or year:>1999"),
+_ => None,
+}));
+    notes
+}

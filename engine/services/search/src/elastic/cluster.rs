@@ -33,6 +33,16 @@ pub(super) async fn health(request: &Request<'_>) -> Answer {
     })))
 }
 
+/// Tells that indexes are open, which clients ask before they change settings.
+pub(super) async fn state(request: &Request<'_>, names: &str) -> Answer {
+    let indexes = request.reach.describe(names, request.absent()).await?;
+    let states: Value = indexes
+        .iter()
+        .map(|index| (&index.name, json!({"state": "open"})))
+        .collect();
+    Ok(json!({"cluster_name": "holdfast", "metadata": {"indices": states}}).into())
+}
+
 pub(super) async fn statistics(request: &Request<'_>) -> Answer {
     let of = |indexes: &[IndexInfo]| {
         let sum = |of: fn(&IndexInfo) -> u64| indexes.iter().map(of).sum::<u64>();

@@ -29,7 +29,7 @@ pub(super) fn action(verb: &str, body: &str) -> Result<Action, String> {
             "doc" => change = Some(json),
             "upsert" => new = Some(json),
             "doc_as_upsert" => is_upsert = json.contains("true"),
-            "detect_noop" => {}
+            "detect_noop" | "_source" => {}
             _ => {
                 return Err(format!(
                     "[update] does not support [{name}]; put the fields to change into [doc]"
@@ -114,7 +114,32 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
         action,
         if_version,
     };
-    let (status, answer) = describe(&request.reach.write(vec![write]).await.remove(0)?);
+    let source = if verb == "update" {
+        request.search()?["_source"].take()
+    } else {
+        Value::Null
+    };
+    let selection = read_selection(&source)?.filter(|_| !source.is_null());
+    let written = request.reach.write(vec![write]).await.remove(0)?;
+    let (status, mut answer) = describe(&written);
+    if selection.is_some() {
+        let view = request
+            .reach
+            .view(
+                &written.index,
+                (written.effect != Effect::Unchanged).then_some(written.version),
+            )
+            .await?;
+        let got = request.reach.search(move || {
+            Ok(found(
+                &view.name,
+                &written.id,
+                view.get(&written.id)?.as_ref(),
+                selection.as_ref(),
+            ))
+        });
+        answer = answer.raw("get", got.await?.json());
+    }
     Ok(Reply {
         status,
         ..answer.into()

@@ -1,6 +1,6 @@
 //! Reads which hits are wanted, and writes them.
 
-use super::reply::Object;
+use super::{query, reply::Object};
 use holdfast_fulltext::{
     Address, By, Definition, Document, Error, Field, Fragments, Highlighter, Hit, Key, Kind,
     Missing, Page, Search, Sort,
@@ -10,7 +10,10 @@ use holdfast_fulltext::{
     source::Selection,
 };
 use serde_json::{Map, Value, json};
-use std::cell::Cell;
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+};
 
 /// The most hits of a page, with those before it, unless `max_result_window` says otherwise.
 pub(crate) const MAX_HITS: usize = 10_000;
@@ -58,6 +61,8 @@ pub(super) struct Scope<'a> {
     pub now: i64,
     pub is_typed: bool,
     pub budget: Budget,
+    /// The matches of the first few filters of aggregations, which each bucket asks for again.
+    pub filters: RefCell<Vec<(Value, Rc<[Address]>)>>,
 }
 
 impl Scope<'_> {
@@ -235,6 +240,8 @@ pub(super) struct Wanted<'a> {
     formats: Vec<Option<DateFormat>>,
     highlight: Vec<(String, Fragments)>,
     fields: Vec<String>,
+    /// Queries with a name, for each view.
+    named: Vec<(String, Vec<Query>)>,
     has_scores: bool,
     has_versions: bool,
     has_sequence_numbers: bool,
@@ -284,6 +291,7 @@ impl Wanted<'_> {
             selection: read_selection(options.value("_source"))?.filter(|_| !hides_source),
             from,
             formats,
+            named: Vec::new(),
             highlight: read_highlight(options.value("highlight"))?,
             fields: ["fields", "docvalue_fields", "stored_fields"]
                 .into_iter()
@@ -312,6 +320,12 @@ impl Wanted<'_> {
             Some("false" | "-1") => 0,
             _ => options.count("track_total_hits")?.unwrap_or(MAX_HITS) as u64,
         };
+        for (name, one) in query::named(options.value("query")) {
+            wanted.named.push((
+                name.to_owned(),
+                query::read_all(scope.search.0, one, scope.now)?,
+            ));
+        }
         wanted.page.least_score = options.number("min_score")?.map(|score| score as f32);
         wanted.page.after = options.list("search_after").iter().map(key_of).collect();
         for (key, format) in wanted.page.after.iter_mut().zip(&wanted.formats) {
@@ -410,6 +424,14 @@ impl Wanted<'_> {
         answer = answer
             .with("_score", self.has_scores.then_some(hit.score))
             .with_source(&document, self.selection.as_ref());
+        let mut matched = Vec::new();
+        for (name, queries) in &self.named {
+            matched.extend(
+                view.explain(&queries[hit.address.view()], &document.id)?
+                    .map(|_| name),
+            );
+        }
+        answer = answer.maybe("matched_queries", (!matched.is_empty()).then_some(matched));
         let definition = &view.definition;
         let values = by_field(definition, |field| {
             self.fields

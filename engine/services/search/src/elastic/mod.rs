@@ -84,6 +84,7 @@ pub(crate) const PATHS: &[Path] = &[
     path(ROOT, READING),
     path("/elasticsearch/", READING),
     path("/elasticsearch/_analyze", READING),
+    path("/elasticsearch/_cat/{+rest}", READING),
     path("/elasticsearch/_count", READING),
     path("/elasticsearch/_mget", READING),
     path("/elasticsearch/_msearch", READING),
@@ -116,7 +117,13 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
         let change =
             || changes(&request, method, &path).filter(|_| call.operation.effect == Effect::Change);
         let answer = match reads(&request, method, &path).or_else(change) {
-            Some(answer) => answer.await,
+            Some(answer) => {
+                async {
+                    request.check().await?;
+                    answer.await
+                }
+                .await
+            }
             None => Err(format!(
                 "no handler found for uri [{}] and method [{method}]: it is not supported",
                 call.head.uri.path()
@@ -145,7 +152,10 @@ fn reads<'a>(
     Some(match (method, path) {
         ("GET", []) if request.indexes.is_none() => Box::pin(async { Ok(cluster::info()) }),
         ("GET", ["_cluster", "health", ..]) => Box::pin(cluster::health(request)),
-        ("GET", ["_cat", table, names @ ..]) => {
+        ("GET", ["_cluster", "state", "metadata", names]) => {
+            Box::pin(cluster::state(request, names))
+        }
+        ("GET" | "POST", ["_cat", table, names @ ..]) => {
             Box::pin(cluster::cat(request, table, names.first().unwrap_or(&"*")))
         }
         ("GET", ["_stats", ..]) => Box::pin(cluster::statistics(request)),

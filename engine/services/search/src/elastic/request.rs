@@ -4,7 +4,7 @@ use super::ROOT;
 use crate::handle::{Reach, Refusal};
 use holdfast_api::{Problem, ProblemKind, Query, percent_decode, table::Call};
 use holdfast_fulltext::{
-    Absent,
+    Absent, Error,
     options::{Options, instead},
 };
 use holdfast_host::Moment;
@@ -34,10 +34,10 @@ const OF_QUERY: [(&str, &str); 5] = [
 ];
 /// Other parameters that some handler reads.
 const READ: &str = "pretty filter_path ignore_unavailable sort _source _source_includes _source_excludes scroll scroll_id keep_alive \
-    typed_keys rest_total_hits_as_int op_type if_seq_no if_primary_term conflicts max_docs wait_for_completion format h v bytes s";
+    typed_keys rest_total_hits_as_int op_type if_seq_no if_primary_term conflicts max_docs wait_for_completion format h v bytes s allow_no_indices";
 /// Parameters that change no result here: there is one shard, and writes are durable and searchable when they are acknowledged.
 const WITHOUT_EFFECT: &str = "refresh routing preference timeout master_timeout cluster_manager_timeout wait_for_active_shards human \
-    error_trace request_cache search_type expand_wildcards allow_no_indices allow_partial_search_results retry_on_conflict realtime \
+    error_trace request_cache search_type expand_wildcards allow_partial_search_results retry_on_conflict realtime \
     analyze_wildcard rewrite all_shards local level wait_for_status wait_for_no_relocating_shards max_num_segments only_expunge_deletes \
     flush force wait_if_ongoing slices scroll_size requests_per_second max_concurrent_searches batched_reduce_size reopen \
     ccs_minimize_roundtrips max_concurrent_shard_requests include_defaults _source_exclude_vectors";
@@ -126,22 +126,6 @@ impl<'a> Request<'a> {
             .into_parameters()
             .map(|(name, value)| (name, text(value)))
             .collect();
-        let read = || {
-            READ.split(' ')
-                .chain(IN_BODY)
-                .chain(OF_QUERY.map(|(name, _)| name))
-        };
-        if let Some(name) = parameters.keys().find(|name| {
-            !read()
-                .chain(WITHOUT_EFFECT.split(' '))
-                .any(|known| known == *name)
-        }) {
-            return Err(format!(
-                "the parameter [{name}] is not supported{}",
-                instead(name, &read().collect::<Vec<_>>())
-            )
-            .into());
-        }
         let limit = if path == ["_bulk"] {
             reach.handle.limits.bulk_bytes
         } else {
@@ -156,6 +140,37 @@ impl<'a> Request<'a> {
             body,
             began: reach.backend.host.now(),
         })
+    }
+
+    /// Refuses unknown parameters, and a pattern without indexes if the request says so.
+    pub async fn check(&self) -> Result<(), Refusal> {
+        let known = || {
+            READ.split(' ')
+                .chain(IN_BODY)
+                .chain(OF_QUERY.map(|(name, _)| name))
+                .chain(WITHOUT_EFFECT.split(' '))
+        };
+        if let Some(name) = self
+            .parameters
+            .keys()
+            .find(|name| !known().any(|known| known == *name))
+        {
+            return Err(format!(
+                "the parameter [{name}] is not supported{}",
+                instead(name, &known().collect::<Vec<_>>())
+            )
+            .into());
+        }
+        if self.parameter("allow_no_indices") == Some("false")
+            && self
+                .reach
+                .describe(self.names(), Absent::Skipped)
+                .await?
+                .is_empty()
+        {
+            return Err(Error::no_index(self.names()).into());
+        }
+        Ok(())
     }
 
     /// The named indexes, or all.

@@ -62,6 +62,7 @@ impl Progress {
             now: self.now,
             is_typed: self.is_typed,
             budget: Budget::default(),
+            filters: Default::default(),
         };
         let (aggregations, suggestions) = (
             body.get("aggs").or(body.get("aggregations")),

@@ -1,12 +1,16 @@
 //! Finds the type of a column: the first reading that fits all of its cells.
 
-use super::text_mapping;
-use holdfast_fulltext::date::{DateFormat, Rounding, Zone};
+use super::{Known, text_mapping};
+use holdfast_fulltext::{
+    date::{DateFormat, Rounding, Zone},
+    options::excerpt,
+};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 
 /// Cells that stand for no value, in a column that is not text.
-const BLANKS: [&str; 9] = ["-", "–", "n/a", "na", "nan", "null", "none", "#n/a", "\\n"];
+const BLANKS: [&str; 12] = [
+    "#div/0!", "#ref!", "#value!", "-", "–", "n/a", "na", "nan", "null", "none", "#n/a", "\\n",
+];
 const DAYS: [&str; 11] = [
     "yyyy-M-d",
     "yyyy/M/d",
@@ -54,7 +58,7 @@ impl Reading {
     fn suits(&self, kind: &str) -> bool {
         match self {
             Reading::Boolean => kind == "boolean",
-            Reading::Number(_) => matches!(kind, "long" | "integer" | "short" | "byte" | "double"),
+            Reading::Number(_) => kind == "double" || super::WHOLE.contains(&kind),
             Reading::Date(_) => kind == "date",
         }
     }
@@ -91,10 +95,14 @@ pub(super) struct Column {
     marks: String,
     /// True if two readings make different values of a cell.
     is_ambiguous: bool,
+    /// The cell that fit no reading that was left.
+    misfit: String,
+    /// The number of cells that are mostly digits, less that of the others.
+    digits: i64,
 }
 
 impl Column {
-    pub fn new(name: String, separator: u8, known: &BTreeMap<String, String>) -> Column {
+    pub fn new(name: String, separator: u8, known: &Known) -> Column {
         let marks = if separator == b';' {
             [',', '.']
         } else {
@@ -102,8 +110,12 @@ impl Column {
         };
         let with_times =
             |day| format!("iso8601||{day}||{day} H:mm||{day} H:mm:ssXXX||{day} H:mm:ss.SSSXXX");
+        let excluded = known
+            .is_day_first
+            .map(|is_day_first| if is_day_first { "M/d/yyyy" } else { "d/M/yyyy" });
         let dates = DAYS
             .iter()
+            .filter(|day| Some(**day) != excluded)
             .filter_map(|day| DateFormat::new(&with_times(day)).ok())
             .map(Reading::Date);
         let readings = [Reading::Boolean]
@@ -111,20 +123,37 @@ impl Column {
             .chain(marks.map(Reading::Number))
             .chain(dates);
         let readings = readings
-            .filter(|reading| known.get(&name).is_none_or(|kind| reading.suits(kind)))
+            .filter(|reading| {
+                known
+                    .fields
+                    .get(&name)
+                    .is_none_or(|kind| reading.suits(kind))
+            })
             .collect();
         Column {
             readings,
-            is_known: known.contains_key(&name),
+            is_known: known.fields.contains_key(&name),
             name,
             has_values: false,
             marks: String::new(),
             is_ambiguous: false,
+            misfit: String::new(),
+            digits: 0,
         }
     }
 
     pub fn see(&mut self, cell: &str) {
-        if self.readings.is_empty() || is_blank(cell) {
+        if is_blank(cell) {
+            return;
+        }
+        self.digits += if cell.len() < 40
+            && 2 * cell.bytes().filter(u8::is_ascii_digit).count() >= cell.len()
+        {
+            1
+        } else {
+            -1
+        };
+        if self.readings.is_empty() {
             return;
         }
         let read: Vec<Option<String>> = self
@@ -135,6 +164,7 @@ impl Column {
         let mut values = read.iter().flatten();
         match values.next() {
             None if self.is_known => return,
+            None => self.misfit = excerpt(cell),
             first => self.is_ambiguous |= values.any(|other| Some(other) != first),
         }
         let mut read = read.iter();
@@ -159,9 +189,13 @@ impl Column {
 
     pub fn doubt(&self) -> Option<String> {
         let doubt = match &self.readings[..] {
+            [] if self.digits > 0 && !self.is_known => format!(
+                "`{}` is no number or date like the others, so all are text; --type changes that",
+                self.misfit
+            ),
             _ if !self.is_ambiguous => return None,
             [Reading::Date(_), _, ..] => {
-                "no date tells days from months, so they stay text; write them as 2027-01-31"
+                "no date tells days from months, so they stay text; say --dates dmy or --dates mdy"
                     .to_owned()
             }
             [Reading::Number(mark), _] => {

@@ -7,25 +7,50 @@ use holdfast_fulltext::{
     source::{members, scalars},
 };
 use serde_json::{Deserializer, Value, json, value::RawValue};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most fields whose values are looked at. An index cannot have as many.
 const MAX_PATHS: usize = 10_000;
 
-pub(super) fn read(text: &str) -> Records<'_> {
-    Records {
-        mappings: mappings(records(text)),
-        doubts: Vec::new(),
-        records: Box::new(records(text)),
+pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
+    let named: BTreeSet<String> = records(text).filter_map(|(_, index)| index).collect();
+    let (mut doubts, wanted) = (Vec::new(), (named.len() > 1).then(|| index.to_owned()));
+    if wanted.is_some() {
+        doubts.push(format!(
+            "it has the indexes {}, and only documents of {index} are taken",
+            Vec::from_iter(named).join(", ")
+        ));
     }
+    if let Some((name, _)) = members(text)
+        .ok()
+        .filter(|all| all.len() > 1)
+        .into_iter()
+        .flatten()
+        .find(|(_, json)| is_list(json))
+    {
+        doubts.push(format!(
+            "it is one document; for one of each item in [{name}], save only that list"
+        ));
+    }
+    let taken = |wanted: Option<String>| {
+        records(text)
+            .filter(move |(_, index)| wanted.is_none() || *index == wanted)
+            .map(|(record, _)| record)
+    };
+    Records {
+        mappings: mappings(taken(wanted.clone())),
+        doubts,
+        records: Box::new(taken(wanted)),
+    }
+}
+
+fn is_list(json: &str) -> bool {
+    json.strip_prefix('[')
+        .is_some_and(|items| items.trim_start().starts_with(['{', ']']))
 }
 
 /// Returns the bytes between the brackets of a list of documents, which may be the only member of an object. Otherwise all bytes.
 fn content(text: &str) -> std::ops::Range<usize> {
-    let is_list = |json: &str| {
-        json.strip_prefix('[')
-            .is_some_and(|items| items.trim_start().starts_with(['{', ']']))
-    };
     let is_wrapped = matches!(members(text).as_deref(), Ok([(name, only)]) if is_list(only) && !name.contains('['));
     match text.find('[') {
         Some(open) if is_wrapped || is_list(text.trim_start()) => {
@@ -40,7 +65,8 @@ fn content(text: &str) -> std::ops::Range<usize> {
     }
 }
 
-fn records(text: &str) -> impl Iterator<Item = Record> + Send {
+/// Returns each document, and its index if a bulk action names one.
+fn records(text: &str) -> impl Iterator<Item = (Record, Option<String>)> + Send {
     let (mut bytes, mut lines) = (content(text), Lines::of(text));
     let mut values = std::iter::from_fn(move || {
         let rest = text[bytes.clone()].trim_start_matches([' ', '\t', '\r', '\n', ',', '\u{feff}']);
@@ -73,30 +99,36 @@ fn records(text: &str) -> impl Iterator<Item = Record> + Send {
     });
     std::iter::from_fn(move || {
         let first = values.next()?;
-        match first.source.as_deref().ok().and_then(bulk_action) {
-            Some(action) => values.next().map(|record| Record {
-                id: text_of(&action["_id"]),
-                ..record
-            }),
-            None => Some(first),
-        }
+        let Some((verb, options)) = first.source.as_deref().ok().and_then(bulk_action) else {
+            return Some((first, None));
+        };
+        let record = match (verb != "delete").then(|| values.next()).flatten() {
+            Some(document) if verb != "update" => Record {
+                id: text_of(&options["_id"]),
+                ..document
+            },
+            _ => Record {
+                source: Err(format!(
+                    "this [{verb}] has no whole document; send such actions to /elasticsearch/_bulk"
+                )),
+                ..first
+            },
+        };
+        Some((record, text_of(&options["_index"])))
     })
 }
 
 /// Reads a line such as `{"index": {"_id": "1"}}`.
-fn bulk_action(json: &str) -> Option<Value> {
-    match &members(json).ok()?[..] {
-        [(verb, options)]
-            if matches!(&**verb, "index" | "create")
-                && members(options)
-                    .ok()?
-                    .iter()
-                    .all(|(name, _)| name.starts_with('_')) =>
-        {
-            options.parse().ok()
-        }
-        _ => None,
-    }
+fn bulk_action(json: &str) -> Option<(&'static str, Value)> {
+    let [(verb, options)] = &members(json).ok()?[..] else {
+        return None;
+    };
+    let verb = ["index", "create", "update", "delete"]
+        .into_iter()
+        .find(|known| known == verb)?;
+    let names = members(options).ok()?;
+    (names.is_empty() || names.iter().any(|(name, _)| name.starts_with('_')))
+        .then_some((verb, options.parse().ok()?))
 }
 
 /// Makes a field of numbers `double` if any has a fraction, and a field text if it begins with a date and has other strings.

@@ -6,12 +6,14 @@ mod page;
 mod table;
 
 use encoding_rs::{Encoding, WINDOWS_1252};
-use holdfast_fulltext::source::{Scalar, members, object};
+use holdfast_fulltext::source::{self, Scalar, members, object, scalars};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, io::Read};
 
 /// The largest file, also after it is unpacked. It is read into memory.
 pub const MAX_FILE_BYTES: u64 = 2 << 30;
+/// The types of whole numbers.
+const WHOLE: [&str; 4] = ["long", "integer", "short", "byte"];
 
 /// The way in which a file holds documents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +24,17 @@ pub enum Format {
     Json,
     /// The whole file is one, with a `path`, a `title` and a `text`.
     Text,
+}
+
+/// The things that are known before a file is read.
+#[derive(Clone, Debug, Default)]
+pub struct Known {
+    /// The index that the documents are for.
+    pub index: String,
+    /// The types of the fields that it has.
+    pub fields: BTreeMap<String, String>,
+    /// Tells whether 1/2/2027 is in February.
+    pub is_day_first: Option<bool>,
 }
 
 /// A document of a file.
@@ -111,20 +124,48 @@ impl Format {
         }
     }
 
-    /// Reads the documents of the file with this name. `known` has the types of the fields that the index has already.
-    pub fn read<'a>(
-        self,
-        name: &str,
-        text: &'a str,
-        known: &BTreeMap<String, String>,
-    ) -> Records<'a> {
+    /// Reads the documents of the file with this name.
+    pub fn read<'a>(self, name: &str, text: &'a str, known: &Known) -> Records<'a> {
         let mut read = match self {
             Format::Csv => table::read(text, known),
-            Format::Json => json::read(text),
+            Format::Json => json::read(text, &known.index),
             Format::Text => page::read(name, text),
         };
-        read.mappings.retain(|name, _| !known.contains_key(name));
-        read
+        read.mappings
+            .retain(|name, _| !known.fields.contains_key(name));
+        let whole: Vec<String> = known
+            .fields
+            .iter()
+            .filter(|(_, kind)| WHOLE.contains(&kind.as_str()))
+            .map(|(name, _)| name.clone())
+            .collect();
+        let checked = move |record: Record| Record {
+            source: record
+                .source
+                .and_then(|source| without_fractions(source, &whole)),
+            ..record
+        };
+        Records {
+            records: Box::new(read.records.map(checked)),
+            ..read
+        }
+    }
+}
+
+/// Refuses a fraction in a field of whole numbers, which the index would cut off.
+fn without_fractions(source: String, whole: &[String]) -> Result<String, String> {
+    let is_cut = |value: &Scalar<'_>| {
+        whole.iter().any(|name| *name == value.path)
+            && value
+                .json
+                .parse()
+                .is_ok_and(|number: f64| number.fract() != 0.0)
+    };
+    match scalars(&source)?.into_iter().find(is_cut) {
+        Some(Scalar { path, json }) => Err(format!(
+            "[{path}] holds whole numbers, and {json} is none; make a new index with --type {path}=double"
+        )),
+        None => Ok(source),
     }
 }
 
@@ -138,6 +179,11 @@ impl Record {
                 .iter()
                 .find(|(name, _)| name.eq_ignore_ascii_case(wanted))?
                 .clone();
+            // MongoDB writes `{"$oid": "..."}`.
+            let json = source::members(json)
+                .ok()
+                .filter(|inner| inner.len() == 1)
+                .map_or(json, |inner| inner[0].1);
             Scalar { path, json }
                 .text()
                 .ok()

@@ -1,9 +1,8 @@
 //! Reads a table with any usual separator, and finds its header under a title.
 
-use super::{Lines, Record, Records, column::Column};
+use super::{Known, Lines, Record, Records, column::Column};
 use csv::{ReaderBuilder, StringRecord, Trim};
 use holdfast_fulltext::source::object;
-use std::collections::BTreeMap;
 
 /// The number of rows by which separator and header are chosen.
 const SAMPLE: usize = 50;
@@ -11,8 +10,8 @@ const SAMPLE: usize = 50;
 struct Row {
     line: usize,
     cells: StringRecord,
-    /// True if a quote in it is never closed, so that it runs to the end of the file.
-    is_unclosed: bool,
+    /// The number of further lines that it has swallowed, because a quote is not closed where its cell ends.
+    swallowed: usize,
 }
 
 impl Row {
@@ -39,13 +38,25 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> + Send {
             .read_record(&mut cells)
             .ok()
             .filter(|is_read| *is_read)?;
-        let is_unclosed = reader.position().byte() as usize == text.len()
-            && rest.trim_end().contains('\n')
-            && rest.matches('"').count() % 2 == 1;
+        let written = text[text.len() - rest.len()..reader.position().byte() as usize].trim_end();
+        let is_closed = |cell: &str| {
+            written
+                .rsplit_once(&cell.replace('"', "\"\""))
+                .is_some_and(|(_, after)| after.trim_start().starts_with('"'))
+        };
+        let swallowed = if cells
+            .iter()
+            .filter(|cell| cell.contains('\n'))
+            .all(is_closed)
+        {
+            0
+        } else {
+            written.matches('\n').count()
+        };
         Some(Row {
             line: lines.at(text.len() - rest.len()),
             cells,
-            is_unclosed,
+            swallowed,
         })
     });
     all.filter(|row| row.filled() > 0 && !(row.line == 1 && row.cells[0].starts_with("sep=")))
@@ -87,7 +98,7 @@ fn names(header: &StringRecord) -> Vec<String> {
     names
 }
 
-pub(super) fn read<'a>(text: &'a str, known: &BTreeMap<String, String>) -> Records<'a> {
+pub(super) fn read<'a>(text: &'a str, known: &Known) -> Records<'a> {
     // Of equally good ones the last wins, and so for a single column one that texts do not have.
     let separator = [b'|', b',', b';', b'\t']
         .into_iter()
@@ -95,8 +106,7 @@ pub(super) fn read<'a>(text: &'a str, known: &BTreeMap<String, String>) -> Recor
         .unwrap_or(b',');
     let (_, width) = usual_width(text, separator);
     let is_header = |row: Row| {
-        row.cells.len() + 1 >= width
-            && (row.filled() * 2 > width || row.cells[0].is_empty() && row.filled() + 1 == width)
+        row.cells.len() + 1 >= width && (row.filled() * 2 > width || row.cells[0].is_empty())
     };
     let above = rows(text, separator)
         .take(SAMPLE)
@@ -125,7 +135,12 @@ pub(super) fn read<'a>(text: &'a str, known: &BTreeMap<String, String>) -> Recor
         .iter()
         .filter_map(|column| Some((column.name.clone(), column.mapping()?)))
         .collect();
-    let doubts = columns.iter().filter_map(Column::doubt).collect();
+    let titles = rows(text, separator)
+        .take(above)
+        .map(|row| format!("line {} is skipped as a title above the header", row.line));
+    let doubts = titles
+        .chain(columns.iter().filter_map(Column::doubt))
+        .collect();
     let records = body(header).map(move |row| {
         let members = columns
             .iter()
@@ -145,8 +160,11 @@ pub(super) fn read<'a>(text: &'a str, known: &BTreeMap<String, String>) -> Recor
 }
 
 fn check(row: &Row, width: usize) -> Result<(), String> {
-    if row.is_unclosed {
-        return Err("a quote is never closed, so the rest of the file cannot be read".to_owned());
+    if row.swallowed > 0 {
+        return Err(format!(
+            "a quote is not closed, so everything up to line {} is left out",
+            row.line + row.swallowed
+        ));
     }
     match row.cells.iter().skip(width).all(str::is_empty) {
         true => Ok(()),

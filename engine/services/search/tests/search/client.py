@@ -78,6 +78,10 @@ class Test(unittest.TestCase):
         self.assertEqual(ids(sort=[{"tags": {"missing": "_first"}}, {"year": "desc"}]), "cba")
         self.assertEqual(ids(sort="title.keyword", search_after=["B"]), "ca")
         self.assertEqual(ids(from_=1, size=1, post_filter={"term": {"tags": "city"}}), "b")
+        named = [{"match": {"title": {"query": "loud", "_name": "loud"}}}, {"terms": {"tags": ["city"], "_name": "city"}}]
+        hits = es.search(index="books", query={"bool": {"should": named}})["hits"]["hits"]
+        self.assertEqual([hit["matched_queries"] for hit in hits], [["loud", "city"], ["city"]])
+        self.assertEqual(list(es.cat.count(index="books", format="json")), [{"count": "3"}])
         found = es.search(index="books", q='text:"loud b street"', source=["author.*", "year"], highlight={"encoder": "html", "fields": {"*": {}}})
         [hit] = found["hits"]["hits"]
         self.assertEqual(hit["_source"], {"year": 2001, "author": {"name": "Bo"}})
@@ -126,6 +130,7 @@ class Test(unittest.TestCase):
         first = es.index(index="notes", id="a/b", document={"z": {"x": 1}, "n": 0.1 + 0.2})
         self.assertEqual([es.update(index="notes", id="a/b", doc={"z": {"y": 2}})["result"] for _ in range(2)], ["updated", "noop"])
         self.assertEqual(list(es.get(index="notes", id="a/b")["_source"].items()), [("z", {"x": 1, "y": 2}), ("n", 0.1 + 0.2)])
+        self.assertEqual(es.update(index="notes", id="a/b", doc={"n": 2}, source=["n"])["get"]["_source"], {"n": 2})
         self.refused(409, "conflict", es.delete, index="notes", id="a/b", if_seq_no=first["_seq_no"], if_primary_term=1)
         done = es.bulk(index="notes", operations=[{"index": {"_id": "c"}}, {"n": 1}, {"create": {}}, {"new": 1, "n": "many"}, {"delete": {"_id": "a/b"}}])
         self.assertRegex(done["items"][1]["create"]["error"]["reason"], r"^line 4: .*field \[n\].*\[many\]")
@@ -149,7 +154,7 @@ class Test(unittest.TestCase):
 
     def test_classes(self):
         class Post(dsl.Document):
-            title = dsl.Text(analyzer="snowball")
+            title = dsl.Text(analyzer=dsl.analyzer("own", tokenizer="standard", filter=[dsl.token_filter("long", "length", min=2), "snowball"]))
 
             class Index:
                 name = "posts"
@@ -169,6 +174,7 @@ class Test(unittest.TestCase):
             ("[many] is not a number", dict(q="year:many")),
         ]:
             self.refused(400, words, es.search, index="books", **search)
+        self.refused(404, "no such index", es.search, index="none*", allow_no_indices=False)
         self.refused(431, "at most", es.search, q="a" * 20_000)
         self.refused(403, "http.origins", es.options(headers={"origin": "http://example.com"}).search)
         self.refused(400, "cannot be changed", es.indices.put_mapping, index="books", properties={"year": {"type": "text"}})

@@ -1,7 +1,7 @@
 //! Files as people save them.
 
 use crate::Dice;
-use holdfast_search::import::{Format, decode};
+use holdfast_search::import::{Format, Known, decode};
 use serde_json::{Value, json};
 
 /// Returns each document, or the line of one that is refused.
@@ -62,6 +62,59 @@ fn doubtful_values_stay_text_and_a_bad_line_costs_only_itself() {
         .read("a", r#"{"price":9} {"price":9.5}"#, &Default::default())
         .mappings;
     assert_eq!(json!(mappings), json!({"price": {"type": "double"}}));
+}
+
+#[test]
+fn nothing_is_misread_in_silence() {
+    assert_eq!(
+        read("a.csv", b"n,t\n1,\"Big\n2,b\n3,\"c\"\n4,\"d\n\"\"e\"\"\""),
+        json!([2, {"n": 4, "t": "d\n\"e\""}])
+    );
+    assert_eq!(
+        read("a.csv", b",t,\n0,a,x"),
+        json!([{"column_1": 0, "t": "a", "column_3": "x"}])
+    );
+    assert_eq!(
+        read(
+            "a.json",
+            b"{\"update\":{\"_id\":1}}\n{\"doc\":{}}\n{\"delete\":{\"_id\":1}}\n{\"index\":{}}\n{}"
+        ),
+        json!([1, 3, {}])
+    );
+    for (table, doubt) in [
+        ("p\n$9.50\n$30", "`$9.50`"),
+        ("d\n1/2/2026", "--dates"),
+        ("a;w\nx;1.250", "decimal mark"),
+        ("Title\na,b\nc,d", "line 1"),
+    ] {
+        assert!(
+            Format::Csv.read("a", table, &Known::default()).doubts[0].contains(doubt),
+            "{table}"
+        );
+    }
+    let known = Known {
+        index: "b".into(),
+        fields: [("n".into(), "long".into())].into(),
+        is_day_first: Some(true),
+    };
+    let sources = |format: Format, text| {
+        format
+            .read("a", text, &known)
+            .records
+            .map(|record| record.source.unwrap_or_default())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        sources(Format::Csv, "n,d\n1,1/2/2026\n1.5,1/2/2026"),
+        [r#"{"n":1,"d":"2026-02-01"}"#, ""]
+    );
+    assert_eq!(
+        sources(
+            Format::Json,
+            r#"{"index":{"_index":"a"}} {"n":1} {"index":{"_index":"b"}} {"n":2}"#
+        ),
+        [r#"{"n":2}"#]
+    );
 }
 
 #[test]

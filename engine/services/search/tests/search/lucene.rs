@@ -40,7 +40,8 @@ fn ask_lucene(requests: impl Iterator<Item = String>) -> Option<Vec<String>> {
         .spawn()
         .expect("it starts");
     java.stdin
-        .take()?
+        .take()
+        .expect("a pipe")
         .write_all(
             requests
                 .map(|request| request + "\0")

@@ -29,8 +29,9 @@ pub enum Kind {
     Completion,
 }
 
-const KINDS: [(&str, Kind); 15] = [
+const KINDS: [(&str, Kind); 16] = [
     ("text", Kind::Text),
+    ("search_as_you_type", Kind::Text),
     ("match_only_text", Kind::Text),
     ("keyword", Kind::Keyword),
     ("wildcard", Kind::Keyword),

@@ -112,6 +112,7 @@ impl Definition {
             .map(|(key, value)| (key.to_owned(), value.clone()))
             .collect();
         own.retain(|key, value| !value.is_null() && (key != "type" || value != "object"));
+        own.values().try_for_each(|value| check_depth(value, 0))?;
         let is_object = path.is_empty() || !own.contains_key("type");
         if is_object {
             dynamic::check(&options)?;
@@ -212,7 +213,11 @@ impl Definition {
         // An object comes before what is in it.
         for (path, mapping) in &self.mappings {
             let names = path.split('.').filter(|name| !name.is_empty());
-            *names.fold(&mut whole, |outer, name| &mut outer["properties"][name]) = mapping.clone();
+            let place = names.fold(&mut whole, |outer, name| &mut outer["properties"][name]);
+            *place = mapping.clone();
+            if !path.is_empty() && mapping["type"].is_null() {
+                place["properties"] = json!({});
+            }
         }
         whole
     }
@@ -260,6 +265,22 @@ fn check_count(fields: usize) -> Result<(), String> {
     }
 }
 
+/// Bounds the nesting, so that the saved definition can be read again.
+fn check_depth(value: &Value, depth: usize) -> Result<(), String> {
+    match value {
+        _ if depth > MAX_NESTING => Err(format!(
+            "a setting is nested more than {MAX_NESTING} deep, which is the limit"
+        )),
+        Value::Array(items) => items
+            .iter()
+            .try_for_each(|item| check_depth(item, depth + 1)),
+        Value::Object(members) => members
+            .values()
+            .try_for_each(|member| check_depth(member, depth + 1)),
+        _ => Ok(()),
+    }
+}
+
 fn check_name(path: &str) -> Result<(), String> {
     if let Some(name @ (ID | "_index" | "_source" | "_version" | "_seq_no")) =
         path.split('.').next()
@@ -280,11 +301,7 @@ fn check_name(path: &str) -> Result<(), String> {
 
 /// Sets or removes a setting. Dots in names stand for objects.
 fn set(settings: &mut Value, path: &[&str], value: &Value, depth: usize) -> Result<(), String> {
-    if depth > MAX_NESTING {
-        return Err(format!(
-            "the settings are nested more than {MAX_NESTING} deep, which is the limit"
-        ));
-    }
+    check_depth(value, depth)?;
     match (path, value) {
         ([], Value::Object(members)) => {
             members.iter().try_for_each(|(key, value)| {

@@ -8,15 +8,15 @@ mod packed;
 
 use crate::{Definition, Error, ErrorKind, Kind};
 pub(crate) use bits::Bits;
+use fnv::FnvHashMap;
 pub(crate) use live::{Live, Totals};
 pub(crate) use packed::Packed;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use tantivy::{
     InvertedIndexReader, SegmentReader, TantivyDocument,
     columnar::{Column, StrColumn},
     fieldnorm::FieldNormReader,
     postings::TermInfo,
-    query::Bm25Weight,
     schema::{IndexRecordOption, Value},
     store::StoreReader,
 };
@@ -80,10 +80,17 @@ pub(crate) struct PartField {
 /// The rounded lengths of a text field.
 pub(crate) struct Norms {
     pub reader: FieldNormReader,
-    /// The average for which tantivy has noted the best document of each block.
+    /// Those of the common terms that were searched, by the place of their postings. They take a few percent of the postings' size.
+    pub peaks: Mutex<FnvHashMap<usize, Arc<Peaks>>>,
+}
+
+/// The highest densities of a term, which let a search skip blocks of postings without decoding them.
+pub(crate) struct Peaks {
+    /// The average length of the field that they were measured with.
     pub average: f32,
-    /// Scores such a document between 0 and 1.
-    pub unit: Bm25Weight,
+    pub highest: f32,
+    /// The last document and the highest density of each block.
+    pub blocks: Vec<(u32, f32)>,
 }
 
 impl Part {
@@ -168,15 +175,9 @@ impl PartField {
         let norms = reader
             .fieldnorms_readers()
             .get_field(field)?
-            .zip(terms.as_ref())
-            .map(|(reader, terms)| {
-                let average = terms.total_num_tokens() as f32 / reader.num_docs() as f32;
-                let weight = Bm25Weight::for_one_term_without_explain(1, 1, average);
-                Norms {
-                    reader,
-                    average,
-                    unit: weight.boost_by(1.0 / weight.score(0, u32::MAX)),
-                }
+            .map(|reader| Norms {
+                reader,
+                peaks: Mutex::default(),
             });
         let (keywords, column) = match kind {
             Kind::Keyword if slot > 0 => (columns.str(&layout::name(field))?, None),

@@ -171,11 +171,7 @@ impl<'a> Any<'a> {
                 .zip(&mut self.cursors[self.weak..])
             {
                 if *doc < target {
-                    *doc = if *doc + 1 == target {
-                        cursor.advance()
-                    } else {
-                        cursor.seek(target)
-                    };
+                    *doc = cursor.seek(target);
                 }
                 self.doc = self.doc.min(*doc);
             }

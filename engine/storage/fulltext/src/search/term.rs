@@ -6,8 +6,9 @@ use super::{
 };
 use crate::{
     Error,
-    part::{Bits, Norms, PartField, Totals},
+    part::{Bits, Norms, PartField, Peaks, Totals},
 };
+use std::sync::Arc;
 use tantivy::{
     fieldnorm::FieldNormReader,
     postings::{BlockSegmentPostings, TermInfo},
@@ -86,7 +87,43 @@ impl Bm25<'_> {
 
     #[inline]
     pub fn score(&self, doc: u32, frequency: f32) -> f32 {
-        self.weight - self.weight / (1.0 + self.density(doc, frequency))
+        self.of_density(self.density(doc, frequency))
+    }
+
+    #[inline]
+    fn of_density(&self, density: f32) -> f32 {
+        self.weight - self.weight / (1.0 + density)
+    }
+
+    /// Returns the peaks of a term. They are measured at first, and again when the average length has changed much.
+    fn peaks(&self, norms: &Norms, term: &TermInfo, postings: &BlockSegmentPostings) -> Arc<Peaks> {
+        let (known, average) = (
+            || norms.peaks.lock().expect("no panic under this lock"),
+            self.statistics.average,
+        );
+        if let Some(peaks) = known()
+            .get(&term.postings_range.start)
+            .filter(|peaks| (0.9..1.1).contains(&(average / peaks.average)))
+        {
+            return peaks.clone();
+        }
+        let (mut postings, mut blocks) = (postings.clone(), Vec::new());
+        while let Some(last) = postings.docs().last() {
+            let densities = postings
+                .docs()
+                .iter()
+                .zip(postings.freqs())
+                .map(|(doc, frequency)| self.density(*doc, *frequency as f32));
+            blocks.push((*last, densities.fold(0.0, f32::max)));
+            postings.advance();
+        }
+        let peaks = Arc::new(Peaks {
+            average,
+            highest: blocks.iter().map(|(_, peak)| *peak).fold(0.0, f32::max),
+            blocks,
+        });
+        known().insert(term.postings_range.start, peaks.clone());
+        peaks
     }
 }
 
@@ -96,10 +133,14 @@ pub(super) struct TermCursor<'a> {
     /// The place in the block.
     at: usize,
     bm25: Bm25<'a>,
-    /// The floor as a share of the weight. Nothing is skipped unless it is positive.
+    /// Only a term that fills a block has them.
+    peaks: Option<Arc<Peaks>>,
+    /// No density is higher than its peak times this.
+    stretch: f32,
+    /// The number of a block that is not after the current one.
+    block: usize,
+    /// Documents up to this density may be skipped.
     floor: f32,
-    /// The density at that floor.
-    least_density: f32,
 }
 
 impl<'a> TermCursor<'a> {
@@ -116,45 +157,63 @@ impl<'a> TermCursor<'a> {
         let blocks = field
             .postings()
             .read_block_postings_from_terminfo(term, read)?;
+        let is_worth_it = bm25.weight > 0.0 && term.doc_freq as usize >= BLOCK;
+        let peaks = bm25
+            .norms
+            .filter(|_| is_worth_it)
+            .map(|norms| bm25.peaks(norms, term, &blocks));
+        // A longer average raises densities by at most the ratio of the two. The rest is for rounding.
+        let stretch = peaks.as_ref().map_or(1.0, |peaks| {
+            (bm25.statistics.average / peaks.average).max(1.0) + 1e-5
+        });
         Ok(Box::new(TermCursor {
             blocks,
             at: 0,
             bm25,
+            peaks,
+            stretch,
+            block: 0,
             floor: 0.0,
-            least_density: 0.0,
         }))
     }
 
-    /// Moves on to a document that may pass the floor.
-    #[inline]
-    fn settle(&mut self) -> u32 {
-        if let Some(norms) = self.bm25.norms.filter(|_| self.floor > 0.0) {
-            self.skip_weak(norms);
-        }
-        self.doc()
-    }
-
-    fn skip_weak(&mut self, norms: &Norms) {
-        // A block's best score is known for the part's average length. A longer average raises scores by at most their ratio.
-        let stretch = (self.bm25.statistics.average / norms.average).max(1.0);
+    /// Moves to the first document from `target` on that may pass the floor.
+    fn seek_strong(&mut self, mut target: u32) -> u32 {
         loop {
-            let length = self.blocks.block_len();
-            if length < BLOCK
-                || self.blocks.block_max_score(&norms.reader, &norms.unit) * stretch > self.floor
-            {
-                let mut rest = self.blocks.docs()[self.at..]
-                    .iter()
-                    .zip(&self.blocks.freqs()[self.at..]);
-                let strong = rest.position(|(doc, frequency)| {
-                    self.bm25.density(*doc, *frequency as f32) > self.least_density
-                });
-                self.at = strong.map_or(length, |ahead| self.at + ahead);
-                if self.at < BLOCK {
-                    return;
+            if let Some(peaks) = &self.peaks {
+                while let Some((last, peak)) = peaks.blocks.get(self.block)
+                    && (*last < target || peak * self.stretch <= self.floor)
+                {
+                    (target, self.block) = (target.max(last + 1), self.block + 1);
                 }
             }
-            self.next_block();
+            if self.step_to(target) == END {
+                return END;
+            }
+            let (docs, frequencies) = (
+                &self.blocks.docs()[self.at..],
+                &self.blocks.freqs()[self.at..],
+            );
+            match docs.iter().zip(frequencies).position(|(doc, frequency)| {
+                self.bm25.density(*doc, *frequency as f32) > self.floor
+            }) {
+                Some(ahead) => {
+                    self.at += ahead;
+                    return docs[ahead];
+                }
+                None => target = docs[docs.len() - 1] + 1,
+            }
         }
+    }
+
+    /// Moves to the first document from `target` on, which is ahead.
+    #[inline]
+    fn step_to(&mut self, target: u32) -> u32 {
+        self.at = match self.at + 1 {
+            next if next < BLOCK && self.blocks.doc(next) >= target => next,
+            _ => self.blocks.seek(target),
+        };
+        self.doc()
     }
 
     fn next_block(&mut self) {
@@ -170,22 +229,11 @@ impl Cursor for TermCursor<'_> {
     }
 
     fn seek(&mut self, target: u32) -> u32 {
-        if self.doc() >= target {
-            return self.doc();
+        match self.doc() {
+            doc if doc >= target => doc,
+            _ if self.floor > 0.0 => self.seek_strong(target),
+            _ => self.step_to(target),
         }
-        self.at = match self.at + 1 {
-            next if next < BLOCK && self.blocks.doc(next) >= target => next,
-            _ => self.blocks.seek(target),
-        };
-        self.settle()
-    }
-
-    fn advance(&mut self) -> u32 {
-        self.at += 1;
-        if self.at == BLOCK {
-            self.next_block();
-        }
-        self.settle()
     }
 
     fn score(&mut self) -> f32 {
@@ -194,10 +242,12 @@ impl Cursor for TermCursor<'_> {
     }
 
     fn bound(&self) -> f32 {
-        // All documents with a keyword have the same score.
-        self.bm25
-            .norms
-            .map_or_else(|| self.bm25.score(0, 1.0), |_| self.bm25.weight)
+        match (&self.peaks, self.bm25.norms) {
+            (Some(peaks), _) => self.bm25.of_density(peaks.highest * self.stretch),
+            (None, Some(_)) => self.bm25.weight,
+            // All documents with a keyword have the same score.
+            (None, None) => self.bm25.score(0, 1.0),
+        }
     }
 
     fn cost(&self) -> u64 {
@@ -205,9 +255,9 @@ impl Cursor for TermCursor<'_> {
     }
 
     fn raise(&mut self, floor: f32) {
-        if self.bm25.weight > 0.0 {
-            self.floor = (floor / self.bm25.weight).min(1.0) - 1e-5;
-            self.least_density = self.floor / (1.0 - self.floor);
+        if self.bm25.weight > 0.0 && self.bm25.norms.is_some() {
+            let share = (floor / self.bm25.weight).clamp(0.0, 1.0) - 1e-5;
+            self.floor = share / (1.0 - share);
         }
     }
 

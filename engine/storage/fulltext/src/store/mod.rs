@@ -23,6 +23,8 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 const MAX_INDEXES: usize = 1000;
 /// The most pins.
 const MAX_PINS: usize = 500;
+/// The most bytes in the notes of all pins.
+const MAX_NOTES_BYTES: usize = 64 << 20;
 
 /// The settings of a [`Store`]. They change no answer.
 #[derive(Clone, Debug)]
@@ -156,6 +158,12 @@ impl Store {
                 done.pins.push(self.pin(names, now.saturating_add(*keep))?)
             }
             Command::Renew(pin, keep, note) => {
+                let others = self.common.pins.iter().filter(|(other, _)| *other != pin);
+                if others.fold(note.len(), |bytes, (_, other)| bytes + other.note.len())
+                    > MAX_NOTES_BYTES
+                {
+                    return Err(format!("the queries of open scrolls have more than {MAX_NOTES_BYTES} bytes, which is the limit").into());
+                }
                 let pin = self.common.pin(*pin)?;
                 (pin.until, pin.note) = (pin.until.max(now.saturating_add(*keep)), note.clone());
             }

@@ -120,7 +120,7 @@ impl Store {
         Ok(Some(index.begin_merge(run, writer)))
     }
 
-    /// Puts the result of a merge in the place of its parts. Their files are removed when the store is saved.
+    /// Puts the result of a merge in the place of its parts. Files that the saved state names stay until the next one.
     ///
     /// # Errors
     /// If the merge has failed. The parts stay as they were.
@@ -149,6 +149,7 @@ impl Store {
         {
             self.segments.forget(file);
         }
+        self.segments.let_go(disk);
         Ok(())
     }
 

@@ -16,7 +16,10 @@ use holdfast_fulltext::{
     options::{Options, instead},
 };
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, rc::Rc};
+
+/// The number of filters whose matches are kept during a search.
+const KEPT_FILTERS: usize = 8;
 
 const KNOWN: [&str; 19] = [
     "avg",
@@ -148,8 +151,18 @@ impl<'a> Aggregation<'a> {
 
     /// Those of its documents that match a query.
     fn matching(&self, query: &Value) -> Result<Vec<Address>, Error> {
-        let search = self.scope.search;
-        let matches = search.matches(&query::read_all(search.0, query, self.scope.now)?)?;
+        let (search, mut kept) = (self.scope.search, self.scope.filters.borrow_mut());
+        let matches = match kept.iter().find(|(known, _)| known == query) {
+            Some((_, matches)) => matches.clone(),
+            None => {
+                let matches: Rc<[Address]> = search
+                    .matches(&query::read_all(search.0, query, self.scope.now)?)?
+                    .into();
+                kept.push((query.clone(), matches.clone()));
+                kept.truncate(KEPT_FILTERS);
+                matches
+            }
+        };
         Ok(self
             .documents
             .iter()

@@ -6,7 +6,7 @@ use holdfast_fulltext::{
     Context, Definition, Error, Field, ID, Kind, View,
     date::{DateFormat, Zone},
     lucene::{Case, End, Leaf, Occur, Query, Test},
-    options::{Options, fits, instead, text_of},
+    options::{Options, fits, instead, listed, text_of},
 };
 use serde_json::{Value, json};
 use std::{cell::Cell, sync::Arc};
@@ -61,6 +61,29 @@ pub(super) fn read_all(views: &[Arc<View>], query: &Value, now: i64) -> Result<V
     views.iter().map(|view| read(view, query, now)).collect()
 }
 
+/// Finds the queries within a query that have a `_name`.
+pub(super) fn named(query: &Value) -> Vec<(&str, &Value)> {
+    let Some((kind, Value::Object(options))) =
+        query.as_object().and_then(|query| query.iter().next())
+    else {
+        return Vec::new();
+    };
+    let is_compound = matches!(kind.as_str(), "bool" | "dis_max" | "constant_score");
+    let name = options
+        .get("_name")
+        .or_else(|| options.values().find_map(|of_field| of_field.get("_name")));
+    let inner = options
+        .values()
+        .filter(|_| is_compound)
+        .flat_map(listed)
+        .flat_map(named);
+    name.and_then(Value::as_str)
+        .map(|name| (name, query))
+        .into_iter()
+        .chain(inner)
+        .collect()
+}
+
 /// Reads `time_zone` and `format`.
 pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, String> {
     let zone = options
@@ -87,8 +110,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn query(&self, query: &Value) -> Result<Query, Error> {
         let (kind, mut body) = Options::of("query", query)?.other("one kind of query")?;
-        let (mut field, long);
-        field = "";
+        let mut field = "";
+        let long;
         let main = match kind {
             "match" | "match_phrase" | "match_phrase_prefix" | "match_bool_prefix" => Some("query"),
             "term" | "prefix" | "wildcard" | "regexp" | "fuzzy" | "range" => Some("value"),
@@ -100,6 +123,7 @@ impl Reader<'_> {
             body = if body.is_object() { body } else { &long };
         }
         let (options, before) = (Options::of(kind, body)?, self.clauses.get());
+        options.ignore(&["_name"]);
         let boost = options.number("boost")?.unwrap_or(1.0) as f32;
         let query = self.of_kind(kind, field, &options)?;
         if kind != "terms" {
