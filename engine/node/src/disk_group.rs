@@ -129,7 +129,10 @@ impl<M: DiskMachine> DiskStart<M> {
             let opened = host.blocking(move |disk| open(disk, mends)).await;
             let (file, why) = match opened {
                 Err(SegmentsError::Damaged { file, why }) if mends => (file, why),
-                opened => return opened.map(|machine| (machine, damage)),
+                opened => {
+                    starter.groups.mended(self.name);
+                    return opened.map(|machine| (machine, damage));
+                }
             };
             let copy = self.directory.join(FETCHED);
             match starter.first.fetch_file(self.name, &file, &copy).await {
@@ -155,12 +158,13 @@ impl<M: DiskMachine> DiskStart<M> {
                     damage = Some(known);
                 }
                 Fetched::Unknown => {
-                    let title = self.title;
-                    tracing::warn!(
-                        file,
-                        why,
-                        "a file of {title} is damaged. This node asks the other members for it"
-                    );
+                    if !starter.groups.faults().contains_key(self.name) {
+                        let fault = format!(
+                            "the file {file} of {} is damaged ({why}). This node asks the other members for it until all have answered. If it is damaged on all, put a good copy in its place on one",
+                            self.title
+                        );
+                        starter.groups.note(self.name, &fault);
+                    }
                     host.sleep(ASK_AGAIN).await;
                 }
             }

@@ -7,11 +7,11 @@ use crate::{
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_replica::{
-    Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings, StartError,
+    Cluster, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings, StartError,
     StateMachine, Status,
 };
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard,
@@ -35,7 +35,15 @@ pub(crate) struct Groups {
     /// Damage in the data of groups that does not stop the node, by the group's name.
     faults: Arc<Mutex<BTreeMap<String, String>>>,
     /// The groups that the node is to have, running or not.
-    wanted: Arc<Mutex<BTreeSet<String>>>,
+    wanted: Arc<Mutex<BTreeMap<String, Want>>>,
+}
+
+/// The time from which a node is to have a group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Want {
+    Always,
+    #[cfg_attr(not(feature = "search"), expect(dead_code))]
+    OnceFounded,
 }
 
 impl Default for Groups {
@@ -84,31 +92,35 @@ impl Groups {
     }
 
     /// Says that the node is to have a group, and is not ready without it.
-    pub(crate) fn want(&self, name: &str) {
+    pub(crate) fn want(&self, name: &str, want: Want) {
         let mut wanted = self.wanted.lock().expect("no panic under this lock");
-        wanted.insert(name.to_owned());
+        wanted.insert(name.to_owned(), want);
     }
 
-    /// Says why a group takes no part in its work yet, if there is such a group. Those without which the node goes on do not count.
-    pub(crate) async fn waiting(&self) -> Option<String> {
-        let wanted = self
+    /// Says why a group takes no part in its work yet, if there is such a group. A node that is alone goes on without a damaged one.
+    pub(crate) async fn waiting(&self, cluster: watch::Receiver<Arc<Cluster>>) -> Option<String> {
+        let cluster = cluster.borrow().clone();
+        let mut wanted = self
             .wanted
             .lock()
             .expect("no panic under this lock")
             .clone();
+        wanted.retain(|name, want| *want == Want::Always || cluster.groups.contains_key(name));
         if wanted.is_empty() {
             return None;
         }
         let (known, faults) = (self.status().await, self.faults());
-        wanted.into_iter().find_map(|name| {
+        wanted.into_keys().find_map(|name| {
             let status = known.iter().find(|(known, _)| *known == name);
             let why = match status {
-                _ if faults.contains_key(&name) => return None,
+                _ if faults.contains_key(&name) && cluster.members.len() < 2 => return None,
+                _ if faults.contains_key(&name) => "is damaged: `engine status` says more",
                 None => "is starting",
                 Some((_, status)) if status.waiting.is_some() => {
                     "has no data yet, and waits for the other members to fill it"
                 }
                 Some((_, status)) if status.leader.is_none() => "has no leader",
+                Some((_, status)) if !has_vote(status) => "does not count its vote yet",
                 Some(_) => return None,
             };
             Some(format!("the group `{name}` of this node {why}"))
@@ -169,6 +181,14 @@ impl Groups {
         faults.insert(name.to_owned(), fault.to_owned());
     }
 
+    /// Forgets damage that was mended.
+    pub(crate) fn mended(&self, name: &str) {
+        self.faults
+            .lock()
+            .expect("no panic under this lock")
+            .remove(name);
+    }
+
     /// Goes on without a group, because its data cannot be used.
     pub(crate) fn give_up(&self, name: &str, why: &str) {
         self.lock().remove(name);
@@ -212,6 +232,20 @@ impl Groups {
             group.shutdown().await;
         }
     }
+}
+
+/// False for a learner, and while the old voters are still needed beside the new ones.
+fn has_vote(status: &Status) -> bool {
+    let mut others = status
+        .members
+        .iter()
+        .filter(|member| member.role != MemberRole::Voter)
+        .peekable();
+    let is_joint = status.is_changing && others.peek().is_none();
+    let is_listed = status.members.iter().any(|member| member.id == status.id);
+    is_listed
+        && !is_joint
+        && others.all(|member| member.id != status.id || member.role == MemberRole::Leaving)
 }
 
 /// Starts this node's replicas of groups. Clones do the same.

@@ -1,6 +1,10 @@
 //! The node's ledger: a Raft group of its own, and a port for TigerBeetle's clients.
 
-use crate::{disk_group::DiskStart, groups::Starter, node::NodeError};
+use crate::{
+    disk_group::DiskStart,
+    groups::{Starter, Want},
+    node::NodeError,
+};
 use holdfast_host::{Disk, TaskHandle};
 use holdfast_ledger_service::{Books, BooksOptions, Door, LedgerHandle, LedgerSection};
 use std::sync::Arc;
@@ -8,7 +12,8 @@ use std::sync::Arc;
 /// The name of the group.
 const GROUP: &str = "ledger";
 /// Advice for a cluster of one that has a damaged file of the ledger.
-const REMEDY: &str = "Put a good copy of this file in its place, and start the node again. Files of the history never change, so any                       backup has them. A copy of the whole data folder would lose what came since. Until then, old transfers cannot be                       read, and sending one again stops the ledger";
+const REMEDY: &str = "Put a good copy of this file in its place, and start the node again. Files of the history never change, so any \
+                      backup has them. A copy of the whole data folder would lose what came since. Until then, old transfers cannot be                       read, and sending one again stops the ledger";
 
 /// A simulator's choices for the ledger.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,7 +45,7 @@ pub(crate) async fn start(
         }
         return Ok(None);
     }
-    starter.groups.want(GROUP);
+    starter.groups.want(GROUP, Want::Always);
     let mut listener = None;
     if let Some(address) = section.listen {
         let listening = starter.host.network.listen(address).await;

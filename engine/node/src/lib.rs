@@ -90,6 +90,6 @@ pub use holdfast_host::race;
 pub use ledger::LedgerRig;
 pub use mutant::Mutant;
 pub use node::{Node, NodeError};
-pub use recover::{Alone, RecoverError, data_of, recover_alone};
+pub use recover::{Alone, RecoverError, data_of, groups_of, recover_alone};
 pub use rig::Rig;
 pub use services::OFFERED;

@@ -7,7 +7,9 @@ use crate::{
 };
 use holdfast_host::Disk;
 use holdfast_kv::Kv;
-use holdfast_replica::{Reach, StoreError, StoreOptions, go_on_alone, reach};
+use holdfast_replica::{
+    GroupReaches, Reach, StoreError, StoreOptions, go_on_alone, reach, reach_of_groups,
+};
 use std::path::Path;
 
 /// The result of a recovery: a cluster of this one node.
@@ -97,13 +99,35 @@ pub fn recover_alone(
 /// # Errors
 /// [`RecoverError`]
 pub fn data_of(disk: &mut dyn Disk, folder: &Path) -> Result<(u64, Reach), RecoverError> {
+    in_folder(disk, folder, |disk, taken| {
+        Ok((taken.identity().node, reach_in(disk, taken)?))
+    })
+}
+
+/// Tells how far the data of the other groups go, such as the ledger's. No process may use the folder.
+///
+/// # Errors
+/// [`RecoverError`]
+pub fn groups_of(disk: &mut dyn Disk, folder: &Path) -> Result<GroupReaches, RecoverError> {
+    in_folder(disk, folder, |disk, taken| {
+        in_store(taken, |first, options| {
+            reach_of_groups(disk, first, options, Kv::new(), &taken.groups())
+        })
+    })
+}
+
+fn in_folder<T>(
+    disk: &mut dyn Disk,
+    folder: &Path,
+    look: impl FnOnce(&mut dyn Disk, &DataFolder) -> Result<T, RecoverError>,
+) -> Result<T, RecoverError> {
     let Some(identity) = Identity::find(disk, folder)? else {
         return Err(RecoverError::Nothing(folder.display().to_string()));
     };
     let taken = DataFolder::open(disk, folder, &identity)?;
-    let reach = reach_in(disk, &taken);
+    let found = look(disk, &taken);
     taken.close(disk);
-    Ok((identity.node, reach?))
+    found
 }
 
 /// How far the data in a folder go.

@@ -86,7 +86,7 @@ impl Readiness {
         }
         let read = async {
             let read = self.replica.read(Consistency::Linearizable).await;
-            read.map(|_| self.groups.waiting())
+            read.map(|_| self.groups.waiting(self.replica.cluster()))
         };
         match self.backend.host.timeout(READY_WITHIN, read).await {
             Ok(Ok(waiting)) => match waiting.await {

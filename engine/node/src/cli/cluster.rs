@@ -216,12 +216,23 @@ async fn recover_here(
 ) -> Result<(), Failure> {
     let path = super::without_parents(&recover.data)?;
     if !recover.accept_loss {
-        let data = host.blocking(move |disk| holdfast_node::data_of(disk, &path));
-        let (node, reach) = data.await.map_err(|e| Failure::Invalid(e.to_string()))?;
+        let data = host.blocking(move |disk| {
+            holdfast_node::data_of(disk, &path)
+                .and_then(|first| Ok((first, holdfast_node::groups_of(disk, &path)?)))
+        });
+        let ((node, reach), groups) = data.await.map_err(|e| Failure::Invalid(e.to_string()))?;
+        let groups = groups.iter().map(|(name, reach)| match reach {
+            Ok(reach) => format!(
+                "\n`{name}` has a log of its own, to be compared likewise: entry {} of term {}",
+                reach.last_index, reach.last_term
+            ),
+            Err(error) => format!("\n`{name}` has a log of its own, which cannot be read: {error}"),
+        });
+        let groups: String = groups.collect();
         return Err(Failure::Invalid(format!(
             "nothing was changed. Node {node} has everything up to entry {} of term {}; the members are {:?}. What only the \
              others have would be lost: recover the node with the highest term, and among those the one with the highest \
-             entry, and say --accept-loss",
+             entry, and say --accept-loss{groups}",
             reach.last_index, reach.last_term, reach.members
         )));
     }

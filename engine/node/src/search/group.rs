@@ -1,7 +1,11 @@
 //! The Raft group of the indexes. The first write founds it, so a cluster that never searches has no such group.
 
 use crate::{
-    api::Api, config::NodeConfig, disk_group::DiskStart, groups::Starter, node::VERSION_PATIENCE,
+    api::Api,
+    config::NodeConfig,
+    disk_group::DiskStart,
+    groups::{Starter, Want},
+    node::VERSION_PATIENCE,
 };
 use holdfast_api::{Planted, Problem, ProblemKind, backend::unread};
 use holdfast_host::{BoxFuture, Disk, TaskHandle};
@@ -15,8 +19,9 @@ const GROUP: &str = "search";
 /// The data version that brought search.
 const SINCE: u32 = 6;
 /// Advice for a cluster of one that has a damaged file.
-const REMEDY: &str = "Put a good copy of this file in its place, and start the node again. Without one, stop the node, remove the folder \
-                      `groups/search` in its data folder, and index the documents again";
+const REMEDY: &str = "Put a good copy of this file in its place, and start the node again. Without one, move `groups/search/indexes` \
+                      out of its data folder: the next start rebuilds the indexes if the log still has everything. If that start \
+                      fails, move all of `groups/search` away, and index the documents again";
 
 /// Adds search to the operations of a node. Returns the task that runs it, unless it is off.
 pub(crate) fn start(
@@ -29,6 +34,7 @@ pub(crate) fn start(
     if !section.enabled {
         return (api, None);
     }
+    starter.groups.want(GROUP, Want::OnceFounded);
     let directory = starter.folder.join(GROUP).join("indexes");
     let usual = StoreOptions::new(directory.clone(), config.cluster.identity());
     let (cache_bytes, buffer_bytes) = (section.cache_bytes as usize, section.buffer_bytes as usize);
@@ -70,7 +76,6 @@ pub(crate) fn start(
         {
             return;
         }
-        starter.groups.want(GROUP);
         if let Some((replica, due)) = start.run(starter, Indexes::due).await {
             keep_up(host, replica.disk(), due).await;
         }

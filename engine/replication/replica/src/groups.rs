@@ -2,9 +2,9 @@
 //! The first group knows which groups there are, and its members are the members of all.
 
 use crate::{
-    Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, RecoveryId, Replica,
-    ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, StoreError,
-    StoreOptions, go_on_alone, hints::PeerHints, reach, transport::PeerPort,
+    Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
+    ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
+    StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_raft::{Membership, NodeId};
@@ -81,7 +81,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             learners: Vec::new(),
         };
         // Files of another group never validate.
-        let identity = self.identity ^ founding.number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let identity = identity_of(self.identity, &founding);
         let options = StoreOptions {
             segment_bytes: config.segment_bytes,
             max_entry_bytes: Replica::<T>::max_entry_bytes(&settings) as u32,
@@ -159,6 +159,49 @@ impl<S: StateMachine> ReplicaHandle<S> {
             }
         }
     }
+}
+
+fn identity_of(first: u64, founding: &Founding) -> u64 {
+    first ^ founding.number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+/// The names of groups, each with how far its log goes.
+pub type GroupReaches = Vec<(String, Result<Reach, StoreError>)>;
+
+/// Tells how far the logs of the groups in `folder` go, by their names. The other arguments are those of the first group. The state of
+/// each group must be that of a disk machine.
+pub fn reach_of_groups<S: StateMachine>(
+    disk: &mut dyn Disk,
+    first: &Path,
+    options: StoreOptions,
+    machine: S,
+    folder: &Path,
+) -> Result<GroupReaches, StoreError> {
+    let (mut store, mut recovered) = Store::open(disk, first, options.clone(), machine)?;
+    store.close(disk, recovered.hard_state.commit)?;
+    for entry in &recovered.entries {
+        recovered.state.apply(entry);
+    }
+    let there = disk.list(folder).unwrap_or_default();
+    let groups = recovered
+        .state
+        .members()
+        .groups()
+        .iter()
+        .map(|(name, founding)| {
+            let options = StoreOptions {
+                group: identity_of(options.group, founding),
+                ..options.clone()
+            };
+            let reach = match there.contains(name) {
+                true => reach(disk, &folder.join(name), options, (), &founding.founders),
+                false => Err(StoreError::Inconsistent(
+                    "this node has no data of it".to_owned(),
+                )),
+            };
+            (name.clone(), reach)
+        });
+    Ok(groups.collect())
 }
 
 /// Has the group go on alone if the first one did after this group's data were written.

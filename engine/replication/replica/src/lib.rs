@@ -40,7 +40,7 @@ pub use disk_machine::{
 pub use disk_task::{DiskAccess, DiskHandle, Standing};
 pub use driver::{Cluster, ReplicaHandle};
 pub use envelope::{ENVELOPE_BYTES, Envelope, RequestId, Session, Target};
-pub use groups::GroupConfig;
+pub use groups::{GroupConfig, GroupReaches, reach_of_groups};
 pub use members::{Founding, GroupCommand, GroupRefusal, Members};
 pub use message::Message;
 pub use mutant::Mutant;

@@ -4,7 +4,7 @@ use crate::machine::{encode, with_store};
 use holdfast_api::{Backend, Consistency, DiskGroup, Parts, Problem, ProblemKind, backend::unread};
 use holdfast_fulltext::{
     Absent, Action, Command, Done, Error, ErrorKind, IndexInfo, Mutant, Store, View, Write,
-    Written, reading,
+    Written, reading, while_wanted,
 };
 use holdfast_host::{BoxFuture, Disk};
 use holdfast_replica::{DiskHandle, Rejection, RequestError};
@@ -17,7 +17,7 @@ const BATCH_BYTES: usize = 1 << 20;
 const WRITE_OVERHEAD: usize = 64;
 /// The most searches that run at once. Others wait.
 const SEARCHES: usize = 16;
-/// A command that was certainly not carried out is proposed again so often, with this pause.
+/// A request that was certainly not carried out is made again so often, with this pause.
 const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
 
 /// Gives a cluster the group for its indexes when the first one is needed.
@@ -159,7 +159,7 @@ impl<'a> Reach<'a> {
     /// Looks at the store, which holds up commands. `None`: the cluster has never had an index.
     pub async fn look<T: Send + 'static>(
         self,
-        look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Send + 'static,
+        look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<Option<T>, Refusal> {
         if !self.handle.founder.is_founded().await? {
             return Ok(None);
@@ -169,8 +169,9 @@ impl<'a> Reach<'a> {
         } else {
             self.consistency
         };
+        let replica = self.replica().await?;
         Ok(Some(
-            with_store(&self.replica().await?, consistency.into(), look)
+            self.patiently(move || with_store(replica.clone(), consistency.into(), look.clone()))
                 .await
                 .map_err(unread)??,
         ))
@@ -205,12 +206,14 @@ impl<'a> Reach<'a> {
         self,
         search: impl FnOnce() -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Refusal> {
-        // The job keeps its turn when the client has gone.
+        // When the client has gone, this future is dropped. The job keeps its turn until it has noticed.
+        let waiting = Arc::new(());
+        let wanted = Arc::downgrade(&waiting);
         let turn = self.handle.searches.clone().acquire_owned().await;
         let (found, _) = self
             .backend
             .host
-            .blocking(move |disk| (reading(disk, search), turn))
+            .blocking(move |disk| (while_wanted(&wanted, || reading(disk, search)), turn))
             .await;
         if let Some(error) = found
             .as_ref()
@@ -227,20 +230,30 @@ impl<'a> Reach<'a> {
     pub async fn propose(self, command: Command) -> Result<Done, Refusal> {
         self.backend.begin_proposal()?;
         self.handle.founder.found().await?;
-        let (replica, payload, mut retries) = (self.replica().await?, encode(&command), RETRIES.0);
-        loop {
-            match replica.propose(payload.clone()).await {
-                Ok((_, outcome)) => {
-                    return Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)
-                        .expect("this node has encoded it")?);
-                }
+        let (replica, payload) = (self.replica().await?, encode(&command));
+        let (_, outcome) = self
+            .patiently(|| replica.propose(payload.clone()))
+            .await
+            .map_err(|error| self.backend.not_proposed(error))?;
+        Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)
+            .expect("this node has encoded it")?)
+    }
+
+    /// Asks again for as long as an election takes, since Elasticsearch's clients retry without a pause.
+    async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
+        self,
+        mut ask: impl FnMut() -> F,
+    ) -> Result<T, RequestError> {
+        for _ in 0..RETRIES.0 {
+            match ask().await {
                 Err(RequestError::Rejected(
                     Rejection::NoLeader | Rejection::LeaderChanged | Rejection::Overloaded,
-                )) if retries > 0 => retries -= 1,
-                Err(error) => return Err(self.backend.not_proposed(error).into()),
+                )) => {}
+                answer => return answer,
             }
             self.backend.host.sleep(RETRIES.1).await;
         }
+        ask().await
     }
 
     /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.

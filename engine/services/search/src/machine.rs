@@ -38,7 +38,7 @@ pub(crate) fn encode(command: &Command) -> Bytes {
 
 /// Works with the store of a replica, between two commands.
 pub(crate) async fn with_store<T: Send + 'static>(
-    replica: &DiskHandle,
+    replica: DiskHandle,
     consistency: Consistency,
     work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Send + 'static,
 ) -> Result<Result<T, Error>, RequestError> {

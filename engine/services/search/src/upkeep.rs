@@ -70,11 +70,12 @@ async fn merge(
     host: &Host,
     replica: &DiskHandle,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let Some(merge) = with_store(replica, Consistency::Stale, Store::begin_merge).await?? else {
+    let Some(merge) = with_store(replica.clone(), Consistency::Stale, Store::begin_merge).await??
+    else {
         return Ok(());
     };
     let merged = host.blocking(|disk| merge.run(disk)).await;
-    let finished = with_store(replica, Consistency::Stale, |store, disk| {
+    let finished = with_store(replica.clone(), Consistency::Stale, |store, disk| {
         store.finish_merge(disk, merged)?;
         if store.obsolete_bytes() >= WORTH_SAVING {
             store.save(disk)

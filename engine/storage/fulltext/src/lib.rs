@@ -32,7 +32,7 @@ pub use mutant::Mutant;
 pub use part::Document;
 pub use search::{
     Address, By, Completion, Explanation, Fragments, Highlighter, Hit, Hits, Key, Missing, Page,
-    Search, Similar, Sort, View,
+    Search, Similar, Sort, View, while_wanted,
 };
 pub use store::{Absent, Store, StoreOptions};
 

@@ -73,7 +73,7 @@ const READING: &[Operation] = &[
 const fn path(template: &'static str, operations: &'static [Operation]) -> Path {
     Path {
         template,
-        label: "elasticsearch",
+        label: "elasticsearch-search",
         parameters: &[],
         operations,
     }
@@ -99,7 +99,10 @@ pub(crate) const PATHS: &[Path] = &[
     path("/elasticsearch/{index}/_pit", READING),
     path("/elasticsearch/{index}/_search", READING),
     path("/elasticsearch/{index}/_validate/query", READING),
-    path("/elasticsearch/{+rest}", ANY),
+    Path {
+        label: "elasticsearch",
+        ..path("/elasticsearch/{+rest}", ANY)
+    },
 ];
 
 fn serve(mut call: Call<'_>) -> Answering<'_> {

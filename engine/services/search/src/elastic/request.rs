@@ -50,6 +50,8 @@ pub(super) struct Request<'a> {
     pub path: Vec<String>,
     parameters: BTreeMap<String, String>,
     pub body: String,
+    /// Refuses a caller who may only read.
+    pub may_write: Result<(), Problem>,
     began: Moment,
 }
 
@@ -138,6 +140,10 @@ impl<'a> Request<'a> {
             path,
             parameters,
             body,
+            may_write: call
+                .identity
+                .as_ref()
+                .map_or(Ok(()), |identity| identity.check(crate::api::WRITES)),
             began: reach.backend.host.now(),
         })
     }

@@ -259,9 +259,13 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
         .filter_map(Value::as_str)
         .chain(ids);
     let ids: Vec<&str> = named.flat_map(|ids| ids.split(',')).collect();
-    let pins = (ids != ["_all"])
+    let pins: Option<Vec<u64>> = (ids != ["_all"])
         .then(|| ids.iter().map(|id| pin_named(id)).collect())
         .transpose()?;
+    if pins.is_none() {
+        // That ends the scrolls of others, too.
+        request.may_write.clone()?;
+    }
     let freed = request
         .reach
         .propose(Command::Unpin(pins))

@@ -119,6 +119,7 @@ class Test(unittest.TestCase):
     def test_analysis(self):
         for expected, text, how in [
             ("dog run", "The dog's running", dict(analyzer="english")),
+            ("x y_1", "X.y_1", dict(analyzer="pattern")),
             ("haus", "die Häuser", dict(analyzer="german")),
             ("avion", "L’avion", dict(analyzer="french")),
             ("книг", "Книги", dict(analyzer="russian")),

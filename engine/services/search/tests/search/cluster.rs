@@ -69,3 +69,25 @@ fn all_nodes_give_the_same_pages_after_crashes_and_a_lost_disk() {
         (100, &json!("199"))
     );
 }
+
+#[test]
+fn a_recovery_tells_how_far_the_log_of_search_goes() {
+    let Some(mut node) = Engine::start("search-recover") else {
+        return;
+    };
+    (0..30).for_each(|id| put_all(&node, "notes", [(id, json!({}))]));
+    node.kill();
+    let mut recover = std::process::Command::new(
+        std::env::var_os(holdfast_fixtures::ENGINE).expect("it has run"),
+    );
+    let output = recover
+        .args(["cluster", "recover", "--data"])
+        .arg(node.folder())
+        .output()
+        .expect("it runs");
+    let told = String::from_utf8_lossy(&output.stderr);
+    let entry = told
+        .split_once("`search`")
+        .and_then(|(_, rest)| rest.split(' ').find_map(|word| word.parse::<u64>().ok()));
+    assert!(entry >= Some(30), "{told}");
+}

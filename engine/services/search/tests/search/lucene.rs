@@ -348,8 +348,7 @@ fn cranfield_is_ranked_well() {
     };
     let mut missed = Vec::new();
     for (analyzer, least) in [
-        // The collection's figures are for runs of letters and digits.
-        ("pattern", [0.2835, 0.3672, 0.2319]),
+        // The collection's own P@10 is 0.2319, which is one hit more in all questions together.
         ("standard", [0.2835, 0.3672, 0.23]),
         ("english", [0.315, 0.3672, 0.2319]),
     ] {

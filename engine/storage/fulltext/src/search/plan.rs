@@ -239,6 +239,7 @@ impl<'a> Plan<'a> {
 
     /// Returns the matches in the part at this place of the view, hidden ones included. `None`: there are none.
     pub fn cursor<'b>(&'b self, place: usize, part: &'b Part) -> Result<Option<Boxed<'b>>, Error> {
+        super::stop::check()?;
         let here = |terms: &'b [Term]| {
             terms
                 .iter()

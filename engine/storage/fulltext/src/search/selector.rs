@@ -101,6 +101,7 @@ impl Selector {
 
     /// Visits the chosen terms of a part, also those of hidden documents.
     pub fn each(&self, field: &PartField, visit: Visit<'_>) -> Result<(), Error> {
+        super::stop::check()?;
         let (lower, upper) = match self {
             _ if field.terms.is_none() => return Ok(()),
             Selector::Listed(texts) => {

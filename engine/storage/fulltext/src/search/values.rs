@@ -181,6 +181,7 @@ impl<'a> Search<'a> {
             );
         }
         for (field, run) in self.by_part(name, documents) {
+            super::stop::check()?;
             each_code(field.map(|(_, here)| here), run, |address, code| {
                 visit(
                     address,
@@ -202,6 +203,7 @@ impl<'a> Search<'a> {
         self.valued(name)?;
         let (mut groups, mut missing) = (BTreeMap::<Key, Vec<Address>>::new(), Vec::new());
         for (field, run) in self.by_part(name, documents) {
+            super::stop::check()?;
             let mut pairs = Vec::with_capacity(run.len());
             each_code(
                 field.map(|(_, here)| here),

@@ -1,0 +1,18 @@
+//! Ends searches whose answer nobody waits for.
+
+use crate::Error;
+use std::sync::Weak;
+
+scoped_tls_hkt::scoped_thread_local!(static WAITING: Weak<()>);
+
+/// Runs searches, which fail at their next clause or bucket once `waiting` is dropped.
+pub fn while_wanted<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
+    WAITING.set(waiting, work)
+}
+
+pub(super) fn check() -> Result<(), Error> {
+    match WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
+        true => Err("nobody waits for this search any more".to_owned().into()),
+        false => Ok(()),
+    }
+}
