@@ -160,7 +160,8 @@ impl<M: DiskMachine> DiskStart<M> {
                 Fetched::Unknown => {
                     if !starter.groups.faults().contains_key(self.name) {
                         let fault = format!(
-                            "the file {file} of {} is damaged ({why}). This node asks the other members for it until all have answered. If it is damaged on all, put a good copy in its place on one",
+                            "the file {file} of {} is damaged ({why}). This node asks the other members for it until all have answered. \
+                             If it is damaged on all, put a good copy in its place on one",
                             self.title
                         );
                         starter.groups.note(self.name, &fault);

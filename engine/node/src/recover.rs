@@ -111,7 +111,14 @@ pub fn data_of(disk: &mut dyn Disk, folder: &Path) -> Result<(u64, Reach), Recov
 pub fn groups_of(disk: &mut dyn Disk, folder: &Path) -> Result<GroupReaches, RecoverError> {
     in_folder(disk, folder, |disk, taken| {
         in_store(taken, |first, options| {
-            reach_of_groups(disk, first, options, Kv::new(), &taken.groups())
+            reach_of_groups(
+                disk,
+                first,
+                options,
+                Kv::new(),
+                taken.members(),
+                &taken.groups(),
+            )
         })
     })
 }

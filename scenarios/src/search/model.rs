@@ -306,18 +306,7 @@ impl History {
         {
             *score *= 1.0 - 3e-5;
         }
-        let (tag, size) = (
-            |place: usize| (notes[place].tag.is_none(), notes[place].tag),
-            |place: usize| std::cmp::Reverse(notes[place].size),
-        );
-        match told.order {
-            "_score" => {
-                matches.sort_by(|(_, one), (_, other)| (other + 0.0).total_cmp(&(one + 0.0)))
-            }
-            "tag,size:desc" => matches.sort_by_key(|(place, _)| (tag(*place), size(*place))),
-            "size:desc,tag" => matches.sort_by_key(|(place, _)| (size(*place), tag(*place))),
-            _ => {}
-        }
+        sort(&mut matches, &notes, told.order);
         let wanted: Vec<&str> = matches
             .iter()
             .map(|(place, _)| ids[*place])
@@ -335,5 +324,19 @@ impl History {
                 "the pages have {found:?}, and should have {wanted:?}"
             ))
         }
+    }
+}
+
+/// Sorts the places of notes, with their scores. Ties stay as they are.
+fn sort(matches: &mut [(usize, f64)], notes: &[&Note], order: &str) {
+    let (tag, size) = (
+        |place: usize| (notes[place].tag.is_none(), notes[place].tag),
+        |place: usize| std::cmp::Reverse(notes[place].size),
+    );
+    match order {
+        "_score" => matches.sort_by(|(_, one), (_, other)| (other + 0.0).total_cmp(&(one + 0.0))),
+        "tag,size:desc" => matches.sort_by_key(|(place, _)| (tag(*place), size(*place))),
+        "size:desc,tag" => matches.sort_by_key(|(place, _)| (size(*place), tag(*place))),
+        _ => {}
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
-use holdfast_raft::{Membership, NodeId};
+use holdfast_raft::{Configuration, Membership, NodeId};
 use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
@@ -175,10 +175,19 @@ pub fn reach_of_groups<S: StateMachine>(
     first: &Path,
     options: StoreOptions,
     machine: S,
+    founders: &[NodeId],
     folder: &Path,
 ) -> Result<GroupReaches, StoreError> {
     let (mut store, mut recovered) = Store::open(disk, first, options.clone(), machine)?;
     store.close(disk, recovered.hard_state.commit)?;
+    let group = match &recovered.snapshot {
+        Some(file) => Configuration::join(&file.meta.membership, file.meta.joint.as_deref()),
+        None => Configuration {
+            voters: founders.to_vec(),
+            ..Configuration::default()
+        },
+    };
+    recovered.state.set_group(Arc::new(group));
     for entry in &recovered.entries {
         recovered.state.apply(entry);
     }

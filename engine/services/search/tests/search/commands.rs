@@ -92,6 +92,10 @@ fn files_are_indexed_searched_and_exported() {
             .contains("did you mean [title]?")
     );
 
+    check_exports(&node, &other, &folder);
+}
+
+fn check_exports(node: &Engine, other: &Engine, folder: &str) {
     let export = [
         "search",
         "export",
@@ -99,8 +103,8 @@ fn files_are_indexed_searched_and_exported() {
     ];
     assert_eq!(node.out(&export), "books: 3 copied\n");
     assert_eq!(
-        query(&other, &["rivers"])["hits"],
-        query(&node, &["rivers"])["hits"]
+        query(other, &["rivers"])["hits"],
+        query(node, &["rivers"])["hits"]
     );
     assert!(node.refused(&export).1.contains("already exists"));
 
@@ -108,15 +112,15 @@ fn files_are_indexed_searched_and_exported() {
     node.out(&["search", "export", &file]);
     other.out(&["search", "drop", "books"]);
     elastic(
-        &other,
+        other,
         "PUT",
         "books",
         fs::read_to_string(format!("{file}.books.json")).expect("the definition"),
     );
     other.out(&["search", "index", "books", &file]);
     assert_eq!(
-        query(&other, &["rivers"])["hits"],
-        query(&node, &["rivers"])["hits"]
+        query(other, &["rivers"])["hits"],
+        query(node, &["rivers"])["hits"]
     );
 }
 

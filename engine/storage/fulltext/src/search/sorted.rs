@@ -1,13 +1,13 @@
 //! Sorts hits by fields. Within a part, values are compared as integers, and only those of the page are decoded.
 
 use super::{
-    Address, Hit, Key, Page, Search,
+    Address, Hit, Key, Page, Search, View,
     cursor::END,
     top::{Matches, written},
 };
 use crate::{
     Error, Field, Kind,
-    part::{PartField, layout},
+    part::{Part, PartField, layout},
 };
 use holdfast_lucene::Number;
 use std::{cmp::Ordering, collections::BinaryHeap};
@@ -75,7 +75,15 @@ struct Level<'a> {
     field: Option<(&'a Field, &'a PartField)>,
 }
 
-impl Level<'_> {
+impl<'a> Level<'a> {
+    fn new(sort: &'a Sort, view: &'a View, part: &'a Part) -> Level<'a> {
+        let field = sort.field().and_then(|name| view.definition.field(name));
+        Level {
+            sort,
+            field: field.map(|field| (field, part.field(field.slot))),
+        }
+    }
+
     fn code(&self, doc: u32) -> Option<u64> {
         let codes = self.field?.1.column.as_ref()?.values_for_doc(doc);
         if matches!(self.sort.by, By::Least(..)) {
@@ -149,6 +157,14 @@ impl Level<'_> {
     }
 }
 
+fn ranks_of(levels: &[Level<'_>], keys: &[Key]) -> Result<Vec<i128>, Error> {
+    levels
+        .iter()
+        .zip(keys)
+        .map(|(level, key)| level.rank_of(key))
+        .collect()
+}
+
 /// The first hits so far.
 pub(super) struct Sorted<'a> {
     page: &'a Page<'a>,
@@ -182,33 +198,15 @@ impl<'a> Sorted<'a> {
 
     pub fn collect(&mut self, mut matches: Matches<'_>) -> Result<(), Error> {
         let (page, view, part) = (self.page, matches.view, matches.part);
-        let field = |sort: &Sort| {
-            view.definition
-                .field(sort.field()?)
-                .map(|field| (field, part.field(field.slot)))
-        };
-        let levels: Vec<Level<'_>> = self
-            .sorts
-            .iter()
-            .map(|sort| Level {
-                sort,
-                field: field(sort),
-            })
-            .collect();
-        let ranks_of = |keys: &[Key]| {
-            levels
-                .iter()
-                .zip(keys)
-                .map(|(level, key)| level.rank_of(key))
-                .collect::<Result<Vec<_>, _>>()
-        };
-        let after = ranks_of(&page.after)?;
+        let level = |sort| Level::new(sort, view, part);
+        let levels: Vec<Level<'_>> = self.sorts.iter().map(level).collect();
+        let after = ranks_of(&levels, &page.after)?;
         // A further hit must come before this.
         let mut last = self
             .hits
             .last()
             .filter(|_| self.hits.len() == page.size)
-            .map(|hit| ranks_of(&hit.keys))
+            .map(|hit| ranks_of(&levels, &hit.keys))
             .transpose()?;
         let is_as_written = self.sorts.first() == self.sorts.last();
         let first = match page.after.first() {
@@ -262,13 +260,18 @@ impl<'a> Sorted<'a> {
                 keys,
             });
         }
+        self.cut();
+        Ok(())
+    }
+
+    /// Keeps the first hits of all parts so far.
+    fn cut(&mut self) {
         self.hits.sort_by(|one, other| {
             let levels = self.sorts.iter().zip(one.keys.iter().zip(&other.keys));
             levels.fold(Ordering::Equal, |order, (sort, (one, other))| {
                 order.then_with(|| sort.compare(one, other))
             })
         });
-        self.hits.truncate(page.size);
-        Ok(())
+        self.hits.truncate(self.page.size);
     }
 }

@@ -8,6 +8,8 @@ use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 /// The number of documents that are read to find how a term is written.
 const SAMPLES: usize = 4;
+/// The number of similar terms whose spellings are compared with a word.
+const CANDIDATES: usize = 10;
 /// The most words of a text that are corrected.
 const MAX_WORDS: usize = 32;
 
@@ -107,7 +109,8 @@ impl View {
     }
 
     fn correction(&self, fields: &[&Field], word: &str) -> Result<Option<String>, Error> {
-        let typed = Fuzziness::ByLength(3, 6).of(word.to_owned());
+        // Two edits from five letters on, since stemming may add one: `retyr` must find `retri`.
+        let typed = Fuzziness::ByLength(3, 5).of(word.to_owned());
         let mut candidates = Vec::new();
         for field in fields {
             let tokens = field.search_analyzer.tokens(word);
@@ -128,7 +131,7 @@ impl View {
             )?;
             let similar = similar
                 .into_iter()
-                .take(5)
+                .take(CANDIDATES)
                 .map(|similar| (similar.term, similar.documents));
             candidates.extend(
                 similar
@@ -149,7 +152,7 @@ impl View {
         Ok(rated
             .into_iter()
             .min()
-            .filter(|(edits, ..)| *edits <= usize::from(typed.edits) + 1)
+            .filter(|(edits, ..)| *edits <= usize::from(typed.edits) * 3 / 2)
             .map(|(.., spelling)| spelling))
     }
 

@@ -208,7 +208,7 @@ impl<'a> Best<'a> {
         Ok(Best {
             page,
             after,
-            heap: BinaryHeap::with_capacity(page.size.min(1000) + 1),
+            heap: BinaryHeap::with_capacity(page.size.min(1000)),
             floor: -1.0,
             total: 0,
         })
@@ -253,9 +253,11 @@ impl<'a> Best<'a> {
     }
 
     fn add(&mut self, score: f32, address: Address) {
-        self.heap.push((Reverse(score.to_bits()), address));
-        if self.heap.len() > self.page.size {
-            self.heap.pop();
+        let hit = (Reverse(score.to_bits()), address);
+        if self.heap.len() < self.page.size {
+            self.heap.push(hit);
+        } else if let Some(mut worst) = self.heap.peek_mut() {
+            *worst = hit;
         }
         if self.heap.len() == self.page.size {
             self.floor = self
