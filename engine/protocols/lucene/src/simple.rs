@@ -8,6 +8,7 @@ use std::ops::Range;
 
 struct Reader<'a> {
     text: &'a str,
+    group_ends: Vec<Option<usize>>,
     operator: Operator,
     leaves: Leaves<'a>,
 }
@@ -34,6 +35,7 @@ pub(crate) fn read<'a>(
     }
     Ok(Reader {
         text,
+        group_ends: group_ends(text),
         operator,
         leaves,
     }
@@ -44,10 +46,6 @@ pub(crate) fn read<'a>(
 impl Reader<'_> {
     fn group(&mut self, bytes: Range<usize>, depth: usize) -> Result<Group, Fault> {
         let (mut group, mut at, mut negates) = (Group::default(), bytes.start, false);
-        // The last byte up to which a `(` can still be closed.
-        let last_close = self.text[..bytes.end]
-            .rfind(')')
-            .map_or(0, |close| close + 1);
         while let Some(first) = self.text[at..bytes.end].chars().next() {
             let rest = &self.text[at..bytes.end];
             let (mut query, mut length) = (None, 1);
@@ -59,10 +57,10 @@ impl Reader<'_> {
                 }
                 '(' if depth == MAX_DEPTH => return Err(Fault::too_deep(at)),
                 '(' => {
-                    if let Some(close) = closing(&self.text[at..last_close.max(at)]) {
-                        let inner = self.group(at + 1..at + close, depth + 1)?;
+                    if let Some(close) = self.group_ends[at + 1].filter(|end| *end < bytes.end) {
+                        let inner = self.group(at + 1..close, depth + 1)?;
                         group.depth = group.depth.max(inner.depth);
-                        (query, length) = (inner.query, close + 1);
+                        (query, length) = (inner.query, close + 1 - at);
                     }
                 }
                 '+' | '|' if group.query.is_some() => {
@@ -109,13 +107,19 @@ impl Group {
     }
 }
 
-/// Finds the parenthesis that closes the one at the beginning.
-fn closing(text: &str) -> Option<usize> {
-    let mut open = 0;
-    unescaped(text, |letter| {
-        open += i32::from(letter == '(') - i32::from(letter == ')');
-        open == 0
-    })
+/// Finds, for each byte, the `)` that would end a group whose content begins there. One pass finds them all, however many
+/// groups stay open.
+fn group_ends(text: &str) -> Vec<Option<usize>> {
+    let mut ends = vec![None; text.len() + 2];
+    for (at, byte) in text.bytes().enumerate().rev() {
+        ends[at] = match byte {
+            b')' => Some(at),
+            b'(' => ends[at + 1].and_then(|inner| ends[inner + 1]),
+            b'\\' => ends[at + 2],
+            _ => ends[at + 1],
+        };
+    }
+    ends
 }
 
 fn ends_word(letter: char) -> bool {

@@ -102,6 +102,12 @@ fn regular_expressions_have_the_classes_of_lucene_9() {
 }
 
 #[test]
+fn the_simple_syntax_skips_any_number_of_open_groups() {
+    let parsed = parse(Syntax::Simple, &("(".repeat(60_000) + r"a + b\)) c"));
+    assert_eq!(parsed.expect("one group").query.canonical(""), "(+a +b)) c");
+}
+
+#[test]
 fn bounds_are_named() {
     for syntax in [Syntax::Classic, Syntax::Simple, Syntax::Strict] {
         for (text, bound) in [
