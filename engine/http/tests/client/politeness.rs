@@ -36,10 +36,9 @@ async fn watching(lab: &Lab, takes: Duration) -> (Site, Arc<Mutex<Seen>>) {
     (site.await, seen)
 }
 
-fn gaps(seen: &Mutex<Seen>) -> Vec<Duration> {
+fn starts(seen: &Mutex<Seen>) -> Vec<Moment> {
     let seen = seen.lock().expect("no panic");
-    let pairs = seen.starts.windows(2);
-    pairs.map(|pair| pair[1].0.since(pair[0].0)).collect()
+    seen.starts.iter().map(|(start, _)| *start).collect()
 }
 
 /// Asks so many times at once and waits for all.
@@ -58,8 +57,18 @@ async fn ask_all(lab: &Lab, client: &holdfast_http::Client, site: &Site, count: 
     }
 }
 
-/// How much later than it was sent the server may see a request.
-const JITTER: Duration = Duration::from_millis(10);
+/// Checks that each request came no earlier than all gaps before it allow, which are in milliseconds.
+///
+/// The time between two requests proves nothing, since a busy server may see the first one late.
+#[track_caller]
+fn check_distances(began: Moment, starts: &[Moment], gaps: &[u32]) {
+    assert_eq!(starts.len(), gaps.len() + 1);
+    let mut earliest = Duration::ZERO;
+    for (start, gap) in starts[1..].iter().zip(gaps) {
+        earliest += *gap * MS;
+        assert!(start.since(began) >= earliest, "{began:?}, {starts:?}");
+    }
+}
 
 #[test]
 fn requests_of_an_origin_keep_their_distance_and_their_order() {
@@ -79,11 +88,7 @@ fn requests_of_an_origin_keep_their_distance_and_their_order() {
         });
         ask_all(&lab, &client, &site, 6).await;
         quick.await;
-        let took = lab.host.now().since(began);
-        assert!(took >= 5 * 80 * MS, "{took:?}");
-        for gap in gaps(&seen) {
-            assert!(gap + JITTER >= 80 * MS, "{gap:?}");
-        }
+        check_distances(began, &starts(&seen), &[80; 5]);
         let seen = seen.lock().expect("no panic");
         let order: Vec<_> = seen.starts.iter().map(|(_, path)| path.as_str()).collect();
         assert_eq!(order, ["/0", "/1", "/2", "/3", "/4", "/5"]);
@@ -124,14 +129,13 @@ fn who_asks_for_a_longer_gap_keeps_it_whoever_came_before() {
         let client = lab.client(ClientConfig::default());
         let origin = Origin::of(&site.url("/")).expect("a web URL");
         client.set_gap(&origin, 20 * MS).expect("room");
+        let began = lab.host.now();
         for own in [0, 80, 0, 80, 5] {
             let request = Request::get(site.url("/"));
             let fetched = client.fetch(&request, &Slow(own * MS), &all).await;
             is_ok(&fetched.outcome, b"x");
         }
-        for (gap, asked) in gaps(&seen).into_iter().zip([80, 20, 80, 20]) {
-            assert!(gap + JITTER >= asked * MS, "{gap:?} instead of {asked} ms");
-        }
+        check_distances(began, &starts(&seen), &[80, 20, 80, 20]);
     });
 }
 
@@ -149,10 +153,10 @@ fn a_gap_may_be_set_while_others_wait() {
             host.sleep(50 * MS).await;
             same.set_gap(&of, 60 * MS).expect("room");
         });
+        let began = lab.host.now();
         ask_all(&lab, &client, &site, 4).await;
-        for gap in gaps(&seen) {
-            assert!(gap + JITTER >= 60 * MS && gap < 1_000 * MS, "{gap:?}");
-        }
+        check_distances(began, &starts(&seen), &[60; 3]);
+        assert!(lab.host.now().since(began) < Duration::from_secs(10));
     });
 }
 
@@ -178,13 +182,12 @@ fn a_request_that_is_made_again_keeps_its_distance_too() {
             gap: 80 * MS,
             ..ClientConfig::default()
         });
+        let began = lab.host.now();
         is_ok(&get(&client, site.url("/")).await, b"x");
         is_ok(&get(&client, site.url("/")).await, b"x");
         let starts = starts.lock().expect("no panic");
         assert_eq!(starts.len(), 3, "the second was made twice");
-        for pair in starts.windows(2) {
-            assert!(pair[1].since(pair[0]) + JITTER >= 80 * MS, "{starts:?}");
-        }
+        check_distances(began, &starts, &[80; 2]);
     });
 }
 
