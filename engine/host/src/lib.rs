@@ -12,6 +12,7 @@
 
 mod clock;
 pub mod conformance;
+mod contain;
 mod disk;
 mod entropy;
 mod network;
@@ -20,6 +21,7 @@ mod tasks;
 pub mod tokio_host;
 
 pub use clock::{Clock, Elapsed, Moment, Sleep, UnixTime};
+pub use contain::{contained, is_contained};
 pub use disk::{Disk, FileId, OpenMode, read_exact_at, read_file, write_all_at, write_durably};
 pub use entropy::Entropy;
 pub use network::{

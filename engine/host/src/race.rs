@@ -1,4 +1,4 @@
-//! Waiting for the first of two futures, in a known order.
+//! Waiting for two futures, or for the first of them, in a known order.
 
 use std::{
     future::{Future, poll_fn},
@@ -26,4 +26,15 @@ pub async fn first<A: Future, B: Future>(one: A, other: B) -> First<A::Output, B
         other.as_mut().poll(cx).map(First::Other)
     })
     .await
+}
+
+/// Waits for both futures, which run side by side.
+pub async fn both(one: impl Future, other: impl Future) {
+    let (mut one, mut other) = (pin!(one), pin!(other));
+    let is_one = matches!(first(one.as_mut(), other.as_mut()).await, First::One(_));
+    if is_one {
+        other.await;
+    } else {
+        one.await;
+    }
 }

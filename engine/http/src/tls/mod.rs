@@ -116,6 +116,8 @@ pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, 
         .with_no_client_auth()
         .with_single_cert(chain, key)?;
     config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
+    // All ports of a node share this. PostgreSQL's clients name their protocol from version 17 on.
+    config.alpn_protocols.push(b"postgresql".to_vec());
     Ok(Arc::new(config))
 }
 

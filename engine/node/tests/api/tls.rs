@@ -119,6 +119,16 @@ fn both_versions_of_http_are_spoken_inside_tls() {
 }
 
 #[test]
+fn a_client_may_name_the_protocol_of_postgres() {
+    let identity = Identity::new();
+    let node = identity.start();
+    let mut stream = identity.connect(node.address, b"postgresql");
+    let shaken = stream.conn.complete_io(&mut stream.sock);
+    shaken.expect("a handshake");
+    assert_eq!(stream.conn.alpn_protocol(), Some(&b"postgresql"[..]));
+}
+
+#[test]
 fn whatever_is_no_tls_is_turned_away() {
     let identity = Identity::new();
     let node = identity.start();

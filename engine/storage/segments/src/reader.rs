@@ -18,7 +18,8 @@ pub struct SegmentReader {
 }
 
 impl SegmentReader {
-    pub(crate) fn open(
+    /// Opens a segment in the folder of a store. The caller must see to it that the store keeps the file.
+    pub fn open(
         disk: &mut dyn Disk,
         directory: &Path,
         segment: Segment,
@@ -54,31 +55,46 @@ impl SegmentReader {
         offset: u64,
         length: usize,
     ) -> Result<Vec<u8>, SegmentsError> {
-        gather(self.segment, offset, length, |number| {
-            self.block(disk, number)
-        })
-    }
-
-    pub(crate) fn block(&self, disk: &mut dyn Disk, number: u64) -> Result<Vec<u8>, SegmentsError> {
-        let left = self.segment.length - number * BLOCK_BYTES as u64;
-        let mut block = vec![0; left.min(BLOCK_BYTES as u64) as usize + CHECKSUM];
-        let at = SEGMENT_MAGIC.len() as u64 + number * (BLOCK_BYTES + CHECKSUM) as u64;
-        let at = self.start + at;
-        match read_exact_at(disk, self.file, at, &mut block) {
+        let end = offset
+            .saturating_add(length as u64)
+            .min(self.segment.length);
+        if end <= offset {
+            return Ok(Vec::new());
+        }
+        // All blocks are read at once, and their content is then moved together.
+        let (block, stride) = (BLOCK_BYTES as u64, BLOCK_BYTES + CHECKSUM);
+        let (first, count) = (offset / block, end.div_ceil(block) - offset / block);
+        let content = (self.segment.length - first * block).min(count * block);
+        let mut bytes = vec![0; content as usize + count as usize * CHECKSUM];
+        let at = self.start + SEGMENT_MAGIC.len() as u64 + first * stride as u64;
+        match read_exact_at(disk, self.file, at, &mut bytes) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 return Err(damaged(self.segment.file_name(), "it is cut short"));
             }
             Err(error) => return Err(error.into()),
         }
-        let checksum = block.split_off(block.len() - CHECKSUM);
-        match crc32c::crc32c(&block).to_le_bytes() == checksum[..] {
-            true => Ok(block),
-            false => Err(damaged(
-                self.segment.file_name(),
-                "a checksum does not match",
-            )),
+        let (mut skipped, mut filled) = ((offset % block) as usize, 0);
+        for start in (0..bytes.len()).step_by(stride) {
+            let checksum = bytes.len().min(start + stride) - CHECKSUM;
+            if crc32c::crc32c(&bytes[start..checksum]).to_le_bytes()
+                != bytes[checksum..][..CHECKSUM]
+            {
+                return Err(damaged(
+                    self.segment.file_name(),
+                    "a checksum does not match",
+                ));
+            }
+            let wanted = start + std::mem::take(&mut skipped)..checksum;
+            bytes.copy_within(wanted.clone(), filled);
+            filled += wanted.len();
         }
+        bytes.truncate((end - offset) as usize);
+        Ok(bytes)
+    }
+
+    pub(crate) fn block(&self, disk: &mut dyn Disk, number: u64) -> Result<Vec<u8>, SegmentsError> {
+        self.read(disk, number * BLOCK_BYTES as u64, BLOCK_BYTES)
     }
 
     /// Reads all of it, and compares it with its name.
