@@ -1,0 +1,410 @@
+use crate::{Type, Value, value::order_floats};
+use polars_arrow::{
+    array::{
+        Array as Arrow, BinaryViewArray, BooleanArray, MutableBinaryViewArray, MutableBooleanArray,
+        MutablePrimitiveArray, PrimitiveArray,
+    },
+    bitmap::Bitmap,
+    compute::concatenate::concatenate_unchecked,
+    datatypes::ArrowDataType,
+};
+use polars_compute::{filter::filter_with_bitmap, gather::take_unchecked};
+use std::cmp::Ordering;
+
+/// The values of a column, in the one form that their [`Type`] has.
+#[derive(Clone, Debug)]
+pub enum Array {
+    /// Booleans.
+    Bool(BooleanArray),
+    /// Whole numbers, dates, times, and decimals of up to 18 digits.
+    Int(PrimitiveArray<i64>),
+    /// Longer decimals, and intervals.
+    Wide(PrimitiveArray<i128>),
+    /// Floating-point numbers.
+    Float(PrimitiveArray<f64>),
+    /// Texts and bytes.
+    Text(BinaryViewArray),
+}
+
+/// Does the same with whichever array of polars an [`Array`] holds.
+macro_rules! each {
+    ($array:expr, $inner:ident => $body:expr) => {
+        match $array {
+            Array::Bool($inner) => $body,
+            Array::Int($inner) => $body,
+            Array::Wide($inner) => $body,
+            Array::Float($inner) => $body,
+            Array::Text($inner) => $body,
+        }
+    };
+}
+
+impl Array {
+    /// The place in a list of rows that stands for a row of nulls.
+    pub(crate) const NO_ROW: u32 = u32::MAX;
+
+    /// Makes an array of values.
+    pub fn of<'a>(ty: Type, values: impl IntoIterator<Item = &'a Value>) -> Array {
+        let mut builder = Builder::new(ty);
+        values.into_iter().for_each(|value| builder.push(value));
+        builder.finish()
+    }
+
+    /// Makes an array with the same value in all rows.
+    pub fn repeat(ty: Type, value: &Value, rows: usize) -> Array {
+        Array::of(ty, [value]).spread(rows)
+    }
+
+    /// Makes an array of whole numbers.
+    pub fn ints(values: Vec<i64>) -> Array {
+        Array::Int(PrimitiveArray::from_vec(values))
+    }
+
+    pub(crate) fn bools(values: Bitmap) -> Array {
+        Array::Bool(BooleanArray::new(ArrowDataType::Boolean, values, None))
+    }
+
+    /// The array of polars.
+    pub fn arrow(&self) -> &dyn Arrow {
+        each!(self, array => array)
+    }
+
+    /// Takes an array of polars that is in one of the five forms.
+    pub fn from_arrow(array: &dyn Arrow) -> Option<Array> {
+        let any = array.as_any();
+        None.or_else(|| any.downcast_ref().cloned().map(Array::Int))
+            .or_else(|| any.downcast_ref().cloned().map(Array::Text))
+            .or_else(|| any.downcast_ref().cloned().map(Array::Float))
+            .or_else(|| any.downcast_ref().cloned().map(Array::Bool))
+            .or_else(|| any.downcast_ref().cloned().map(Array::Wide))
+    }
+
+    fn of_kernel(array: Box<dyn Arrow>) -> Array {
+        Array::from_arrow(&*array).expect("a kernel keeps the form")
+    }
+
+    /// The number of rows.
+    pub fn len(&self) -> usize {
+        each!(self, array => array.len())
+    }
+
+    /// True if it has no rows.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// The rows that are not null, unless these are all.
+    pub fn validity(&self) -> Option<&Bitmap> {
+        each!(self, array => array.validity()).filter(|valid| valid.unset_bits() > 0)
+    }
+
+    /// Replaces the list of rows that are not null.
+    #[must_use]
+    pub fn with_validity(mut self, validity: Option<Bitmap>) -> Array {
+        each!(&mut self, array => array.set_validity(validity));
+        self
+    }
+
+    /// True if the row is null.
+    pub fn is_null(&self, row: usize) -> bool {
+        each!(self, array => array.validity()).is_some_and(|valid| !valid.get_bit(row))
+    }
+
+    /// The value of a row.
+    pub fn get(&self, row: usize) -> Value {
+        match self {
+            _ if self.is_null(row) => Value::Null,
+            Array::Bool(array) => Value::Bool(array.value(row)),
+            Array::Int(array) => array.value(row).into(),
+            Array::Wide(array) => Value::Int(array.value(row)),
+            Array::Float(array) => Value::Float(array.value(row)),
+            Array::Text(array) => Value::Text(array.value(row).to_vec()),
+        }
+    }
+
+    /// All values.
+    pub fn values(&self) -> impl Iterator<Item = Value> {
+        (0..self.len()).map(|row| self.get(row))
+    }
+
+    /// Compares two rows that are not null.
+    pub(crate) fn compare(&self, one: usize, other: usize) -> Ordering {
+        match self {
+            Array::Bool(array) => array.value(one).cmp(&array.value(other)),
+            Array::Int(array) => array.value(one).cmp(&array.value(other)),
+            Array::Wide(array) => array.value(one).cmp(&array.value(other)),
+            Array::Float(array) => order_floats(array.value(one), array.value(other)),
+            Array::Text(array) => array.value(one).cmp(array.value(other)),
+        }
+    }
+
+    /// Compares a row that is not null with a value.
+    pub(crate) fn compare_with(&self, row: usize, value: &Value) -> Ordering {
+        match (self, value) {
+            (Array::Int(array), Value::Int(value)) => i128::from(array.value(row)).cmp(value),
+            (Array::Text(array), Value::Text(value)) => array.value(row).cmp(value),
+            _ => self.get(row).cmp(value),
+        }
+    }
+
+    /// Keeps the rows whose bits are set.
+    #[must_use]
+    pub fn filter(&self, mask: &Bitmap) -> Array {
+        Array::of_kernel(filter_with_bitmap(self.arrow(), mask))
+    }
+
+    /// Returns the rows at these places.
+    ///
+    /// # Panics
+    /// If it has no such row.
+    #[must_use]
+    #[allow(unsafe_code, reason = "polars has no gather that checks its places")]
+    pub fn take(&self, rows: &[u32]) -> Array {
+        let last = rows.iter().copied().max();
+        let places = match last {
+            Some(Array::NO_ROW) if self.is_empty() => {
+                return Array::of_kernel(polars_arrow::array::new_null_array(
+                    self.arrow().dtype().clone(),
+                    rows.len(),
+                ));
+            }
+            Some(Array::NO_ROW) => {
+                let places: Vec<u32> = rows
+                    .iter()
+                    .map(|row| if *row == Array::NO_ROW { 0 } else { *row })
+                    .collect();
+                let (taken, is_row) = (self.take(&places), bits(rows, |row| *row != Array::NO_ROW));
+                let validity = taken
+                    .validity()
+                    .map_or(is_row.clone(), |valid| valid & &is_row);
+                return taken.with_validity(Some(validity));
+            }
+            _ => PrimitiveArray::from_slice(rows),
+        };
+        assert!(
+            last.is_none_or(|last| (last as usize) < self.len()),
+            "the array has every row that is taken"
+        );
+        // SAFETY: all places are within the array, as was just checked.
+        Array::of_kernel(unsafe { take_unchecked(self.arrow(), &places) })
+    }
+
+    /// Returns some neighbouring rows, without a copy.
+    #[must_use]
+    pub fn slice(&self, first: usize, rows: usize) -> Array {
+        let mut slice = self.clone();
+        each!(&mut slice, array => array.slice(first, rows));
+        slice
+    }
+
+    /// Joins one or more arrays of one type.
+    pub fn concat<'a>(arrays: impl IntoIterator<Item = &'a Array>) -> Array {
+        let arrays: Vec<&dyn Arrow> = arrays.into_iter().map(Array::arrow).collect();
+        Array::of_kernel(concatenate_unchecked(&arrays).expect("the arrays have one type"))
+    }
+
+    /// Repeats the value of a constant, which has one row, for all rows.
+    pub(crate) fn spread(self, rows: usize) -> Array {
+        if self.len() == rows {
+            self
+        } else {
+            self.take(&vec![0; rows])
+        }
+    }
+
+    /// Copies texts out of larger buffers, so that keeping the array costs no more than its own rows.
+    #[must_use]
+    pub fn compact(self) -> Array {
+        match self {
+            Array::Text(array) if array.total_buffer_len() > array.total_bytes_len() => {
+                Array::Text(array.gc())
+            }
+            other => other,
+        }
+    }
+
+    /// Copies texts into buffers of their own. Joining many small arrays otherwise keeps a buffer of each.
+    #[must_use]
+    pub fn repacked(self) -> Array {
+        match self {
+            Array::Text(array) => Array::Text(array.gc()),
+            other => other,
+        }
+    }
+
+    /// The memory of its rows.
+    pub fn size(&self) -> usize {
+        match self {
+            Array::Bool(array) => array.len() / 4,
+            Array::Int(_) | Array::Float(_) => self.len() * 8,
+            Array::Wide(array) => array.len() * 16,
+            Array::Text(array) => array.len() * 16 + array.total_bytes_len(),
+        }
+    }
+
+    /// The rows of a boolean array that are true.
+    pub(crate) fn truths(&self) -> Bitmap {
+        let Array::Bool(array) = self else {
+            unreachable!("conditions are boolean");
+        };
+        self.validity()
+            .map_or_else(|| array.values().clone(), |valid| array.values() & valid)
+    }
+}
+
+/// Tests each item.
+pub fn bits<T>(items: &[T], mut test: impl FnMut(&T) -> bool) -> Bitmap {
+    let mut byte = |chunk: &[T]| {
+        chunk
+            .iter()
+            .enumerate()
+            .fold(0, |byte, (at, item)| byte | u8::from(test(item)) << at)
+    };
+    let (whole, rest) = items.as_chunks::<8>();
+    let mut bytes: Vec<u8> = whole.iter().map(|chunk| byte(chunk)).collect();
+    bytes.push(byte(rest));
+    Bitmap::from_u8_vec(bytes, items.len())
+}
+
+/// An array that grows.
+#[derive(Debug)]
+pub struct Builder(Growing);
+
+#[derive(Debug)]
+enum Growing {
+    Bool(MutableBooleanArray),
+    Int(MutablePrimitiveArray<i64>),
+    Wide(MutablePrimitiveArray<i128>),
+    Float(MutablePrimitiveArray<f64>),
+    Text(MutableBinaryViewArray<[u8]>),
+}
+
+impl Builder {
+    /// Begins an array of a type.
+    pub fn new(ty: Type) -> Builder {
+        Builder(match ty {
+            Type::Bool => Growing::Bool(MutableBooleanArray::new()),
+            _ if ty.is_float() => Growing::Float(MutablePrimitiveArray::new()),
+            _ if ty.is_string() => Growing::Text(MutableBinaryViewArray::new()),
+            _ if ty.is_wide() => Growing::Wide(MutablePrimitiveArray::new()),
+            _ => Growing::Int(MutablePrimitiveArray::new()),
+        })
+    }
+
+    /// Adds a value of the array's type.
+    pub fn push(&mut self, value: &Value) {
+        let value = (!value.is_null()).then_some(value);
+        match &mut self.0 {
+            Growing::Bool(array) => {
+                array.push(value.map(|value| matches!(value, Value::Bool(true))))
+            }
+            Growing::Int(array) => array.push(value.map(|value| value.int() as i64)),
+            Growing::Wide(array) => array.push(value.map(Value::int)),
+            Growing::Float(array) => array.push(value.map(Value::float)),
+            Growing::Text(array) => array.push(value.map(Value::bytes)),
+        }
+    }
+
+    /// Adds a text to an array of texts.
+    pub fn push_text(&mut self, text: &[u8]) {
+        let Growing::Text(array) = &mut self.0 else {
+            unreachable!("the array has texts");
+        };
+        array.push_value(text);
+    }
+
+    /// Ends the array.
+    pub fn finish(self) -> Array {
+        match self.0 {
+            Growing::Bool(array) => Array::Bool(array.into()),
+            Growing::Int(array) => Array::Int(array.into()),
+            Growing::Wide(array) => Array::Wide(array.into()),
+            Growing::Float(array) => Array::Float(array.into()),
+            Growing::Text(array) => Array::Text(array.into()),
+        }
+    }
+}
+
+/// Some rows, column by column.
+#[derive(Clone, Debug, Default)]
+pub struct Batch {
+    /// The number of rows.
+    pub rows: usize,
+    /// The columns. There may be none.
+    pub columns: Vec<Array>,
+}
+
+impl Batch {
+    /// Makes a batch of rows.
+    pub fn of(types: impl IntoIterator<Item = Type>, rows: &[Vec<Value>]) -> Batch {
+        let column = |(at, ty)| Array::of(ty, rows.iter().map(|row: &Vec<Value>| &row[at]));
+        Batch {
+            rows: rows.len(),
+            columns: types.into_iter().enumerate().map(column).collect(),
+        }
+    }
+
+    fn map(&self, rows: usize, column: impl FnMut(&Array) -> Array) -> Batch {
+        Batch {
+            rows,
+            columns: self.columns.iter().map(column).collect(),
+        }
+    }
+
+    /// Keeps the rows whose bits are set.
+    #[must_use]
+    pub fn filter(&self, mask: &Bitmap) -> Batch {
+        self.map(mask.set_bits(), |column| column.filter(mask))
+    }
+
+    /// Returns the rows at these places.
+    #[must_use]
+    pub fn take(&self, rows: &[u32]) -> Batch {
+        self.map(rows.len(), |column| column.take(rows))
+    }
+
+    /// Returns at most so many rows from one on, without a copy.
+    #[must_use]
+    pub fn slice(&self, first: usize, most: usize) -> Batch {
+        let rows = most.min(self.rows - first);
+        self.map(rows, |column| column.slice(first, rows))
+    }
+
+    /// Joins one or more batches with the same types. Each column of theirs is freed once it is copied.
+    pub fn concat(mut batches: Vec<Batch>) -> Batch {
+        let (rows, width) = (
+            batches.iter().map(|batch| batch.rows).sum(),
+            batches[0].columns.len(),
+        );
+        let last = |_| {
+            Array::concat(
+                &batches
+                    .iter_mut()
+                    .filter_map(|batch| batch.columns.pop())
+                    .collect::<Vec<_>>(),
+            )
+        };
+        let mut columns: Vec<Array> = (0..width).map(last).collect();
+        columns.reverse();
+        Batch { rows, columns }
+    }
+
+    /// See [`Array::compact`].
+    #[must_use]
+    pub fn compact(self) -> Batch {
+        Batch {
+            rows: self.rows,
+            columns: self.columns.into_iter().map(Array::compact).collect(),
+        }
+    }
+
+    /// The values of a row.
+    pub fn row(&self, row: usize) -> Vec<Value> {
+        self.columns.iter().map(|column| column.get(row)).collect()
+    }
+
+    /// The memory of its rows.
+    pub fn size(&self) -> usize {
+        self.columns.iter().map(Array::size).sum()
+    }
+}

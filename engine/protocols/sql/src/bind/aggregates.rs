@@ -1,0 +1,392 @@
+//! Aggregate functions. They are made of a few folds, over a group or over a window's frame.
+
+use super::{
+    Planner,
+    calls::{arguments_of, name_of, planned, wrong_count},
+    invalid,
+    operators::numbers,
+    refuse,
+};
+use crate::{
+    Error, Result, Type, Value,
+    expr::{Arithmetic, Expr, Op},
+    functions::Takes,
+    plan::{Aggregate, Fold, SortKey, Window, WindowFunction},
+};
+use sqlparser::ast::{self, FunctionArgumentClause, FunctionArguments};
+
+/// The names of aggregate functions. With `If` after it, each takes a condition as its last argument.
+pub(super) const NAMES: &str = "count sum avg min max bool_and bool_or every any any_value uniq uniqexact approx_count_distinct var_samp variance varsamp var_pop varpop \
+    stddev stddev_samp stddevsamp stddev_pop stddevpop corr covar_pop covar_samp string_agg median quantile quantileexact quantile_cont quantile_disc percentile_cont \
+    percentile_disc arg_min argmin min_by arg_max argmax max_by";
+
+/// The name without a suffix `if`, and whether it had one.
+fn aggregate_name(name: &str) -> Option<(&str, bool)> {
+    let known = |name: &str| NAMES.split_whitespace().any(|known| known == name);
+    let bare = name
+        .strip_suffix("_if")
+        .or(name.strip_suffix("if"))
+        .filter(|bare| known(bare));
+    bare.map(|bare| (bare, true))
+        .or(known(name).then_some((name, false)))
+}
+
+/// True if an item calls an aggregate function anywhere.
+pub(super) fn is_aggregate_item(item: &ast::SelectItem) -> bool {
+    let text = item.to_string().to_lowercase();
+    matches!(item, ast::SelectItem::UnnamedExpr(ast::Expr::Function(function)) | ast::SelectItem::ExprWithAlias { expr: ast::Expr::Function(function), .. } if aggregate_name(&name_of(function)).is_some())
+        || text.contains("count(")
+}
+
+/// The rows that an aggregate takes, and how.
+pub(super) struct Over {
+    /// `None` for a group.
+    window: Option<Window>,
+    distinct: bool,
+    condition: Vec<Expr>,
+    order: Vec<SortKey>,
+}
+
+impl<'a> Planner<'a> {
+    /// Returns `None` for a function of one row.
+    pub(super) fn aggregate_or_window(
+        &mut self,
+        name: &str,
+        function: &'a ast::Function,
+    ) -> Result<Option<Expr>> {
+        let window = function
+            .over
+            .as_ref()
+            .map(|over| self.window(over))
+            .transpose()?;
+        let Some((name, has_condition)) = aggregate_name(name) else {
+            return window
+                .map(|window| self.window_function(name, function, window))
+                .transpose();
+        };
+        if window.is_none() && self.scope().aggregates.is_none() {
+            return invalid(format!(
+                "the aggregate function {name} cannot stand here; filter groups with HAVING, or use a subquery"
+            ));
+        }
+        // Arguments are computed before the aggregate, so they cannot have another one.
+        let scope = self.scope();
+        let (windows, aggregates, before) = (
+            scope.windows.take(),
+            scope.aggregates.take_if(|_| window.is_none()),
+            scope.subqueries.len(),
+        );
+        let (mut over, mut arguments) = self.over(function, window)?;
+        let scope = self.scope();
+        scope.windows = windows;
+        if aggregates.is_some() {
+            scope.aggregates = aggregates;
+            scope
+                .early_subqueries
+                .extend(scope.subqueries.drain(before..));
+        }
+        if has_condition {
+            over.condition.push(
+                arguments
+                    .pop()
+                    .map_or(Err(wrong_count(name, 0)), |condition| self.truth(condition))?,
+            );
+        }
+        self.aggregate(name, arguments, &mut over).map(Some)
+    }
+
+    /// Reads the clauses of a call. ClickHouse's `quantile(0.5)(x)` has the arguments `x` and `0.5`.
+    fn over(
+        &mut self,
+        function: &'a ast::Function,
+        window: Option<Window>,
+    ) -> Result<(Over, Vec<Expr>)> {
+        let mut over = Over {
+            window,
+            distinct: false,
+            condition: Vec::new(),
+            order: Vec::new(),
+        };
+        let mut order: Vec<&ast::OrderByExpr> = function.within_group.iter().collect();
+        if let FunctionArguments::List(list) = &function.args {
+            over.distinct = list.duplicate_treatment == Some(ast::DuplicateTreatment::Distinct);
+            for clause in &list.clauses {
+                let FunctionArgumentClause::OrderBy(keys) = clause else {
+                    return Err(Error::unsupported(clause));
+                };
+                order.extend(keys);
+            }
+        }
+        over.order = order
+            .into_iter()
+            .map(|key| {
+                self.expr(&key.expr)
+                    .map(|expr| self.sort_key(expr, &key.options))
+            })
+            .collect::<Result<_>>()?;
+        over.condition.extend(
+            function
+                .filter
+                .as_ref()
+                .map(|condition| self.condition(condition))
+                .transpose()?,
+        );
+        Ok((
+            over,
+            self.exprs(
+                [
+                    arguments_of(&function.args)?,
+                    arguments_of(&function.parameters)?,
+                ]
+                .concat(),
+            )?,
+        ))
+    }
+
+    fn aggregate(&mut self, name: &str, mut arguments: Vec<Expr>, over: &mut Over) -> Result<Expr> {
+        let float = |planner: &mut Self, argument| {
+            planner
+                .coerce(argument, Type::Float64)
+                .map_err(|error| error.at(name))
+        };
+        let fewer = u8::from(!name.ends_with("pop"));
+        match (name, arguments.len()) {
+            ("count", 0) => self.folded(Fold::Count, Expr::int(1), Type::Int64, over),
+            ("count" | "uniq" | "uniqexact" | "approx_count_distinct", 1) => {
+                over.distinct |= name != "count";
+                self.folded(Fold::Count, arguments.remove(0), Type::Int64, over)
+            }
+            ("sum", 1) => self.sum(arguments.remove(0), Type::Int64, over),
+            ("avg", 1) => {
+                let sum = self.sum(
+                    arguments[0].clone(),
+                    Type::Decimal(Type::MAX_DIGITS, 0),
+                    over,
+                )?;
+                let count = self.folded(Fold::Count, arguments.remove(0), Type::Int64, over)?;
+                let count = self.call("nullif", vec![count, Expr::int(0)])?;
+                Ok(Expr {
+                    nullable: sum.nullable,
+                    ..self.arithmetic(Arithmetic::Divide, sum, count)?
+                })
+            }
+            ("bool_and" | "every" | "bool_or", 1) => {
+                let truth = self.truth(arguments.remove(0))?;
+                self.folded(
+                    if name == "bool_or" {
+                        Fold::Max
+                    } else {
+                        Fold::Min
+                    },
+                    truth,
+                    Type::Bool,
+                    over,
+                )
+            }
+            ("min" | "max" | "any" | "any_value", 1) => {
+                refuse([(
+                    name.starts_with("any") && !over.order.is_empty(),
+                    "any_value with an order",
+                )])?;
+                self.folded(
+                    if name == "max" { Fold::Max } else { Fold::Min },
+                    arguments[0].clone(),
+                    arguments[0].ty,
+                    over,
+                )
+            }
+            (_, 1) if name.starts_with("var") || name.starts_with("stddev") => {
+                let variance = float(self, arguments.remove(0)).and_then(|number| {
+                    self.folded(Fold::Variance(fewer), number, Type::Float64, over)
+                })?;
+                Ok(if name.starts_with("var") {
+                    variance
+                } else {
+                    planned("sqrt", Type::Float64, vec![variance])
+                })
+            }
+            ("corr" | "covar_pop" | "covar_samp", 2) => {
+                let (one, other) = (
+                    float(self, arguments.remove(0))?,
+                    float(self, arguments.remove(0))?,
+                );
+                self.covariance(name, [one, other], fewer, over)
+            }
+            ("string_agg", 2) => {
+                let (text, separator) = (
+                    self.convert(arguments.remove(0), Type::Text)?,
+                    self.known(arguments.remove(0), Type::Text)?,
+                );
+                self.folded(
+                    Fold::Joined(separator.bytes().to_vec()),
+                    text,
+                    Type::Text,
+                    over,
+                )
+            }
+            ("arg_min" | "argmin" | "min_by" | "arg_max" | "argmax" | "max_by", 2) => {
+                let (value, key) = (arguments.remove(0), arguments.remove(0));
+                over.order = vec![
+                    SortKey {
+                        descending: name.contains("max"),
+                        ..SortKey::ascending(key.clone())
+                    },
+                    SortKey::ascending(value.clone()),
+                ];
+                self.folded(Fold::First, key, value.ty, over)
+            }
+            ("percentile_cont" | "percentile_disc", 1) if over.order.len() == 1 => {
+                self.percentile(name, over.order[0].expr.clone(), arguments.remove(0), over)
+            }
+            (_, count @ (1 | 2))
+                if name.starts_with("quantile") || name == "median" && count == 1 =>
+            {
+                over.order = vec![SortKey::ascending(arguments[0].clone())];
+                self.percentile(
+                    name,
+                    arguments.remove(0),
+                    arguments.pop().unwrap_or(Expr::literal(Type::Float64, 0.5)),
+                    over,
+                )
+            }
+            (_, count) => Err(wrong_count(name, count)),
+        }
+    }
+
+    /// `whole` is the type of a sum of whole numbers.
+    fn sum(&mut self, argument: Expr, whole: Type, over: &Over) -> Result<Expr> {
+        let argument = match argument.ty {
+            Type::Interval => argument,
+            Type::Bool if self.is_clickhouse() => argument.cast(Type::Int64),
+            _ => self
+                .argument(argument, Takes::Number)
+                .map_err(|error| error.at("sum or avg"))?,
+        };
+        let ty = match argument.ty {
+            Type::Decimal(_, scale) => Type::Decimal(Type::MAX_DIGITS, scale),
+            Type::Interval => Type::Interval,
+            ty if ty.is_float() => Type::Float64,
+            _ => whole,
+        };
+        self.folded(Fold::Sum, argument, ty, over)
+    }
+
+    fn percentile(&mut self, name: &str, values: Expr, share: Expr, over: &Over) -> Result<Expr> {
+        let share = match self.known(share, Type::Float64)? {
+            Value::Null => 0.5,
+            share if (0.0..=1.0).contains(&share.float()) => share.float(),
+            _ => return invalid(format!("the share of {name} must be between 0 and 1")),
+        };
+        match name {
+            "percentile_disc" | "quantile_disc" => self.folded(
+                Fold::DiscretePercentile(share),
+                values.clone(),
+                values.ty,
+                over,
+            ),
+            // ClickHouse takes the next value where the share ends exactly at one.
+            "quantileexact" => self.folded(
+                Fold::DiscretePercentile(share.next_up().next_up().min(1.0)),
+                values.clone(),
+                values.ty,
+                over,
+            ),
+            _ => self
+                .coerce(values, Type::Float64)
+                .map_err(|error| error.at(name))
+                .and_then(|values| {
+                    self.folded(Fold::Percentile(share), values, Type::Float64, over)
+                }),
+        }
+    }
+
+    /// Uses that var(x + y) - var(x - y) is four times the covariance.
+    fn covariance(
+        &mut self,
+        name: &str,
+        [one, other]: [Expr; 2],
+        fewer: u8,
+        over: &mut Over,
+    ) -> Result<Expr> {
+        let [sum, difference] = [Arithmetic::Add, Arithmetic::Subtract]
+            .map(|op| numbers(op, one.clone(), other.clone()));
+        over.condition.push(sum.clone().is_null().not());
+        let mut variance = |of| self.folded(Fold::Variance(fewer), of, Type::Float64, over);
+        let covariance = numbers(
+            Arithmetic::Divide,
+            numbers(Arithmetic::Subtract, variance(sum)?, variance(difference)?),
+            Expr::int(4),
+        );
+        if name != "corr" {
+            return Ok(covariance);
+        }
+        let spread = planned(
+            "sqrt",
+            Type::Float64,
+            vec![numbers(
+                Arithmetic::Multiply,
+                variance(one)?,
+                variance(other)?,
+            )],
+        );
+        Ok(numbers(
+            Arithmetic::Divide,
+            covariance,
+            self.call("nullif", vec![spread, Expr::int(0)])?,
+        ))
+    }
+
+    /// Returns the column with the result of a fold.
+    fn folded(&mut self, fold: Fold, mut argument: Expr, ty: Type, over: &Over) -> Result<Expr> {
+        if !over.condition.is_empty() {
+            argument = argument.only_if(Expr::joined(Op::And, over.condition.clone()));
+        }
+        let is_simple = matches!(fold, Fold::Count | Fold::Sum | Fold::Min | Fold::Max);
+        let var = self.var("", ty, fold != Fold::Count);
+        if let Some(window) = &over.window {
+            refuse([
+                (!is_simple, "this aggregate function over a window"),
+                (over.distinct, "DISTINCT over a window"),
+            ])?;
+            return self.add_window(
+                var,
+                window
+                    .clone()
+                    .with(WindowFunction::Fold(fold), vec![argument]),
+            );
+        }
+        let own: std::collections::BTreeSet<_> = self
+            .scope()
+            .entries
+            .iter()
+            .flat_map(|entry| entry.expr.columns())
+            .collect();
+        let is_outer = !argument.columns().is_empty()
+            && !argument.uses(&own)
+            && self.scope().early_subqueries.is_empty();
+        refuse([(is_outer, "an aggregate of columns of an outer query alone")])?;
+        let call = Aggregate {
+            fold,
+            argument,
+            distinct: over.distinct,
+            order: if is_simple {
+                Vec::new()
+            } else {
+                over.order.clone()
+            },
+        };
+        let known = self
+            .scope()
+            .aggregates
+            .as_mut()
+            .expect("the place was checked");
+        if let Some((var, _)) = known
+            .iter()
+            .find(|(known, other)| known.ty == ty && *other == call)
+        {
+            return Ok((*var).into());
+        }
+        known.push((var, call));
+        Ok(var.into())
+    }
+}

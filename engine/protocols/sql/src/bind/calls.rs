@@ -1,0 +1,302 @@
+//! Calls of functions.
+
+use super::{Planner, coerce::is_open, refuse};
+use crate::{
+    Error, ErrorKind, Result, Type, Value,
+    expr::{Arithmetic, Comparison, Counter, Expr, Op},
+    functions::{Function, Takes},
+    statement::suggestion,
+    time::Interval,
+};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use std::sync::{Arc, atomic::AtomicU64};
+
+/// The name of a function in small letters, without its schema.
+pub(super) fn name_of(function: &ast::Function) -> String {
+    function
+        .name
+        .0
+        .last()
+        .and_then(|part| part.as_ident())
+        .map_or(String::new(), |name| name.value.to_lowercase())
+}
+
+/// The arguments of a call. `*` counts as none.
+pub(super) fn unnamed(arguments: &[FunctionArg]) -> Result<Vec<&ast::Expr>> {
+    let argument = |argument| match argument {
+        &FunctionArg::Unnamed(FunctionArgExpr::Expr(ref expr)) => Ok(expr),
+        other => Err(Error::unsupported(format!("the argument {other}"))),
+    };
+    match arguments {
+        [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Ok(Vec::new()),
+        _ => arguments.iter().map(argument).collect(),
+    }
+}
+
+pub(super) fn arguments_of(arguments: &FunctionArguments) -> Result<Vec<&ast::Expr>> {
+    match arguments {
+        FunctionArguments::None => Ok(Vec::new()),
+        FunctionArguments::List(list) => unnamed(&list.args),
+        FunctionArguments::Subquery(_) => Err(Error::unsupported("an array of a subquery")),
+    }
+}
+
+/// Calls a function whose arguments have the right types.
+pub(super) fn planned(name: &str, ty: Type, arguments: Vec<Expr>) -> Expr {
+    Expr::call(
+        Op::Function(Function::find(name).expect("the planner names functions that exist")),
+        ty,
+        arguments,
+    )
+}
+
+pub(super) fn wrong_count(name: &str, count: usize) -> Error {
+    ErrorKind::NoFunction.because(format!(
+        "the function {name} does not take {count} arguments"
+    ))
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn function(&mut self, function: &'a ast::Function) -> Result<Expr> {
+        refuse([(function.null_treatment.is_some(), "IGNORE NULLS")])?;
+        let name = name_of(function);
+        if let Some(result) = self.aggregate_or_window(&name, function)? {
+            return Ok(result);
+        }
+        let has_clauses = matches!(&function.args, FunctionArguments::List(list) if list.duplicate_treatment.is_some() || !list.clauses.is_empty());
+        if has_clauses
+            || function.filter.is_some()
+            || !function.within_group.is_empty()
+            || function.parameters != FunctionArguments::None
+        {
+            return Err(
+                ErrorKind::NoFunction.because(format!("there is no aggregate function {name}"))
+            );
+        }
+        let arguments = self.exprs(arguments_of(&function.args)?)?;
+        self.call(&name, arguments)
+    }
+
+    pub(super) fn call(&mut self, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
+        if let Some(value) = self.system_function(name, &arguments)? {
+            return Ok(value);
+        }
+        match (name, arguments.len()) {
+            ("coalesce" | "ifnull" | "nvl", 1..) => self.coalesce(arguments),
+            ("nullif", 2) => {
+                let is_same =
+                    self.compare(Comparison::Equal, arguments[0].clone(), arguments.remove(1))?;
+                self.case(vec![(is_same, Expr::null(Type::Text))], arguments.remove(0))
+            }
+            ("if" | "multiif", count @ 3..) if count % 2 == 1 => {
+                let otherwise = arguments.remove(count - 1);
+                let branches = arguments
+                    .chunks(2)
+                    .map(|branch| Ok((self.truth(branch[0].clone())?, branch[1].clone())))
+                    .collect::<Result<_>>()?;
+                self.case(branches, otherwise)
+            }
+            ("isnull", 1) => Ok(arguments.remove(0).is_null()),
+            ("isnotnull", 1) => Ok(arguments.remove(0).is_null().not()),
+            ("mod" | "modulo", 2) => self.arithmetic(
+                Arithmetic::Remainder,
+                arguments.remove(0),
+                arguments.remove(0),
+            ),
+            ("div" | "intdiv", 2) => {
+                let sides = arguments
+                    .into_iter()
+                    .map(|side| self.coerce(side, Type::Int64))
+                    .collect::<Result<_>>()?;
+                Ok(Expr::call(
+                    Op::Arithmetic(Arithmetic::Divide),
+                    Type::Int64,
+                    sides,
+                ))
+            }
+            ("greatest" | "least", 1..) => self
+                .unify(arguments)
+                .and_then(|arguments| self.listed(name, arguments)),
+            ("random" | "randcanonical", 0) => {
+                let start = self
+                    .environment
+                    .seed
+                    .wrapping_add((self.var("", Type::Float64, false).id as u64) << 44);
+                Ok(Expr::call(
+                    Op::Random(Counter(Arc::new(AtomicU64::new(start)))),
+                    Type::Float64,
+                    Vec::new(),
+                ))
+            }
+            ("date_part" | "datepart", 2) => match self.known(arguments.remove(0), Type::Text)? {
+                Value::Null => Err(Error::unsupported(
+                    "date_part with a unit that is not constant",
+                )),
+                unit => self.extract(&unit.text(), arguments.remove(0)),
+            },
+            ("timezone", 2) => self.listed(
+                if arguments[1].ty == Type::Timestamp {
+                    ":to_utc"
+                } else {
+                    ":to_local"
+                },
+                arguments,
+            ),
+            ("age", 2) => Err(ErrorKind::Unsupported
+                .because("age is not supported; subtract the timestamps, or use date_diff")),
+            ("length", 1) if self.is_clickhouse() || arguments[0].ty == Type::Bytes => {
+                self.listed("octet_length", arguments)
+            }
+            ("log", 1) if self.is_clickhouse() => self.listed("ln", arguments),
+            ("concat", 2..) if self.is_clickhouse() => {
+                let first = arguments.remove(0);
+                arguments.into_iter().try_fold(first, |text, next| {
+                    self.listed(":concatenation", vec![text, next])
+                })
+            }
+            ("round", 1 | 2) if self.is_clickhouse() && arguments[0].ty.is_float() => {
+                self.listed(":round_to_even", arguments)
+            }
+            (_, 1) if let Some(result) = self.shorthand(name, &arguments[0])? => Ok(result),
+            _ => self.listed(name, arguments),
+        }
+    }
+
+    /// Conversions and parts of dates that have functions of their own, mostly in ClickHouse.
+    fn shorthand(&mut self, name: &str, argument: &Expr) -> Result<Option<Expr>> {
+        let (argument, bare) = (argument.clone(), name.strip_prefix("to").unwrap_or(name));
+        let ty = match bare {
+            "date" | "date32" => Type::Date,
+            "datetime" if argument.ty.is_number() => {
+                return self
+                    .listed("to_timestamp", vec![argument])
+                    .map(|time| Some(time.cast(Type::Timestamp)));
+            }
+            "datetime" => Type::Timestamp,
+            "string" => Type::Text,
+            "float32" | "float64" | "uuid" => crate::parse_type(bare)?,
+            "int8" | "int16" | "int32" | "int64" | "uint8" | "uint16" | "uint32" | "uint64" => {
+                let whole = if argument.ty.is_number() {
+                    self.listed("trunc", vec![argument])?
+                } else {
+                    argument
+                };
+                return self.convert(whole, Type::Int64).map(Some);
+            }
+            "year" | "quarter" | "month" | "hour" | "minute" | "day" | "dayofyear" => {
+                return self.extract(bare, argument).map(Some);
+            }
+            "dayofmonth" => return self.extract("day", argument).map(Some),
+            "dayofweek" => return self.extract("isodow", argument).map(Some),
+            "second" | "unixtimestamp" => {
+                let seconds =
+                    self.extract(if bare == "second" { bare } else { "epoch" }, argument)?;
+                return self
+                    .listed("floor", vec![seconds])
+                    .map(|seconds| Some(seconds.cast(Type::Int64)));
+            }
+            "yyyymm" | "yyyymmdd" => {
+                return self
+                    .listed("to_char", vec![argument, Expr::text(bare)])
+                    .map(|digits| Some(digits.cast(Type::Int32)));
+            }
+            "startofyear" | "startofquarter" | "startofmonth" | "monday" | "startofday"
+            | "startofhour" | "startofminute" => {
+                let unit = bare.strip_prefix("startof").unwrap_or("week");
+                let start = self.listed("date_trunc", vec![Expr::text(unit), argument])?;
+                return Ok(Some(if matches!(unit, "day" | "hour" | "minute") {
+                    start
+                } else {
+                    start.cast(Type::Date)
+                }));
+            }
+            _ => return Ok(None),
+        };
+        self.convert(argument, ty).map(Some)
+    }
+
+    pub(super) fn extract(&mut self, unit: &str, time: Expr) -> Result<Expr> {
+        let time = if is_open(&time) {
+            self.convert(time, Type::Timestamp)?
+        } else {
+            time
+        };
+        if !matches!(
+            time.ty,
+            Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval
+        ) {
+            return Err(ErrorKind::Type.because(format!(
+                "a value of type {} has no {}",
+                time.ty,
+                unit.to_lowercase()
+            )));
+        }
+        let unit = unit.trim_matches('\'').to_lowercase();
+        let unit = if Interval::of_unit(&unit).is_some() {
+            unit.trim_end_matches('s')
+        } else {
+            &unit
+        };
+        self.listed(
+            if matches!(unit, "second" | "millisecond" | "epoch") {
+                ":extract_seconds"
+            } else {
+                ":extract"
+            },
+            vec![Expr::text(unit), time],
+        )
+    }
+
+    /// Calls a function of the list.
+    fn listed(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        let Some(function) = Function::find(name) else {
+            let names = Function::all()
+                .map(Function::name)
+                .chain(super::aggregates::NAMES.split(' '));
+            return Err(ErrorKind::NoFunction.because(format!(
+                "the function {} is not supported{}",
+                crate::excerpt(name),
+                suggestion(names, name)
+            )));
+        };
+        let (count, takes) = (arguments.len(), function.takes);
+        if count + function.optional < takes.len() || count > takes.len() && !function.repeats {
+            return Err(wrong_count(function.name(), count));
+        }
+        let argument = |(at, argument): (usize, Expr)| {
+            self.argument(argument, takes[at.min(takes.len() - 1)])
+                .map_err(|error| error.at(function.name()))
+        };
+        let arguments = arguments
+            .into_iter()
+            .enumerate()
+            .map(argument)
+            .collect::<Result<Vec<_>>>()?;
+        let ty = match (
+            function.result.unwrap_or_else(|at| arguments[at].ty),
+            function.name(),
+        ) {
+            (Type::Decimal(precision, scale), "round" | "trunc" | "floor" | "ceil") => {
+                let digits = arguments.get(1).map_or(Some(0), |digits| {
+                    digits.value().map(|digits| digits.int().clamp(0, 30) as u8)
+                });
+                Type::decimal(precision - scale + 1, digits.unwrap_or(scale))
+            }
+            (ty, "round" | "abs") if ty.is_integer() => Type::Int64,
+            (ty, _) => ty,
+        };
+        Ok(Expr::call(Op::Function(function), ty, arguments))
+    }
+
+    pub(super) fn argument(&mut self, argument: Expr, takes: Takes) -> Result<Expr> {
+        match takes {
+            Takes::Type(ty) => self.coerce(argument, ty),
+            Takes::Number if argument.ty.is_number() => Ok(argument),
+            Takes::Number => self.coerce(argument, Type::Float64),
+            Takes::Moment if argument.ty.is_timestamp() => Ok(argument),
+            Takes::Moment => self.coerce(argument, Type::Timestamp),
+            Takes::Shown => self.convert(argument, Type::Text),
+            Takes::Any => Ok(argument),
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The queries behind `INSERT`, `UPDATE` and `DELETE`.
+
+use super::{Planner, Query, invalid, query::with_constants, scope::Reach};
+use crate::{
+    ErrorKind, Field, Result, Value,
+    expr::Expr,
+    quote,
+    statement::{Change, Select, find_name, suggestion},
+};
+use sqlparser::ast;
+
+impl<'a> Planner<'a> {
+    /// Plans the rows of an `INSERT`, for these columns with their defaults. The answer has the types of the first ones of them.
+    pub fn insertion(&mut self, rows: &'a Select, targets: &[(Field, Value)]) -> Result<Query> {
+        let query = &rows.query;
+        if let ast::SetExpr::Values(values) = &*query.body
+            && query.with.is_none()
+            && query.order_by.is_none()
+            && query.limit_clause.is_none()
+            && query.fetch.is_none()
+        {
+            let width = values.rows[0].content.len().min(targets.len());
+            return self
+                .values(values, Some(&targets[..width]))
+                .map(|bound| self.finish(bound));
+        }
+        let bound = self.bind_query(query)?;
+        if bound.columns.len() > targets.len() {
+            return invalid(format!(
+                "the query has {} columns, and INSERT takes {}",
+                bound.columns.len(),
+                targets.len()
+            ));
+        }
+        let items = with_constants(&bound)
+            .into_iter()
+            .zip(targets)
+            .map(|(value, (field, _))| Ok((field.name.clone(), self.assign(value, field)?)))
+            .collect::<Result<_>>()?;
+        let bound = self.select_from(bound.plan, items);
+        Ok(self.finish(bound))
+    }
+
+    /// Binds the value for a column, which may be `DEFAULT`.
+    pub(super) fn assigned(
+        &mut self,
+        written: &'a ast::Expr,
+        (field, default): &(Field, Value),
+    ) -> Result<Expr> {
+        match written {
+            ast::Expr::Identifier(word)
+                if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("default") =>
+            {
+                Ok(Expr::literal(field.ty, default.clone()))
+            }
+            _ => self
+                .expr(written)
+                .and_then(|value| self.assign(value, field)),
+        }
+    }
+
+    /// Plans an `UPDATE` or `DELETE` of a table with these columns and defaults. The answer has the new values of each row that is
+    /// updated, and last the table's hidden column, which numbers its rows.
+    pub fn change(&mut self, change: &'a Change, targets: &[(Field, Value)]) -> Result<Query> {
+        let table = self.scan(self.catalog.table(&change.table, None)?);
+        let mut entries = table.entries(change.alias.as_ref().unwrap_or(&change.table.table));
+        entries
+            .iter_mut()
+            .skip(targets.len())
+            .for_each(|entry| entry.reach = Reach::Hidden);
+        let mut items: Vec<(String, Expr)> = entries
+            .iter()
+            .map(|entry| (entry.name.clone(), entry.expr.clone()))
+            .collect();
+        let names = || targets.iter().map(|(field, _)| field.name.as_str());
+        let (plan, scope) = self.within(entries, |planner| {
+            let (plan, mut is_set) = (
+                planner.filtered(table.plan, change.condition.as_deref())?,
+                vec![false; targets.len()],
+            );
+            for (name, value) in &change.assignments {
+                let at = find_name(names(), name).ok_or_else(|| {
+                    ErrorKind::NoColumn.because(format!(
+                        "column {} does not exist{}",
+                        quote(name),
+                        suggestion(names(), name)
+                    ))
+                })?;
+                if std::mem::replace(&mut is_set[at], true) {
+                    return invalid(format!("the column {} is set twice", quote(name)));
+                }
+                items[at].1 = planner.assigned(value, &targets[at])?;
+            }
+            Ok(plan)
+        })?;
+        let plan = self.attach(plan, scope.subqueries);
+        let bound = self.select_from(
+            plan,
+            items.split_off(if change.deletes() { targets.len() } else { 0 }),
+        );
+        Ok(self.finish(bound))
+    }
+}

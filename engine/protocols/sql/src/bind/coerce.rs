@@ -1,0 +1,167 @@
+//! The conversions that need no `CAST`.
+
+use super::Planner;
+use crate::{
+    ErrorKind, Field, Result, Type, Value,
+    eval::{can_cast, cast_value},
+    expr::{Comparison, Expr, Kind, Op},
+    quote,
+};
+
+/// True for a null, a quoted text or a parameter, which take the type that their place asks for.
+pub(super) fn is_open(expr: &Expr) -> bool {
+    expr.ty == Type::Text && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
+}
+
+/// The type of an exact number. A constant has no more digits than it needs.
+pub(super) fn narrowest(expr: &Expr) -> Type {
+    match expr.value() {
+        Some(Value::Int(number)) if expr.ty.is_integer() => Type::decimal(
+            number
+                .unsigned_abs()
+                .checked_ilog10()
+                .map_or(1, |digits| digits as u8 + 1),
+            0,
+        ),
+        _ => expr.ty,
+    }
+}
+
+impl Planner<'_> {
+    /// Converts as `CAST` does.
+    pub(super) fn convert(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
+        match &expr.kind {
+            Kind::Parameter(number) if is_open(&expr) => self.parameters[*number] = ty,
+            Kind::Literal(Value::Null) => {}
+            _ if !can_cast(expr.ty, ty) => {
+                return Err(
+                    ErrorKind::Type.because(format!("{} cannot be converted to {ty}", expr.ty))
+                );
+            }
+            Kind::Literal(value) => {
+                return Ok(Expr::literal(ty, cast_value(value.clone(), expr.ty, ty)?));
+            }
+            _ => {}
+        }
+        Ok(expr.cast(ty))
+    }
+
+    /// Converts to a type that is as wide, or wider.
+    pub(super) fn coerce(&mut self, expr: Expr, ty: Type) -> Result<Expr> {
+        let is_whole = expr.ty.digits().is_some_and(|(_, scale)| scale == 0);
+        let is_allowed = is_open(&expr)
+            || expr.ty.common(ty).is_some() && (!ty.is_integer() || is_whole)
+            || expr.value().is_some_and(Value::is_null);
+        match is_allowed {
+            true => self.convert(expr, ty),
+            false => Err(ErrorKind::Type.because(format!(
+                "a value of type {} stands where {ty} is needed; use CAST",
+                expr.ty
+            ))),
+        }
+    }
+
+    /// Converts a value that is stored in a column.
+    pub(super) fn assign(&mut self, expr: Expr, field: &Field) -> Result<Expr> {
+        self.convert(expr, field.ty)
+            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
+    }
+
+    /// The type that holds all these values.
+    pub(super) fn common_type<'e>(
+        &self,
+        values: impl Iterator<Item = &'e Expr> + Clone,
+    ) -> Result<Type> {
+        let typed = || values.clone().filter(|value| !is_open(value));
+        let has_fractions = typed().any(|value| matches!(value.ty, Type::Decimal(..)));
+        let mut types = typed().map(|value| {
+            if has_fractions {
+                narrowest(value)
+            } else {
+                value.ty
+            }
+        });
+        let first = types.next().unwrap_or(Type::Text);
+        let common = types.try_fold(first, |common, ty| {
+            common.common(ty).ok_or_else(|| {
+                ErrorKind::Type.because(format!(
+                    "{common} and {ty} cannot be compared or mixed; use CAST"
+                ))
+            })
+        })?;
+        // A number in a text must not be rounded to the digits of the others.
+        let written = values
+            .filter(|value| has_fractions && is_open(value))
+            .filter_map(|value| Type::read_number(&value.value()?.text()).ok());
+        Ok(written.fold(common, |common, (ty, value)| {
+            common
+                .common(narrowest(&Expr::literal(ty, value)))
+                .unwrap_or(common)
+        }))
+    }
+
+    /// Gives values one type.
+    pub(super) fn unify(&mut self, values: Vec<Expr>) -> Result<Vec<Expr>> {
+        let ty = self.common_type(values.iter())?;
+        values
+            .into_iter()
+            .map(|value| self.convert(value, ty))
+            .collect()
+    }
+
+    pub(super) fn compare(
+        &mut self,
+        comparison: Comparison,
+        one: Expr,
+        other: Expr,
+    ) -> Result<Expr> {
+        // Zone maps can be used if the constant takes the type of the column.
+        let fitted = |constant: &Expr, ty: Type| {
+            let value = constant.value().filter(|_| {
+                constant.ty.common(ty).is_some()
+                    && !constant.ty.is_string()
+                    && !constant.ty.is_float()
+            })?;
+            let fitted = cast_value(value.clone(), constant.ty, ty).ok()?;
+            (cast_value(fitted.clone(), ty, constant.ty).ok()? == *value)
+                .then(|| Expr::literal(ty, fitted))
+        };
+        let sides = match (fitted(&one, other.ty), fitted(&other, one.ty)) {
+            (_, Some(other)) => vec![one, other],
+            (Some(one), _) => vec![one, other],
+            _ => self.unify(vec![one, other])?,
+        };
+        Ok(Expr::test(Op::Compare(comparison), sides))
+    }
+
+    pub(super) fn coalesce(&mut self, values: Vec<Expr>) -> Result<Expr> {
+        let values = self.unify(values)?;
+        Ok(Expr::call(Op::Coalesce, values[0].ty, values))
+    }
+
+    /// `CASE`, of conditions with their results and the result for all other rows.
+    pub(super) fn case(&mut self, branches: Vec<(Expr, Expr)>, otherwise: Expr) -> Result<Expr> {
+        let (conditions, mut results): (Vec<Expr>, Vec<Expr>) = branches.into_iter().unzip();
+        results.push(otherwise);
+        let mut results = self.unify(results)?;
+        let otherwise = results.pop().expect("it was pushed");
+        let branches = conditions
+            .into_iter()
+            .zip(results)
+            .flat_map(<[Expr; 2]>::from);
+        Ok(Expr::call(
+            Op::Case,
+            otherwise.ty,
+            branches.chain([otherwise]).collect(),
+        ))
+    }
+
+    /// Makes a condition. As in ClickHouse, a number is true unless it is 0.
+    pub(super) fn truth(&mut self, expr: Expr) -> Result<Expr> {
+        if self.is_clickhouse() && expr.ty.is_number() {
+            self.convert(expr, Type::Bool)
+        } else {
+            self.coerce(expr, Type::Bool)
+        }
+    }
+}

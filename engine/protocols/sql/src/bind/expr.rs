@@ -1,0 +1,617 @@
+//! Expressions.
+
+use super::{Planner, calls::planned, coerce::is_open, invalid, operators::comparison_of, refuse};
+use crate::{
+    Error, ErrorKind, Result, Type, Value,
+    eval::{Syntax, can_cast},
+    expr::{Arithmetic, Comparison, Expr, Kind, Op},
+    parse::type_of,
+    text::from_hex,
+};
+use sqlparser::ast::{self, BinaryOperator, CastKind, TrimWhereField, UnaryOperator};
+
+/// The most parameters of a statement, as in PostgreSQL.
+const MAX_PARAMETERS: usize = 65_535;
+
+/// The operands of a chain such as `a AND b AND c`.
+pub(super) fn operands<'a>(chain: &'a ast::Expr, joint: &BinaryOperator) -> Vec<&'a ast::Expr> {
+    let (mut open, mut operands) = (vec![chain], Vec::new());
+    while let Some(next) = open.pop() {
+        match next {
+            ast::Expr::BinaryOp { left, op, right } if op == joint => {
+                open.extend([&**right, &**left])
+            }
+            ast::Expr::Nested(inner) => open.push(inner),
+            operand => operands.push(operand),
+        }
+    }
+    operands
+}
+
+fn negated_if(is_negated: &bool, test: Expr) -> Expr {
+    if *is_negated { test.not() } else { test }
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn expr(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        self.deeper(|planner| planner.value(written))
+    }
+
+    pub(super) fn exprs(
+        &mut self,
+        written: impl IntoIterator<Item = &'a ast::Expr>,
+    ) -> Result<Vec<Expr>> {
+        written
+            .into_iter()
+            .map(|written| self.expr(written))
+            .collect()
+    }
+
+    pub(super) fn condition(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        self.expr(written).and_then(|expr| self.truth(expr))
+    }
+
+    fn value(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        use ast::Expr::*;
+        match written {
+            Identifier(name) => self.column(None, &self.fold(name)),
+            CompoundIdentifier(parts) => self.column(
+                Some(&self.fold(&parts[parts.len() - 2])),
+                &self.fold(&parts[parts.len() - 1]),
+            ),
+            Value(value) => self.literal(&value.value),
+            Nested(inner) => self.expr(inner),
+            Collate { expr, collation }
+                if ["default", "c", "posix"].contains(
+                    &&*self
+                        .environment
+                        .dialect
+                        .table_name(collation)?
+                        .table
+                        .to_lowercase(),
+                ) =>
+            {
+                self.expr(expr)
+            }
+            TypedString(typed) => self
+                .literal(&typed.value.value)
+                .and_then(|text| self.cast(text, &typed.data_type)),
+            Cast {
+                kind: CastKind::Cast | CastKind::DoubleColon,
+                expr,
+                data_type,
+                format: None,
+                ..
+            } => self.expr(expr).and_then(|expr| self.cast(expr, data_type)),
+            Cast {
+                expr,
+                data_type,
+                format: None,
+                ..
+            } => match (self.expr(expr)?, type_of(data_type)?.0) {
+                (expr, ty) if can_cast(expr.ty, ty) => Ok(Expr::call(Op::TryCast, ty, vec![expr])),
+                (expr, ty) => self.convert(expr, ty),
+            },
+            BinaryOp {
+                op: op @ (BinaryOperator::And | BinaryOperator::Or),
+                ..
+            } => {
+                let parts = operands(written, op)
+                    .into_iter()
+                    .map(|part| self.condition(part))
+                    .collect::<Result<_>>()?;
+                Ok(Expr::joined(
+                    if *op == BinaryOperator::And {
+                        Op::And
+                    } else {
+                        Op::Or
+                    },
+                    parts,
+                ))
+            }
+            BinaryOp { left, op, right } => match comparison_of(op) {
+                Some(comparison) => self.compare_written(comparison, left, right),
+                None => self.expr(left).and_then(|left| {
+                    self.expr(right)
+                        .and_then(|right| self.operator(left, op, right))
+                }),
+            },
+            UnaryOp {
+                op: UnaryOperator::Not,
+                expr,
+            } => Ok(self.condition(expr)?.not()),
+            UnaryOp {
+                op: UnaryOperator::Plus,
+                expr,
+            } => self.expr(expr),
+            UnaryOp {
+                op: UnaryOperator::Minus,
+                expr,
+            } => self.negation(expr),
+            Case {
+                operand,
+                conditions,
+                else_result,
+                ..
+            } => {
+                let mut branches = Vec::new();
+                for branch in conditions {
+                    let condition = match operand {
+                        Some(operand) => {
+                            self.compare_written(Comparison::Equal, operand, &branch.condition)?
+                        }
+                        None => self.condition(&branch.condition)?,
+                    };
+                    branches.push((condition, self.expr(&branch.result)?));
+                }
+                let otherwise = else_result
+                    .as_ref()
+                    .map_or(Ok(Expr::null(Type::Text)), |otherwise| self.expr(otherwise))?;
+                self.case(branches, otherwise)
+            }
+            Subquery(query) => self.scalar(query),
+            Function(function) => self.function(function),
+            Interval(interval) => self.interval(interval),
+            _ => self.predicate(written),
+        }
+    }
+
+    fn predicate(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        use ast::Expr::*;
+        let or_false =
+            |test: Expr| Expr::test(Op::Coalesce, vec![test, Expr::literal(Type::Bool, false)]);
+        Ok(match written {
+            IsNull(value) | IsUnknown(value) => self.expr(value)?.is_null(),
+            IsNotNull(value) | IsNotUnknown(value) => self.expr(value)?.is_null().not(),
+            IsTrue(test) => or_false(self.condition(test)?),
+            IsNotTrue(test) => or_false(self.condition(test)?).not(),
+            IsFalse(test) => or_false(self.condition(test)?.not()),
+            IsNotFalse(test) => or_false(self.condition(test)?.not()).not(),
+            IsDistinctFrom(one, other) | IsNotDistinctFrom(one, other) => {
+                let (one, other) = (self.expr(one)?, self.expr(other)?);
+                let both_null = Expr::test(
+                    Op::And,
+                    vec![one.clone().is_null(), other.clone().is_null()],
+                );
+                let same = Expr::test(
+                    Op::Coalesce,
+                    vec![self.compare(Comparison::Equal, one, other)?, both_null],
+                );
+                negated_if(&matches!(written, IsDistinctFrom(..)), same)
+            }
+            Between {
+                expr,
+                negated,
+                low,
+                high,
+            } => {
+                let bounds = vec![
+                    self.compare_written(Comparison::GreaterOrEqual, expr, low)?,
+                    self.compare_written(Comparison::LessOrEqual, expr, high)?,
+                ];
+                negated_if(negated, Expr::test(Op::And, bounds))
+            }
+            InList {
+                expr,
+                list,
+                negated,
+            } if matches!(**expr, Tuple(_)) => {
+                let tests = list
+                    .iter()
+                    .map(|row| self.compare_written(Comparison::Equal, expr, row))
+                    .collect::<Result<_>>()?;
+                negated_if(negated, Expr::joined(Op::Or, tests))
+            }
+            InList {
+                expr,
+                list,
+                negated,
+            } => {
+                let (value, list) = (self.expr(expr)?, self.exprs(list)?);
+                negated_if(negated, self.among(value, list)?)
+            }
+            InSubquery {
+                expr,
+                subquery,
+                negated,
+            } => negated_if(negated, self.any_row(expr, Comparison::Equal, subquery)?),
+            Exists { subquery, negated } => negated_if(
+                negated,
+                self.bind_query(subquery)
+                    .and_then(|bound| self.exists(bound.plan))?,
+            ),
+            AnyOp {
+                left,
+                compare_op,
+                right,
+                ..
+            } if let Some(comparison) = comparison_of(compare_op) => {
+                self.any_of(left, comparison, right)?
+            }
+            AllOp {
+                left,
+                compare_op,
+                right,
+            } if let Some(comparison) = comparison_of(compare_op) => {
+                self.any_of(left, comparison.negated(), right)?.not()
+            }
+            Like {
+                negated,
+                any: false,
+                expr,
+                pattern,
+                escape_char,
+            }
+            | ILike {
+                negated,
+                any: false,
+                expr,
+                pattern,
+                escape_char,
+            } => {
+                let escape = escape_char.as_ref().map_or(Some('\\'), |escape| {
+                    escape
+                        .value
+                        .clone()
+                        .into_string()
+                        .and_then(|escape| escape.chars().next())
+                });
+                let syntax = if matches!(written, Like { .. }) {
+                    Syntax::Like(escape)
+                } else {
+                    Syntax::LikeIgnoringCase(escape)
+                };
+                let (text, pattern) = (self.expr(expr)?, self.expr(pattern)?);
+                negated_if(negated, self.matches(text, pattern, syntax)?)
+            }
+            _ => return self.special_call(written),
+        })
+    }
+
+    /// The functions that have a syntax of their own.
+    fn special_call(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        use ast::Expr::*;
+        let (name, arguments): (_, Vec<&ast::Expr>) = match written {
+            Extract { field, expr, .. } => {
+                return self
+                    .expr(expr)
+                    .and_then(|time| self.extract(&field.to_string(), time));
+            }
+            AtTimeZone {
+                timestamp,
+                time_zone,
+            } => ("timezone", vec![time_zone, timestamp]),
+            Ceil {
+                expr,
+                field: ast::CeilFloorKind::DateTimeField(ast::DateTimeField::NoDateTime),
+            } => ("ceil", vec![expr]),
+            Floor {
+                expr,
+                field: ast::CeilFloorKind::DateTimeField(ast::DateTimeField::NoDateTime),
+            } => ("floor", vec![expr]),
+            Position { expr, r#in } => ("strpos", vec![r#in, expr]),
+            Substring {
+                expr,
+                substring_from,
+                substring_for,
+                special,
+                ..
+            } => {
+                let mut arguments = self.exprs(
+                    [expr]
+                        .into_iter()
+                        .chain(substring_from)
+                        .chain(substring_for)
+                        .map(|argument| &**argument),
+                )?;
+                if substring_from.is_none() {
+                    arguments.insert(1, Expr::int(1));
+                }
+                let is_pattern = !special
+                    && arguments.len() == 2
+                    && arguments[1].ty == Type::Text
+                    && arguments[1]
+                        .value()
+                        .is_some_and(|from| from.text().parse::<i64>().is_err());
+                return self.call(
+                    if is_pattern {
+                        ":substring"
+                    } else {
+                        "substring"
+                    },
+                    arguments,
+                );
+            }
+            Trim {
+                trim_where,
+                trim_what,
+                expr,
+                trim_characters,
+            } => {
+                let name = match trim_where {
+                    Some(TrimWhereField::Leading) => "ltrim",
+                    Some(TrimWhereField::Trailing) => "rtrim",
+                    _ => "btrim",
+                };
+                (
+                    name,
+                    [&**expr]
+                        .into_iter()
+                        .chain(trim_what.as_deref())
+                        .chain(trim_characters.iter().flatten())
+                        .collect(),
+                )
+            }
+            // The first schema of the search path, which JDBC asks for.
+            CompoundFieldAccess { root, access_chain }
+                if root.to_string().contains("current_schemas(")
+                    && matches!(&access_chain[..], [index] if index.to_string() == "[1]") =>
+            {
+                return Ok(Expr::text(match root.to_string().contains("true") {
+                    true => "pg_catalog",
+                    false => &self.environment.schema,
+                }));
+            }
+            Array(_) => return Err(Error::unsupported("an array outside of ANY and ALL")),
+            other => return Err(Error::unsupported(format!("the expression {other}"))),
+        };
+        self.exprs(arguments)
+            .and_then(|arguments| self.call(name, arguments))
+    }
+
+    fn literal(&mut self, value: &ast::Value) -> Result<Expr> {
+        Ok(match value {
+            ast::Value::Null => Expr::null(Type::Text),
+            ast::Value::Boolean(truth) => Expr::literal(Type::Bool, *truth),
+            ast::Value::Number(number, _) => Type::read_number(&number.replace('_', ""))
+                .map(|(ty, value)| Expr::literal(ty, value))?,
+            ast::Value::HexStringLiteral(digits) if let Some(bytes) = from_hex(digits) => {
+                Expr::literal(Type::Bytes, Value::Text(bytes))
+            }
+            ast::Value::Placeholder(name) => {
+                let number = name
+                    .strip_prefix('$')
+                    .and_then(|number| number.parse::<usize>().ok())
+                    .filter(|number| (1..=MAX_PARAMETERS).contains(number));
+                let number = number.ok_or_else(|| {
+                    ErrorKind::Syntax
+                        .because(format!("{name} is no parameter: write $1, $2 and so on"))
+                })? - 1;
+                self.parameters
+                    .resize(self.parameters.len().max(number + 1), Type::Text);
+                match self
+                    .environment
+                    .parameters
+                    .get(number)
+                    .cloned()
+                    .unwrap_or((Type::Text, None))
+                {
+                    (ty, Some(value)) => Expr::literal(ty, value),
+                    (ty, None) => Expr {
+                        kind: Kind::Parameter(number),
+                        ty,
+                        nullable: true,
+                    },
+                }
+            }
+            ast::Value::SingleQuotedByteStringLiteral(_) | ast::Value::HexStringLiteral(_) => {
+                return Err(Error::unsupported(value));
+            }
+            other => Expr::text(
+                &other
+                    .clone()
+                    .into_string()
+                    .ok_or_else(|| Error::unsupported(other))?,
+            ),
+        })
+    }
+
+    fn negation(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        if let ast::Expr::Value(ast::ValueWithSpan {
+            value: ast::Value::Number(number, _),
+            ..
+        }) = written
+        {
+            return self.literal(&ast::Value::Number(format!("-{number}"), false));
+        }
+        // A sign binds tighter than ^.
+        if let ast::Expr::BinaryOp { left, op, right } = written
+            && op.to_string() == "^"
+        {
+            let arguments = vec![
+                self.deeper(|planner| planner.negation(left))?,
+                self.expr(right)?,
+            ];
+            return self.call("power", arguments);
+        }
+        match self.expr(written)? {
+            number if number.ty.is_float() || number.ty == Type::Interval => {
+                self.arithmetic(Arithmetic::Multiply, number, Expr::int(-1))
+            }
+            number => self.arithmetic(Arithmetic::Subtract, Expr::int(0), number),
+        }
+    }
+
+    fn cast(&mut self, expr: Expr, written: &ast::DataType) -> Result<Expr> {
+        if let Some(cast) = self.catalog_cast(&expr, written)? {
+            return Ok(cast);
+        }
+        let (ty, text) = (type_of(written)?.0, written.to_string().to_lowercase());
+        let length = text
+            .split_once('(')
+            .filter(|(name, _)| name.contains("char"))
+            .and_then(|(_, length)| length.trim_end_matches(')').parse().ok());
+        match expr.value() {
+            _ if let Some(length) = length => self
+                .convert(expr, ty)
+                .map(|text| planned("left", Type::Text, vec![text, Expr::int(length)])),
+            _ if self.is_clickhouse() && ty.is_integer() && expr.ty.is_number() => self
+                .call("trunc", vec![expr])
+                .and_then(|whole| self.convert(whole, ty)),
+            // A decimal without digits keeps those that the number has.
+            _ if ty != Type::NUMERIC || text.contains('(') => self.convert(expr, ty),
+            Some(text @ Value::Text(_)) if is_open(&expr) => Type::read_number(&text.text())
+                .and_then(|(ty, value)| self.cast(Expr::literal(ty, value), written)),
+            _ => {
+                let own = expr
+                    .ty
+                    .digits()
+                    .map_or(ty, |(whole, scale)| Type::decimal(whole, scale));
+                self.convert(expr, own)
+            }
+        }
+    }
+
+    fn interval(&mut self, interval: &'a ast::Interval) -> Result<Expr> {
+        refuse([(interval.last_field.is_some(), "INTERVAL ... TO")])?;
+        let amount = self.expr(&interval.value)?;
+        let Some(unit) = &interval.leading_field else {
+            return self.coerce(amount, Type::Interval);
+        };
+        let unit = Expr::literal(Type::Interval, Type::Interval.read(&format!("1 {unit}"))?);
+        self.arithmetic(Arithmetic::Multiply, unit, amount)
+    }
+
+    /// Compares two values, or two rows of them.
+    fn compare_written(
+        &mut self,
+        comparison: Comparison,
+        left: &'a ast::Expr,
+        right: &'a ast::Expr,
+    ) -> Result<Expr> {
+        let (ast::Expr::Tuple(left), ast::Expr::Tuple(right)) = (left, right) else {
+            let (left, right) = (self.expr(left)?, self.expr(right)?);
+            return self.compare(comparison, left, right);
+        };
+        if left.len() != right.len() || left.is_empty() || left.len() > 32 {
+            return invalid(
+                "rows that are compared must have the same number of values, and at most 32",
+            );
+        }
+        let mut result =
+            self.compare_written(comparison, &left[left.len() - 1], &right[right.len() - 1])?;
+        for (left, right) in left.iter().zip(right).rev().skip(1) {
+            let mut test = |comparison| self.compare_written(comparison, left, right);
+            result = match comparison {
+                Comparison::Equal => Expr::test(Op::And, vec![test(comparison)?, result]),
+                Comparison::NotEqual => Expr::test(Op::Or, vec![test(comparison)?, result]),
+                Comparison::Less | Comparison::LessOrEqual => Expr::test(
+                    Op::Or,
+                    vec![
+                        test(Comparison::Less)?,
+                        Expr::test(Op::And, vec![test(Comparison::Equal)?, result]),
+                    ],
+                ),
+                _ => Expr::test(
+                    Op::Or,
+                    vec![
+                        test(Comparison::Greater)?,
+                        Expr::test(Op::And, vec![test(Comparison::Equal)?, result]),
+                    ],
+                ),
+            };
+        }
+        Ok(result)
+    }
+
+    /// `IN` with a list.
+    pub(super) fn among(&mut self, value: Expr, list: Vec<Expr>) -> Result<Expr> {
+        let mut all = self.unify([value].into_iter().chain(list).collect())?;
+        let value = all.remove(0);
+        let mut constants: Vec<Value> = all
+            .extract_if(.., |item| {
+                item.value().is_some_and(|value| !value.is_null())
+            })
+            .filter_map(|item| item.value().cloned())
+            .collect();
+        constants.sort();
+        constants.dedup();
+        let listed = (!constants.is_empty())
+            .then(|| Expr::test(Op::In(constants.into()), vec![value.clone()]));
+        let others = all
+            .into_iter()
+            .map(|item| Expr::test(Op::Compare(Comparison::Equal), vec![value.clone(), item]));
+        Ok(Expr::joined(
+            Op::Or,
+            listed.into_iter().chain(others).collect(),
+        ))
+    }
+
+    /// `ANY`, of a subquery or an array.
+    fn any_of(
+        &mut self,
+        left: &'a ast::Expr,
+        comparison: Comparison,
+        right: &'a ast::Expr,
+    ) -> Result<Expr> {
+        let list = match right {
+            ast::Expr::Subquery(query) => return self.any_row(left, comparison, query),
+            ast::Expr::Nested(inner)
+            | ast::Expr::Cast {
+                expr: inner,
+                data_type: ast::DataType::Array(_),
+                ..
+            } => return self.deeper(|planner| planner.any_of(left, comparison, inner)),
+            ast::Expr::Array(array) => self.exprs(&array.elem)?,
+            ast::Expr::Function(function)
+                if super::calls::name_of(function) == "current_schemas" =>
+            {
+                vec![Expr::text(&self.environment.schema)]
+            }
+            other => match self.expr(other)? {
+                Expr {
+                    kind: Kind::Literal(text @ Value::Text(_)),
+                    ..
+                } => array_elements(&text.text())?,
+                Expr {
+                    kind: Kind::Literal(Value::Null) | Kind::Parameter(_),
+                    ..
+                } => vec![Expr::null(Type::Text)],
+                _ => return Err(Error::unsupported("ANY of a column")),
+            },
+        };
+        let value = self.expr(left)?;
+        match comparison {
+            Comparison::Equal => self.among(value, list),
+            _ => Ok(Expr::joined(
+                Op::Or,
+                list.into_iter()
+                    .map(|item| self.compare(comparison, value.clone(), item))
+                    .collect::<Result<_>>()?,
+            )),
+        }
+    }
+}
+
+/// Reads PostgreSQL's text of an array, such as `{1,"a b",NULL}`.
+fn array_elements(text: &str) -> Result<Vec<Expr>> {
+    let inner = text
+        .trim()
+        .strip_prefix('{')
+        .and_then(|rest| rest.strip_suffix('}'))
+        .ok_or_else(|| {
+            ErrorKind::Value.because("an array must stand in braces, such as '{1,2}'")
+        })?;
+    let (mut elements, mut element, mut quotes) = (Vec::new(), String::new(), 0);
+    let mut letters = inner
+        .trim()
+        .chars()
+        .chain((!inner.trim().is_empty()).then_some(','));
+    while let Some(letter) = letters.next() {
+        match letter {
+            '\\' => element.extend(letters.next()),
+            '"' => quotes += 1,
+            ',' if quotes % 2 == 0 => {
+                elements.push(match element.trim() {
+                    _ if quotes > 0 => Expr::text(&element),
+                    bare if bare.eq_ignore_ascii_case("null") => Expr::null(Type::Text),
+                    bare => Expr::text(bare),
+                });
+                (element, quotes) = (String::new(), 0);
+            }
+            ' ' if quotes % 2 == 0 && (quotes > 0 || element.is_empty()) => {}
+            _ => element.push(letter),
+        }
+    }
+    Ok(elements)
+}

@@ -1,0 +1,473 @@
+//! The tables and joins after `FROM`.
+
+use super::{
+    Bound, Moment, Planner, invalid, refuse,
+    scope::{Entry, Reach, lookup},
+};
+use crate::{
+    Error, ErrorKind, Field, Result, Table, Type, Value,
+    expr::{Arithmetic, Comparison, Expr, Op},
+    plan::{JoinKind, Plan},
+    quote,
+    table::Series,
+    time::{DAY, Interval, civil},
+};
+use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor, TableVersion};
+use std::sync::Arc;
+
+/// The most tables that one `FROM` joins.
+const MAX_JOINED: usize = 64;
+
+/// The rows of a `FROM`, and the names in them.
+pub(super) struct From {
+    pub plan: Plan,
+    pub entries: Vec<Entry>,
+    tables: usize,
+}
+
+impl From {
+    fn join(mut self, kind: JoinKind, mut right: From, on: Vec<Expr>) -> Result<From> {
+        let tables = self.tables + right.tables;
+        if tables > MAX_JOINED {
+            return Err(
+                ErrorKind::Limit.because(format!("one FROM may join at most {MAX_JOINED} tables"))
+            );
+        }
+        let padded = |side: &mut From| {
+            side.entries
+                .iter_mut()
+                .for_each(|entry| entry.expr.nullable = true)
+        };
+        if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            padded(&mut right);
+        }
+        if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            padded(&mut self);
+        }
+        self.entries
+            .extend(right.entries.into_iter().filter(|_| kind.shows_right()));
+        let plan = match kind {
+            JoinKind::Right => right.plan.join(JoinKind::Left, self.plan, on),
+            _ => self.plan.join(kind, right.plan, on),
+        };
+        Ok(From {
+            plan,
+            entries: self.entries,
+            tables,
+        })
+    }
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn from(&mut self, list: &'a [ast::TableWithJoins]) -> Result<From> {
+        let mut all: Option<From> = None;
+        for joined in list {
+            let next = self.joined(joined)?;
+            all = Some(match all {
+                Some(all) => all.join(JoinKind::Inner, next, Vec::new())?,
+                None => next,
+            });
+        }
+        Ok(all.unwrap_or_else(|| From {
+            plan: Plan::unit(),
+            entries: Vec::new(),
+            tables: 0,
+        }))
+    }
+
+    /// True if the result is empty whatever the tables hold. Drivers ask so about what does not exist here, in SQL that is not supported.
+    pub(super) fn has_no_rows(&self, select: &ast::Select) -> bool {
+        let mut items = select.projection.iter();
+        self.needs_empty_table(&select.from) && !items.any(super::aggregates::is_aggregate_item)
+    }
+
+    /// True if each row would need one of a table that never has any.
+    fn needs_empty_table(&self, list: &[ast::TableWithJoins]) -> bool {
+        let joins = || list.iter().flat_map(|joined| &joined.joins);
+        let is_inner = |join: &&ast::Join| {
+            matches!(
+                join.join_operator,
+                JoinOperator::Join(_) | JoinOperator::Inner(_)
+            )
+        };
+        let is_empty = |factor: &TableFactor| match factor {
+            TableFactor::Table { name, .. } => {
+                let name = self.environment.dialect.table_name(name);
+                name.is_ok_and(|name| {
+                    self.named_query(&name).is_none() && self.catalog.is_always_empty(&name)
+                })
+            }
+            TableFactor::Derived { subquery, .. } if subquery.with.is_none() => {
+                matches!(&*subquery.body, ast::SetExpr::Select(select) if self.has_no_rows(select))
+            }
+            _ => false,
+        };
+        joins().all(|join| {
+            is_inner(&join)
+                || matches!(
+                    join.join_operator,
+                    JoinOperator::Left(_) | JoinOperator::LeftOuter(_)
+                )
+        }) && list
+            .iter()
+            .map(|joined| &joined.relation)
+            .chain(joins().filter(is_inner).map(|join| &join.relation))
+            .any(is_empty)
+    }
+
+    fn joined(&mut self, joined: &'a ast::TableWithJoins) -> Result<From> {
+        use JoinOperator::*;
+        let mut left = self.factor(&joined.relation)?;
+        for join in &joined.joins {
+            let (kind, constraint) = match &join.join_operator {
+                Join(constraint) | Inner(constraint) | CrossJoin(constraint) => {
+                    (JoinKind::Inner, constraint)
+                }
+                Left(constraint) | LeftOuter(constraint) => (JoinKind::Left, constraint),
+                Right(constraint) | RightOuter(constraint) => (JoinKind::Right, constraint),
+                FullOuter(constraint) => (JoinKind::Full, constraint),
+                Semi(constraint) | LeftSemi(constraint) => (JoinKind::Semi, constraint),
+                Anti(constraint) | LeftAnti(constraint) => (JoinKind::Anti, constraint),
+                _ => return Err(Error::unsupported(join)),
+            };
+            let right = self.factor(&join.relation)?;
+            left = match constraint {
+                JoinConstraint::None if matches!(join.join_operator, CrossJoin(_)) => {
+                    left.join(kind, right, Vec::new())?
+                }
+                JoinConstraint::None => {
+                    return Err(ErrorKind::Syntax.because("a JOIN needs ON or USING"));
+                }
+                JoinConstraint::On(condition) => self.join_on(left, kind, right, condition)?,
+                JoinConstraint::Using(names) => {
+                    let names = names
+                        .iter()
+                        .map(|name| Ok(self.environment.dialect.table_name(name)?.table))
+                        .collect::<Result<Vec<_>>>()?;
+                    self.join_using(left, kind, right, &names)?
+                }
+                JoinConstraint::Natural => {
+                    let shared = left.entries.iter().filter(|entry| {
+                        entry.reach == Reach::Usual
+                            && !lookup(&right.entries, None, &entry.name).is_empty()
+                    });
+                    let names: Vec<String> = shared.map(|entry| entry.name.clone()).collect();
+                    self.join_using(left, kind, right, &names)?
+                }
+            };
+        }
+        Ok(left)
+    }
+
+    fn join_on(
+        &mut self,
+        mut left: From,
+        kind: JoinKind,
+        mut right: From,
+        condition: &'a ast::Expr,
+    ) -> Result<From> {
+        let (condition, scope) = self
+            .within([&left.entries[..], &right.entries].concat(), |planner| {
+                planner.condition(condition)
+            })?;
+        for mut subquery in scope.subqueries {
+            let used = subquery.plan.outer_columns();
+            let side = match (
+                used.is_disjoint(&left.plan.ids()),
+                used.is_disjoint(&right.plan.ids()),
+            ) {
+                (true, _) => &mut right,
+                (_, true) => &mut left,
+                _ => {
+                    return Err(Error::unsupported(
+                        "a subquery in ON that uses both sides of the join",
+                    ));
+                }
+            };
+            side.plan = self.attach(
+                std::mem::replace(&mut side.plan, Plan::unit()),
+                vec![subquery],
+            );
+        }
+        left.join(kind, right, vec![condition])
+    }
+
+    fn join_using(
+        &mut self,
+        mut left: From,
+        kind: JoinKind,
+        mut right: From,
+        names: &[String],
+    ) -> Result<From> {
+        let (mut on, mut merged) = (Vec::new(), Vec::new());
+        for name in names {
+            let side = |side: &mut From| {
+                let [only] = lookup(&side.entries, None, name)[..] else {
+                    return Err(ErrorKind::NoColumn.because(format!(
+                        "each side of the join must have one column {}",
+                        quote(name)
+                    )));
+                };
+                side.entries[only].reach = Reach::Qualified;
+                Ok(side.entries[only].clone())
+            };
+            let (one, other) = (side(&mut left)?, side(&mut right)?);
+            on.push(self.compare(Comparison::Equal, one.expr.clone(), other.expr.clone())?);
+            let expr = match kind {
+                JoinKind::Right => other.expr,
+                JoinKind::Full => Expr {
+                    nullable: true,
+                    ..self.coalesce(vec![one.expr, other.expr])?
+                },
+                _ => one.expr,
+            };
+            merged.push(Entry {
+                table: String::new(),
+                name: one.name,
+                expr,
+                reach: Reach::Usual,
+            });
+        }
+        let mut joined = left.join(kind, right, on)?;
+        joined.entries.splice(..0, merged);
+        Ok(joined)
+    }
+
+    fn named_query(&self, name: &crate::Name) -> Option<usize> {
+        self.named
+            .iter()
+            .rposition(|named| name.schema.is_empty() && self.fold(&named.alias.name) == name.table)
+    }
+
+    fn factor(&mut self, factor: &'a TableFactor) -> Result<From> {
+        self.count_relation()?;
+        let (bound, hidden, name, alias) = match factor {
+            TableFactor::Table {
+                name,
+                alias,
+                args,
+                version,
+                with_hints,
+                with_ordinality,
+                partitions,
+                sample,
+                ..
+            } => {
+                refuse([
+                    (*with_ordinality, "WITH ORDINALITY"),
+                    (sample.is_some(), "TABLESAMPLE"),
+                    (
+                        !partitions.is_empty() || !with_hints.is_empty(),
+                        "a hint or partition after a table",
+                    ),
+                ])?;
+                let name = self.environment.dialect.table_name(name)?;
+                let (bound, hidden) = match (args, self.named_query(&name)) {
+                    (Some(arguments), _) => (
+                        self.table_function(&name.table, &arguments.args, alias.as_ref())?,
+                        0,
+                    ),
+                    (None, Some(at)) if version.is_none() => (self.named_at(at)?, 0),
+                    (None, _) => {
+                        let moment = version
+                            .as_ref()
+                            .map(|version| self.moment(version))
+                            .transpose()?;
+                        let table = self.catalog.table(&name, moment.flatten())?;
+                        let hidden = table.hidden;
+                        (self.scan(table), hidden)
+                    }
+                };
+                (bound, hidden, name.table, alias)
+            }
+            TableFactor::Derived {
+                lateral: false,
+                subquery,
+                alias,
+                sample: None,
+            } => (self.bind_query(subquery)?, 0, String::new(), alias),
+            TableFactor::Derived { lateral: true, .. } => {
+                return Err(Error::unsupported("LATERAL"));
+            }
+            TableFactor::NestedJoin {
+                table_with_joins,
+                alias: None,
+            } => return self.deeper(|planner| planner.joined(table_with_joins)),
+            other => return Err(Error::unsupported(format!("FROM {other}"))),
+        };
+        let bound = self.renamed(bound, alias.as_ref())?;
+        let mut entries =
+            bound.entries(&alias.as_ref().map_or(name, |alias| self.fold(&alias.name)));
+        entries
+            .iter_mut()
+            .rev()
+            .take(hidden)
+            .for_each(|entry| entry.reach = Reach::Hidden);
+        Ok(From {
+            plan: bound.plan,
+            entries,
+            tables: 1,
+        })
+    }
+
+    /// Plans a query of `WITH` for one of its uses. It sees only those before it.
+    fn named_at(&mut self, at: usize) -> Result<Bound> {
+        let later = self.named.split_off(at);
+        let bound = self
+            .bind_query(&later[0].query)
+            .and_then(|bound| self.renamed(bound, Some(&later[0].alias)));
+        self.named.extend(later);
+        bound
+    }
+
+    fn renamed(&self, mut bound: Bound, alias: Option<&ast::TableAlias>) -> Result<Bound> {
+        let names = alias.map_or(&[][..], |alias| &alias.columns);
+        if names.len() > bound.columns.len() {
+            return invalid(format!(
+                "{} names are given for {} columns",
+                names.len(),
+                bound.columns.len()
+            ));
+        }
+        bound
+            .columns
+            .iter_mut()
+            .zip(names)
+            .for_each(|((name, _), given)| *name = self.fold(&given.name));
+        Ok(bound)
+    }
+
+    fn moment(&mut self, version: &'a TableVersion) -> Result<Option<Moment>> {
+        let (written, ty) = match version {
+            TableVersion::VersionAsOf(number) => (number, Type::Int64),
+            TableVersion::TimestampAsOf(time) | TableVersion::ForSystemTimeAsOf(time) => {
+                (time, Type::TimestampTz)
+            }
+            other => return Err(Error::unsupported(other)),
+        };
+        let moment = self.alone(written)?;
+        let is_null = moment.value().is_some_and(Value::is_null);
+        Ok(match self.known(moment, ty)? {
+            Value::Int(number) if ty == Type::Int64 => Some(Moment::Version(number as u64)),
+            Value::Int(time) => Some(Moment::Time(time as i64)),
+            _ if is_null => return invalid("AS OF needs a value, not null"),
+            _ => None,
+        })
+    }
+
+    /// `generate_series` and ClickHouse's `numbers`.
+    fn table_function(
+        &mut self,
+        name: &str,
+        written: &'a [ast::FunctionArg],
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<Bound> {
+        let mut arguments = super::calls::unnamed(written)?
+            .into_iter()
+            .map(|argument| self.alone(argument))
+            .collect::<Result<Vec<_>>>()?;
+        let step = (name == "generate_series" && arguments.len() == 3).then(|| arguments.remove(2));
+        let ty = match &step {
+            Some(step)
+                if step.ty == Type::Interval
+                    || arguments[0].ty == Type::Date
+                    || arguments[0].ty.is_timestamp() =>
+            {
+                if arguments[0].ty == Type::TimestampTz {
+                    Type::TimestampTz
+                } else {
+                    Type::Timestamp
+                }
+            }
+            _ => Type::Int64,
+        };
+        let step = step
+            .map(|step| {
+                self.known(
+                    step,
+                    if ty == Type::Int64 {
+                        ty
+                    } else {
+                        Type::Interval
+                    },
+                )
+            })
+            .transpose()?
+            .filter(|step| !step.is_null())
+            .map(|step| step.int());
+        let bounds = arguments
+            .into_iter()
+            .map(|bound| Ok(self.known(bound, ty)?.int()))
+            .collect::<Result<Vec<_>>>()?;
+        let (column, first, last) = match (name, &bounds[..]) {
+            ("generate_series", [first, last]) => (alias.map_or(name.to_owned(), |alias| self.fold(&alias.name)), *first, *last),
+            ("numbers", [count]) => ("number".into(), 0, count - 1),
+            ("numbers", [first, count]) => ("number".into(), *first, first + count - 1),
+            _ => return Err(ErrorKind::NoFunction.because(format!("the table function {name} with {} arguments is not supported; there are generate_series and numbers", written.len()))),
+        };
+        let Interval { months, micros } = Interval::unpack(step.unwrap_or(1 << 32));
+        let stride = match (ty, months) {
+            (Type::Int64, _) => step.unwrap_or(1),
+            (_, 0) => micros.into(),
+            _ => i128::from(months) * 28 * i128::from(DAY),
+        };
+        if stride == 0 || months != 0 && micros != 0 && ty != Type::Int64 {
+            return invalid(
+                "the step of generate_series must not be zero, nor have both months and days",
+            );
+        }
+        let count = if (last - first).signum() == -stride.signum() {
+            0
+        } else {
+            ((last - first) / stride + 1).min(i64::MAX.into()) as usize
+        };
+        let by_months = ty != Type::Int64 && months != 0;
+        if by_months && civil((first as i64).div_euclid(DAY)).2 > 28 {
+            return Err(Error::unsupported(
+                "a series of months that begins after the 28th",
+            ));
+        }
+        let series = if by_months {
+            Series {
+                first: 0,
+                step: 1,
+                count,
+            }
+        } else {
+            Series {
+                first: first as i64,
+                step: stride as i64,
+                count,
+            }
+        };
+        let field = Field {
+            name: column.clone(),
+            ty: if by_months { Type::Int64 } else { ty },
+            nullable: false,
+        };
+        let bound = self.scan(Table {
+            name: name.to_owned(),
+            fields: vec![field],
+            hidden: 0,
+            rows: Arc::new(series),
+        });
+        if !by_months {
+            return Ok(bound);
+        }
+        let later = self.arithmetic(
+            Arithmetic::Multiply,
+            Expr::literal(Type::Interval, Interval { months, micros }),
+            bound.columns[0].1.into(),
+        )?;
+        let time = self.arithmetic(Arithmetic::Add, Expr::literal(ty, Value::Int(first)), later)?;
+        let within = Expr::test(
+            Op::Compare(if months > 0 {
+                Comparison::LessOrEqual
+            } else {
+                Comparison::GreaterOrEqual
+            }),
+            vec![time.clone(), Expr::literal(ty, Value::Int(last))],
+        );
+        Ok(self.select_from(bound.plan.filter(vec![within]), vec![(column, time)]))
+    }
+}

@@ -1,0 +1,409 @@
+//! Queries: `WITH`, set operations, `VALUES`, and the order and limit of their rows.
+
+use super::{
+    Bound, Planner, invalid, refuse,
+    scope::{Entry, Reach},
+};
+use crate::{
+    Error, Field, Result, Table, Type, Value,
+    expr::{Comparison, Expr, Kind, Op, Var},
+    plan::{Aggregate, Fold, Plan, SortKey},
+};
+use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
+
+impl Bound {
+    pub fn entries(&self, table: &str) -> Vec<Entry> {
+        let entry = |(name, var): &(String, Var)| Entry {
+            table: table.to_owned(),
+            name: name.clone(),
+            expr: (*var).into(),
+            reach: Reach::Usual,
+        };
+        self.columns.iter().map(entry).collect()
+    }
+
+    /// Each column as itself.
+    pub fn unchanged(&self) -> Vec<(Var, Expr)> {
+        self.columns
+            .iter()
+            .map(|(_, var)| (*var, (*var).into()))
+            .collect()
+    }
+
+    pub fn distinct(self) -> Bound {
+        let keys = self.unchanged();
+        Bound {
+            plan: Plan::Aggregate(Box::new(self.plan), keys, Vec::new()),
+            ..self
+        }
+    }
+}
+
+/// The order and the limit of a query.
+#[derive(Default)]
+pub(super) struct Ending<'a> {
+    pub order: Option<&'a ast::OrderBy>,
+    pub skipped: usize,
+    pub most: Option<usize>,
+}
+
+impl Ending<'_> {
+    pub fn apply(&self, mut plan: Plan, keys: Vec<SortKey>) -> Plan {
+        if !keys.is_empty() {
+            plan = Plan::Sort(
+                Box::new(plan),
+                keys,
+                self.most.map(|most| most.saturating_add(self.skipped)),
+            );
+        }
+        match (self.skipped, self.most) {
+            (0, None) => plan,
+            (skipped, most) => Plan::Limit(Box::new(plan), skipped, most.unwrap_or(usize::MAX)),
+        }
+    }
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn bind_query(&mut self, query: &'a ast::Query) -> Result<Bound> {
+        let is_recursive = query.with.as_ref().is_some_and(|with| with.recursive);
+        refuse([
+            (is_recursive, "WITH RECURSIVE"),
+            (!query.locks.is_empty(), "FOR UPDATE"),
+            (query.for_clause.is_some(), "FOR after a query"),
+        ])?;
+        let before = self.named.len();
+        self.named
+            .extend(query.with.iter().flat_map(|with| &with.cte_tables));
+        let ending = self.ending(query)?;
+        let bound = self.deeper(|planner| match &*query.body {
+            SetExpr::Select(select) => planner.select(select, &ending),
+            body => {
+                let bound = planner.body(body)?;
+                let items: Vec<(String, Expr)> = bound
+                    .columns
+                    .iter()
+                    .map(|(name, var)| (name.clone(), (*var).into()))
+                    .collect();
+                let (keys, scope) = planner.within(bound.entries(""), |planner| {
+                    planner.order(ending.order, &items)
+                })?;
+                refuse([(
+                    !scope.subqueries.is_empty(),
+                    "a subquery in the order of a UNION",
+                )])?;
+                Ok(Bound {
+                    plan: ending.apply(bound.plan, keys),
+                    ..bound
+                })
+            }
+        });
+        self.named.truncate(before);
+        bound
+    }
+
+    fn ending(&mut self, query: &'a ast::Query) -> Result<Ending<'a>> {
+        let (limit, offset) = match &query.limit_clause {
+            None => (None, None),
+            Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => {
+                (Some(limit), Some(offset))
+            }
+            Some(ast::LimitClause::LimitOffset {
+                limit,
+                offset,
+                limit_by,
+            }) => {
+                refuse([(!limit_by.is_empty(), "LIMIT BY")])?;
+                (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
+            }
+        };
+        let mut most = self.count(limit)?;
+        if let Some(fetch) = &query.fetch {
+            refuse([(fetch.with_ties, "WITH TIES"), (fetch.percent, "PERCENT")])?;
+            most = self.count(fetch.quantity.as_ref())?.or(Some(1));
+        }
+        Ok(Ending {
+            order: query.order_by.as_ref(),
+            skipped: self.count(offset)?.unwrap_or(0),
+            most,
+        })
+    }
+
+    /// Reads a constant number of rows.
+    pub(super) fn count(&mut self, written: Option<&'a ast::Expr>) -> Result<Option<usize>> {
+        let Some(count) = written.map(|written| self.alone(written)).transpose()? else {
+            return Ok(None);
+        };
+        match self.known(count, Type::Int64)? {
+            Value::Int(count) => usize::try_from(count)
+                .map(Some)
+                .or_else(|_| invalid("a number of rows must not be negative")),
+            _ => Ok(None),
+        }
+    }
+
+    /// The value of a constant. It is null while parameters have no values.
+    pub(super) fn known(&mut self, expr: Expr, ty: Type) -> Result<Value> {
+        match self.coerce(expr, ty)? {
+            expr if expr.any(&mut |part| matches!(part.kind, Kind::Parameter(_))) => {
+                Ok(Value::Null)
+            }
+            expr if expr.columns().is_empty() => expr.constant(),
+            _ => Err(Error::unsupported(
+                "a column in a place that needs a constant",
+            )),
+        }
+    }
+
+    fn body(&mut self, body: &'a SetExpr) -> Result<Bound> {
+        match body {
+            SetExpr::Select(select) => self.select(select, &Ending::default()),
+            SetExpr::Query(query) => self.bind_query(query),
+            SetExpr::Values(values) => self.values(values, None),
+            SetExpr::SetOperation {
+                op,
+                set_quantifier: quantifier,
+                left,
+                right,
+            } => {
+                let is_all = *quantifier == SetQuantifier::All;
+                refuse([
+                    (
+                        !is_all
+                            && !matches!(quantifier, SetQuantifier::None | SetQuantifier::Distinct),
+                        "BY NAME",
+                    ),
+                    (is_all && *op != SetOperator::Union, &format!("{op} ALL")),
+                ])?;
+                let mut sides = vec![&**right, &**left];
+                while let Some(SetExpr::SetOperation {
+                    op: SetOperator::Union,
+                    set_quantifier,
+                    left,
+                    right,
+                }) = sides.last().copied()
+                    && *op == SetOperator::Union
+                    && set_quantifier == quantifier
+                {
+                    sides.splice(sides.len() - 1.., [&**right, &**left]);
+                }
+                let sides = sides
+                    .into_iter()
+                    .rev()
+                    .map(|side| self.deeper(|planner| planner.body(side)))
+                    .collect::<Result<Vec<_>>>()?;
+                match op {
+                    SetOperator::Union if is_all => self.union(sides),
+                    SetOperator::Union => Ok(self.union(sides)?.distinct()),
+                    _ => self.compare_sides(sides, *op),
+                }
+            }
+            _ => Err(Error::unsupported("this kind of statement within a query")),
+        }
+    }
+
+    fn union(&mut self, sides: Vec<Bound>) -> Result<Bound> {
+        let names: Vec<String> = sides[0]
+            .columns
+            .iter()
+            .map(|(name, _)| name.clone())
+            .collect();
+        let (plans, rows): (Vec<Plan>, Vec<Vec<Expr>>) = sides
+            .into_iter()
+            .map(|side| (side.plan.clone(), with_constants(&side)))
+            .unzip();
+        let rows = self.aligned(rows, "the queries of UNION, INTERSECT and EXCEPT")?;
+        Ok(self.stacked(plans.into_iter().zip(rows).collect(), &names))
+    }
+
+    /// Puts rows under each other whose columns have the same types.
+    fn stacked(&mut self, sides: Vec<(Plan, Vec<Expr>)>, names: &[String]) -> Bound {
+        let column = |(at, name): (usize, &String)| {
+            (
+                name.clone(),
+                self.var(
+                    name,
+                    sides[0].1[at].ty,
+                    sides.iter().any(|(_, row)| row[at].nullable),
+                ),
+            )
+        };
+        let columns: Vec<(String, Var)> = names.iter().enumerate().map(column).collect();
+        let inputs = sides
+            .into_iter()
+            .map(|(plan, row)| {
+                self.select_from(plan, names.iter().cloned().zip(row).collect())
+                    .plan
+            })
+            .collect();
+        Bound {
+            plan: Plan::Union(inputs, columns.iter().map(|(_, var)| *var).collect()),
+            columns,
+        }
+    }
+
+    /// Gives the values of each column one type.
+    fn aligned(&mut self, rows: Vec<Vec<Expr>>, what: &str) -> Result<Vec<Vec<Expr>>> {
+        let width = rows[0].len();
+        if rows.iter().any(|row| row.len() != width) {
+            return invalid(format!("{what} must have the same number of columns"));
+        }
+        let types = (0..width)
+            .map(|at| self.common_type(rows.iter().map(|row| &row[at])))
+            .collect::<Result<Vec<_>>>()?;
+        rows.into_iter()
+            .map(|row| {
+                row.into_iter()
+                    .zip(&types)
+                    .map(|(value, ty)| self.coerce(value, *ty))
+                    .collect()
+            })
+            .collect()
+    }
+
+    /// `INTERSECT` and `EXCEPT`: groups the rows of both sides, and looks at the sides that each group has.
+    fn compare_sides(&mut self, sides: Vec<Bound>, op: SetOperator) -> Result<Bound> {
+        let marked = |(number, side): (i64, Bound)| {
+            let items = side
+                .columns
+                .iter()
+                .map(|(name, _)| name.clone())
+                .zip(with_constants(&side))
+                .chain([(String::new(), Expr::int(number))])
+                .collect();
+            self.select_from(side.plan, items)
+        };
+        let sides = (0..).zip(sides).map(marked).collect();
+        let mut both = self.union(sides)?;
+        let (_, side) = both.columns.pop().expect("it was added");
+        let [first, last] = [Fold::Min, Fold::Max].map(|fold| {
+            (
+                self.var("", Type::Int64, false),
+                Aggregate {
+                    fold,
+                    argument: side.into(),
+                    distinct: false,
+                    order: Vec::new(),
+                },
+            )
+        });
+        let is = |var: Var, side| {
+            Expr::test(
+                Op::Compare(Comparison::Equal),
+                vec![var.into(), Expr::int(side)],
+            )
+        };
+        let (conditions, keys) = (
+            vec![
+                is(first.0, 0),
+                is(last.0, (op == SetOperator::Intersect).into()),
+            ],
+            both.unchanged(),
+        );
+        Ok(Bound {
+            plan: Plan::Aggregate(Box::new(both.plan), keys.clone(), vec![first, last])
+                .filter(conditions)
+                .project(keys),
+            ..both
+        })
+    }
+
+    /// `VALUES`. In an `INSERT`, they are for these columns, which have these defaults.
+    pub(super) fn values(
+        &mut self,
+        values: &'a ast::Values,
+        targets: Option<&[(Field, Value)]>,
+    ) -> Result<Bound> {
+        let (mut plans, mut rows) = (Vec::new(), Vec::new());
+        for (number, written) in (1..).zip(&values.rows) {
+            let (row, scope) = self.within(Vec::new(), |planner| match targets {
+                None => written
+                    .content
+                    .iter()
+                    .map(|value| planner.expr(value))
+                    .collect(),
+                Some(targets) if written.content.len() != targets.len() => invalid(format!(
+                    "row {number} has {} values for {} columns",
+                    written.content.len(),
+                    targets.len()
+                )),
+                Some(targets) => written
+                    .content
+                    .iter()
+                    .zip(targets)
+                    .map(|(value, target)| planner.assigned(value, target))
+                    .collect::<Result<Vec<_>>>(),
+            })?;
+            plans.push(
+                (!scope.subqueries.is_empty()).then(|| self.attach(Plan::unit(), scope.subqueries)),
+            );
+            rows.push(row);
+        }
+        let rows = self.aligned(rows, "the rows of VALUES")?;
+        let names: Vec<String> = (1..=rows[0].len())
+            .map(|number| format!("column{number}"))
+            .collect();
+        let Some(constants) = rows
+            .iter()
+            .map(|row| row.iter().map(|value| value.value().cloned()).collect())
+            .collect::<Option<Vec<Vec<Value>>>>()
+        else {
+            return Ok(self.stacked(
+                plans
+                    .into_iter()
+                    .map(|plan| plan.unwrap_or_else(Plan::unit))
+                    .zip(rows)
+                    .collect(),
+                &names,
+            ));
+        };
+        let field = |(at, name): (usize, String)| Field {
+            name,
+            ty: rows[0][at].ty,
+            nullable: rows.iter().any(|row| row[at].nullable),
+        };
+        Ok(self.scan(Table::of(
+            "VALUES",
+            names.into_iter().enumerate().map(field).collect(),
+            &constants,
+        )))
+    }
+
+    pub(super) fn scan(&mut self, table: Table) -> Bound {
+        let columns: Vec<(String, Var)> = table
+            .fields
+            .iter()
+            .map(|field| {
+                (
+                    field.name.clone(),
+                    self.var(&field.name, field.ty, field.nullable),
+                )
+            })
+            .collect();
+        Bound {
+            plan: Plan::Scan(
+                table.into(),
+                columns.iter().map(|(_, var)| *var).collect(),
+                Vec::new(),
+            ),
+            columns,
+        }
+    }
+}
+
+/// The columns of a query. Constants stay such, so that a null or a text can take the type that its place asks for.
+pub(super) fn with_constants(bound: &Bound) -> Vec<Expr> {
+    let constant = |var: &Var| match &bound.plan {
+        Plan::Project(_, columns) => columns
+            .iter()
+            .find(|(own, expr)| {
+                own == var && matches!(expr.kind, Kind::Literal(_) | Kind::Parameter(_))
+            })
+            .map(|(_, expr)| expr.clone()),
+        _ => None,
+    };
+    bound
+        .columns
+        .iter()
+        .map(|(_, var)| constant(var).unwrap_or((*var).into()))
+        .collect()
+}

@@ -1,0 +1,147 @@
+//! The names that a query's expressions can see.
+
+use super::{Planner, invalid, subquery::Subquery};
+use crate::{
+    ErrorKind, Result, excerpt,
+    expr::{Expr, Var},
+    plan::{Aggregate, Window},
+    quote,
+    statement::suggestion,
+};
+use sqlparser::ast;
+
+#[derive(Clone)]
+pub(super) struct Entry {
+    pub table: String,
+    pub name: String,
+    pub expr: Expr,
+    pub reach: Reach,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    Usual,
+    /// `*` leaves it out.
+    Hidden,
+    /// `USING` has merged it with another, so it needs the name of its table.
+    Qualified,
+}
+
+#[derive(Default)]
+pub(super) struct Scope<'a> {
+    pub entries: Vec<Entry>,
+    /// The expressions that the list after `SELECT` names. A column of that name comes first.
+    pub aliases: Vec<(String, &'a ast::Expr)>,
+    pub named_windows: &'a [ast::NamedWindowDefinition],
+    /// `None` in a place that cannot have aggregates.
+    pub aggregates: Option<Vec<(Var, Aggregate)>>,
+    /// `None` in a place that cannot have window functions.
+    pub windows: Option<Vec<(Var, Window)>>,
+    /// The subqueries that are not yet part of the plan.
+    pub subqueries: Vec<Subquery>,
+    /// Those among them that must come before the rows are grouped.
+    pub early_subqueries: Vec<Subquery>,
+}
+
+/// The places of the entries with a name: those that are spelt alike, or else those that differ in case alone.
+pub(super) fn lookup(entries: &[Entry], table: Option<&str>, name: &str) -> Vec<usize> {
+    let matching = |alike: &dyn Fn(&str, &str) -> bool| -> Vec<usize> {
+        let fits = |entry: &Entry| {
+            alike(&entry.name, name)
+                && table.map_or(entry.reach != Reach::Qualified, |table| {
+                    alike(&entry.table, table)
+                })
+        };
+        (0..entries.len())
+            .filter(|at| fits(&entries[*at]))
+            .collect()
+    };
+    match matching(&|one, other| one == other) {
+        none if none.is_empty() => {
+            matching(&|one, other| one.to_lowercase() == other.to_lowercase())
+        }
+        found => found,
+    }
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn scope(&mut self) -> &mut Scope<'a> {
+        self.scopes
+            .last_mut()
+            .expect("expressions stand within a query")
+    }
+
+    /// Does work within a new scope, and returns that scope, too.
+    pub(super) fn within<T>(
+        &mut self,
+        entries: Vec<Entry>,
+        work: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<(T, Scope<'a>)> {
+        self.scopes.push(Scope {
+            entries,
+            ..Scope::default()
+        });
+        let done = work(self);
+        let scope = self.scopes.pop().expect("it was pushed");
+        Ok((done?, scope))
+    }
+
+    /// Binds an expression that has no table and no subquery.
+    pub(super) fn alone(&mut self, written: &'a ast::Expr) -> Result<Expr> {
+        let (expr, _) = self.within(Vec::new(), |planner| planner.expr(written))?;
+        match expr.columns().is_empty() {
+            true => Ok(expr),
+            false => invalid(format!(
+                "{} must be a constant",
+                excerpt(&written.to_string())
+            )),
+        }
+    }
+
+    pub(super) fn column(&mut self, table: Option<&str>, name: &str) -> Result<Expr> {
+        let shown = || {
+            table.map_or(quote(name), |table| {
+                format!("{}.{}", quote(table), quote(name))
+            })
+        };
+        for level in (0..self.scopes.len()).rev() {
+            let scope = &self.scopes[level];
+            match lookup(&scope.entries, table, name)[..] {
+                [] => {}
+                [only] => return Ok(scope.entries[only].expr.clone()),
+                _ => {
+                    return invalid(format!(
+                        "the column {} is ambiguous: put the name of its table before it",
+                        shown()
+                    ));
+                }
+            }
+            if table.is_none()
+                && level + 1 == self.scopes.len()
+                && let Some(at) = scope.aliases.iter().position(|(alias, _)| alias == name)
+            {
+                // An alias sees only those before it, so that none stands for itself.
+                let later = self.scope().aliases.split_off(at);
+                let expr = self.count_relation().and_then(|()| self.expr(later[0].1));
+                self.scope().aliases.extend(later);
+                return expr;
+            }
+        }
+        if table.is_none()
+            && let Some(value) = self.session_value(name)
+        {
+            return Ok(value);
+        }
+        let entries = || self.scopes.iter().flat_map(|scope| &scope.entries);
+        Err(match table {
+            Some(table) if !entries().any(|entry| entry.table.eq_ignore_ascii_case(table)) => {
+                ErrorKind::NoTable.because(format!("there is no table {} in FROM", quote(table)))
+            }
+            _ => ErrorKind::NoColumn.because(format!(
+                "column {} does not exist{}",
+                excerpt(&shown()),
+                suggestion(entries().map(|entry| entry.name.as_str()), name)
+            )),
+        })
+    }
+}

@@ -1,0 +1,630 @@
+//! One `SELECT`, from its rows to their order.
+
+use super::{Bound, Planner, invalid, query::Ending, refuse, scope::Reach};
+use crate::{
+    Error, ErrorKind, Field, Result, Table, Type,
+    expr::{Comparison, Expr, Id, Op, Var},
+    plan::{Edge, Plan, SortKey, Window, WindowFunction},
+    quote,
+    statement::find_name,
+};
+use sqlparser::ast::{
+    self, GroupByExpr, GroupByWithModifier, SelectItem, SelectItemQualifiedWildcardKind,
+};
+use std::collections::BTreeSet;
+
+/// The most groupings of `ROLLUP`, `CUBE` and `GROUPING SETS`.
+const MAX_SETS: usize = 64;
+/// The most columns of an answer, as in PostgreSQL.
+const MAX_COLUMNS: usize = 1664;
+
+/// The expressions that are computed after rows are grouped.
+struct Late {
+    items: Vec<(String, Expr)>,
+    having: Vec<Expr>,
+    qualify: Vec<Expr>,
+    order: Vec<SortKey>,
+    distinct_on: Vec<Expr>,
+}
+
+#[derive(Default)]
+struct Grouping {
+    keys: Vec<Expr>,
+    /// The places of the keys that each grouping has.
+    sets: Vec<Vec<usize>>,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn select(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Bound> {
+        refuse([
+            (select.into.is_some(), "SELECT INTO"),
+            (select.top.is_some(), "TOP"),
+            (
+                !select.lateral_views.is_empty() || !select.connect_by.is_empty(),
+                "LATERAL VIEW or CONNECT BY",
+            ),
+            (
+                !select.cluster_by.is_empty()
+                    || !select.distribute_by.is_empty()
+                    || !select.sort_by.is_empty(),
+                "CLUSTER BY, DISTRIBUTE BY or SORT BY",
+            ),
+            (
+                select.exclude.is_some() || select.value_table_mode.is_some(),
+                "this form of SELECT",
+            ),
+        ])?;
+        if self.has_no_rows(select) {
+            return Ok(self.without_rows(select));
+        }
+        let from = self.from(&select.from)?;
+        Ok(self
+            .within(from.entries, |planner| {
+                planner.clauses(from.plan, select, ending)
+            })?
+            .0)
+    }
+
+    fn without_rows(&mut self, select: &ast::Select) -> Bound {
+        let items = select
+            .projection
+            .iter()
+            .map(|item| (self.item_name(item), Expr::null(Type::Text)))
+            .collect();
+        let none = self.scan(Table::in_memory("no rows", Vec::<Field>::new(), Vec::new()));
+        self.select_from(none.plan, items)
+    }
+
+    fn clauses(
+        &mut self,
+        plan: Plan,
+        select: &'a ast::Select,
+        ending: &Ending<'a>,
+    ) -> Result<Bound> {
+        let alias = |item: &'a SelectItem| match item {
+            SelectItem::ExprWithAlias { expr, alias } => Some((self.fold(alias), expr)),
+            _ => None,
+        };
+        self.scope().aliases = select.projection.iter().filter_map(alias).collect();
+        self.scope().named_windows = &select.named_window;
+        let mut plan = self.filtered(plan, select.prewhere.iter().chain(&select.selection))?;
+        (self.scope().aggregates, self.scope().windows) = (Some(Vec::new()), Some(Vec::new()));
+        let mut late = self.late(select, ending)?;
+        let (aggregates, mut windows) = (
+            self.scope().aggregates.take().unwrap_or_default(),
+            self.scope().windows.take().unwrap_or_default(),
+        );
+        let mut subqueries = std::mem::take(&mut self.scope().subqueries);
+        let computed: BTreeSet<Id> = aggregates
+            .iter()
+            .map(|(var, _)| var.id)
+            .chain(windows.iter().map(|(var, _)| var.id))
+            .collect();
+        let grouping = self.grouping(&select.group_by, &late.items, &computed)?;
+        if !grouping.keys.is_empty() || !aggregates.is_empty() || !late.having.is_empty() {
+            let is_in_key = |var: Var| grouping.keys.iter().any(|key| key.uses(&[var.id].into()));
+            let scope = self.scope();
+            let early = [
+                std::mem::take(&mut scope.early_subqueries),
+                std::mem::take(&mut scope.subqueries),
+                subqueries
+                    .extract_if(.., |subquery| is_in_key(subquery.result))
+                    .collect(),
+            ]
+            .concat();
+            plan = self.attach(plan, early);
+            let rows = plan.ids();
+            let keys: Vec<(Var, Expr)> = (0..grouping.keys.len())
+                .map(|at| {
+                    (
+                        self.key_var(&grouping, at, &rows),
+                        grouping.keys[at].clone(),
+                    )
+                })
+                .collect();
+            let loose = &rows - &keys.iter().map(|(var, _)| var.id).collect();
+            let mut stray = None;
+            let mut regroup = |expr: &mut Expr| {
+                expr.replace(&mut |part| {
+                    keys.iter()
+                        .find(|(_, key)| {
+                            key == part || key.column().is_some() && key.column() == part.column()
+                        })
+                        .map(|(var, _)| Expr::from(*var).cast(part.ty))
+                });
+                if grouping.sets.len() > 1 {
+                    expr.nullable |= expr.value().is_none()
+                        && !aggregates
+                            .iter()
+                            .any(|(var, _)| Some(var.id) == expr.column());
+                }
+                stray = stray.or(expr.columns().intersection(&loose).next().copied());
+            };
+            late.exprs()
+                .chain(windows.iter_mut().flat_map(|(_, window)| window.exprs()))
+                .for_each(&mut regroup);
+            subqueries
+                .iter_mut()
+                .for_each(|subquery| subquery.plan.each_expr(&mut regroup));
+            if let Some(id) = stray {
+                return invalid(format!(
+                    "the column {} must appear in GROUP BY or within an aggregate function",
+                    quote(&self.names[id])
+                ));
+            }
+            plan = self.grouped(plan, &keys, &grouping.sets, aggregates)?;
+        }
+        refuse([(
+            subqueries.iter_mut().any(|subquery| {
+                windows
+                    .iter()
+                    .any(|(var, _)| subquery.plan.outer_columns().contains(&var.id))
+            }),
+            "comparing a window function with a subquery",
+        )])?;
+        if late.having.iter().any(|condition| {
+            windows
+                .iter()
+                .any(|(var, _)| condition.uses(&[var.id].into()))
+        }) {
+            return invalid("HAVING cannot have a window function; use QUALIFY");
+        }
+        plan = self
+            .attach(plan, subqueries)
+            .filter(std::mem::take(&mut late.having));
+        plan = windows.into_iter().fold(plan, |plan, (var, window)| {
+            Plan::Window(Box::new(plan), var, Box::new(window))
+        });
+        self.ended(
+            plan.filter(std::mem::take(&mut late.qualify)),
+            late,
+            select,
+            ending,
+        )
+    }
+
+    /// A key that is a column keeps its id, so that subqueries can go on using it.
+    fn key_var(&mut self, grouping: &Grouping, at: usize, rows: &BTreeSet<Id>) -> Var {
+        let key = &grouping.keys[at];
+        let nullable = key.nullable || grouping.sets.iter().any(|set| !set.contains(&at));
+        match key.column().filter(|id| rows.contains(id)) {
+            Some(id) => Var {
+                id,
+                ty: key.ty,
+                nullable,
+            },
+            None => self.var("", key.ty, nullable),
+        }
+    }
+
+    fn grouped(
+        &mut self,
+        plan: Plan,
+        keys: &[(Var, Expr)],
+        sets: &[Vec<usize>],
+        aggregates: Vec<(Var, crate::plan::Aggregate)>,
+    ) -> Result<Plan> {
+        let grouped = |plan, set: &[usize]| {
+            Plan::Aggregate(
+                Box::new(plan),
+                (0..keys.len())
+                    .filter(|at| set.contains(at))
+                    .map(|at| keys[at].clone())
+                    .collect(),
+                aggregates.clone(),
+            )
+        };
+        if let [only] = sets {
+            return Ok(grouped(plan, only));
+        }
+        let columns: Vec<Var> = keys
+            .iter()
+            .map(|(var, _)| *var)
+            .chain(aggregates.iter().map(|(var, _)| *var))
+            .collect();
+        let mut inputs = Vec::new();
+        for set in sets {
+            self.count_relation()?;
+            let column = |(at, var): (usize, &Var)| {
+                (
+                    *var,
+                    if at < keys.len() && !set.contains(&at) {
+                        Expr::null(var.ty)
+                    } else {
+                        (*var).into()
+                    },
+                )
+            };
+            inputs.push(
+                grouped(plan.clone(), set)
+                    .project(columns.iter().enumerate().map(column).collect()),
+            );
+        }
+        Ok(Plan::Union(inputs, columns))
+    }
+
+    /// `DISTINCT`, the order and the limit.
+    fn ended(
+        &mut self,
+        mut plan: Plan,
+        mut late: Late,
+        select: &ast::Select,
+        ending: &Ending<'a>,
+    ) -> Result<Bound> {
+        if !late.distinct_on.is_empty() {
+            let number = self.var("", Type::Int64, false);
+            let window = Window {
+                function: WindowFunction::RowNumber,
+                arguments: Vec::new(),
+                partition: late.distinct_on,
+                order: late.order.clone(),
+                frame: [Edge::Peers; 2],
+            };
+            plan = Plan::Window(Box::new(plan), number, Box::new(window)).filter(vec![Expr::test(
+                Op::Compare(Comparison::Equal),
+                vec![number.into(), Expr::int(1)],
+            )]);
+        }
+        // The keys of the order are computed as further columns, so that each is computed once.
+        let (shown, mut places) = (late.items.len(), Vec::new());
+        for key in &late.order {
+            places.push(
+                late.items
+                    .iter()
+                    .position(|(_, item)| *item == key.expr)
+                    .unwrap_or_else(|| {
+                        late.items.push((String::new(), key.expr.clone()));
+                        late.items.len() - 1
+                    }),
+            );
+        }
+        let mut bound = self.select_from(plan, late.items);
+        if select.distinct == Some(ast::Distinct::Distinct) {
+            if bound.columns.len() > shown {
+                return invalid("with DISTINCT, ORDER BY can have only what the query selects");
+            }
+            bound = bound.distinct();
+        }
+        let keys = late
+            .order
+            .into_iter()
+            .zip(places)
+            .map(|(key, place)| SortKey {
+                expr: bound.columns[place].1.into(),
+                ..key
+            })
+            .collect();
+        let has_more = bound.columns.len() > shown;
+        bound.columns.truncate(shown);
+        let (columns, plan) = (bound.unchanged(), ending.apply(bound.plan, keys));
+        Ok(Bound {
+            plan: if has_more {
+                plan.project(columns)
+            } else {
+                plan
+            },
+            ..bound
+        })
+    }
+
+    fn late(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Late> {
+        let mut items = Vec::new();
+        for item in &select.projection {
+            match item {
+                SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
+                    let bound = self.expr(expr)?;
+                    let is_column = matches!(
+                        item,
+                        SelectItem::UnnamedExpr(
+                            ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_)
+                        )
+                    );
+                    let (name, entries) = (self.item_name(item), &self.scope().entries);
+                    // The answer spells a column as its table does.
+                    let entry = entries.iter().find(|entry| {
+                        is_column && entry.expr == bound && entry.name.eq_ignore_ascii_case(&name)
+                    });
+                    items.push((entry.map_or(name, |entry| entry.name.clone()), bound));
+                }
+                SelectItem::Wildcard(options) => items.extend(self.wildcard(None, options)?),
+                SelectItem::QualifiedWildcard(
+                    SelectItemQualifiedWildcardKind::ObjectName(table),
+                    options,
+                ) => items.extend(self.wildcard(
+                    Some(&self.environment.dialect.table_name(table)?.table),
+                    options,
+                )?),
+                other => return Err(Error::unsupported(other)),
+            }
+            if items.len() > MAX_COLUMNS {
+                return Err(ErrorKind::Limit
+                    .because(format!("a query may select at most {MAX_COLUMNS} columns")));
+            }
+        }
+        let distinct_on = match &select.distinct {
+            Some(ast::Distinct::On(keys)) => keys
+                .iter()
+                .map(|key| self.item_or_expr(key, &items))
+                .collect::<Result<_>>()?,
+            _ => Vec::new(),
+        };
+        let [having, qualify] = [&select.having, &select.qualify].map(|condition| {
+            condition
+                .iter()
+                .map(|condition| self.condition(condition))
+                .collect::<Result<Vec<_>>>()
+        });
+        Ok(Late {
+            order: self.order(ending.order, &items)?,
+            items,
+            having: having?,
+            qualify: qualify?,
+            distinct_on,
+        })
+    }
+
+    fn item_name(&self, item: &SelectItem) -> String {
+        let mut expr = match item {
+            SelectItem::ExprWithAlias { alias, .. } => return self.fold(alias),
+            SelectItem::UnnamedExpr(expr) => expr,
+            other => return other.to_string(),
+        };
+        loop {
+            return match expr {
+                ast::Expr::Identifier(name) => self.fold(name),
+                ast::Expr::CompoundIdentifier(parts) => self.fold(&parts[parts.len() - 1]),
+                _ if self.is_clickhouse() => expr.to_string(),
+                ast::Expr::Nested(inner)
+                | ast::Expr::Cast { expr: inner, .. }
+                | ast::Expr::Collate { expr: inner, .. } => {
+                    expr = inner;
+                    continue;
+                }
+                ast::Expr::Function(function) => super::calls::name_of(function),
+                ast::Expr::Case { .. } => "case".into(),
+                ast::Expr::Extract { .. } => "extract".into(),
+                ast::Expr::Exists { .. } => "exists".into(),
+                ast::Expr::Substring { .. } => "substring".into(),
+                _ => "?column?".into(),
+            };
+        }
+    }
+
+    fn wildcard(
+        &mut self,
+        table: Option<&str>,
+        options: &ast::WildcardAdditionalOptions,
+    ) -> Result<Vec<(String, Expr)>> {
+        let entries = self.scope().entries.iter();
+        let entries = entries.filter(|entry| {
+            table.map_or(entry.reach == Reach::Usual, |table| {
+                entry.reach != Reach::Hidden && entry.table.eq_ignore_ascii_case(table)
+            })
+        });
+        let mut items: Vec<(String, Expr)> = entries
+            .map(|entry| (entry.name.clone(), entry.expr.clone()))
+            .collect();
+        if items.is_empty() {
+            return Err(ErrorKind::NoTable.because(
+                table.map_or("SELECT * needs a FROM".into(), |table| {
+                    format!("there is no table {} in FROM", quote(table))
+                }),
+            ));
+        }
+        let excluded = match &options.opt_exclude {
+            None => &[][..],
+            Some(ast::ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
+            Some(ast::ExcludeSelectItem::Multiple(names)) => names,
+        };
+        for name in excluded {
+            let name = self.environment.dialect.table_name(name)?.table;
+            let at = find_name(items.iter().map(|(name, _)| name.as_str()), &name);
+            items.remove(at.ok_or_else(|| {
+                ErrorKind::NoColumn.because(format!("column {} does not exist", quote(&name)))
+            })?);
+        }
+        Ok(items)
+    }
+
+    /// An item by its number or name, or else any expression.
+    fn item_or_expr(&mut self, written: &'a ast::Expr, items: &[(String, Expr)]) -> Result<Expr> {
+        let at = match written {
+            ast::Expr::Identifier(name) => find_name(
+                items.iter().map(|(name, _)| name.as_str()),
+                &self.fold(name),
+            ),
+            ast::Expr::Value(ast::ValueWithSpan {
+                value: ast::Value::Number(number, _),
+                ..
+            }) => match number.parse::<usize>() {
+                Ok(number) if (1..=items.len()).contains(&number) => Some(number - 1),
+                _ => return invalid(format!("the query selects no column number {number}")),
+            },
+            _ => None,
+        };
+        match at.map(|at| &items[at]) {
+            Some((name, expr))
+                if matches!(written, ast::Expr::Identifier(_))
+                    && items
+                        .iter()
+                        .any(|other| other.0 == *name && other.1 != *expr) =>
+            {
+                invalid(format!("the column {} is ambiguous", quote(name)))
+            }
+            Some((_, expr)) => Ok(expr.clone()),
+            None => self.expr(written),
+        }
+    }
+
+    pub(super) fn sort_key(&self, expr: Expr, options: &ast::OrderByOptions) -> SortKey {
+        let descending = options.asc == Some(false);
+        SortKey {
+            expr,
+            descending,
+            nulls_first: options
+                .nulls_first
+                .unwrap_or(descending && !self.is_clickhouse()),
+        }
+    }
+
+    pub(super) fn order(
+        &mut self,
+        order: Option<&'a ast::OrderBy>,
+        items: &[(String, Expr)],
+    ) -> Result<Vec<SortKey>> {
+        match order.map(|order| &order.kind) {
+            None => Ok(Vec::new()),
+            Some(ast::OrderByKind::Expressions(keys)) => match &keys[..] {
+                [only] if only.expr.to_string().eq_ignore_ascii_case("all") => Ok(items
+                    .iter()
+                    .map(|(_, item)| self.sort_key(item.clone(), &only.options))
+                    .collect()),
+                _ => keys
+                    .iter()
+                    .map(|key| {
+                        self.item_or_expr(&key.expr, items)
+                            .map(|expr| self.sort_key(expr, &key.options))
+                    })
+                    .collect(),
+            },
+            Some(other) => Err(Error::unsupported(format!("{other:?}"))),
+        }
+    }
+
+    /// `computed` has the columns of aggregates and window functions, which cannot be keys.
+    fn grouping(
+        &mut self,
+        written: &'a GroupByExpr,
+        items: &[(String, Expr)],
+        computed: &BTreeSet<Id>,
+    ) -> Result<Grouping> {
+        let mut grouping = Grouping {
+            keys: Vec::new(),
+            sets: vec![Vec::new()],
+        };
+        let (GroupByExpr::All(modifiers) | GroupByExpr::Expressions(_, modifiers)) = written;
+        match written {
+            GroupByExpr::All(_) => {
+                let keys = items
+                    .iter()
+                    .map(|(_, item)| item)
+                    .filter(|item| !item.uses(computed) && item.value().is_none());
+                grouping.sets = vec![keys.map(|key| grouping.place(key.clone())).collect()];
+            }
+            GroupByExpr::Expressions(elements, _) => {
+                for element in elements {
+                    let sets = self.grouping_element(element, items, &mut grouping)?;
+                    grouping.sets =
+                        bounded(grouping.sets.iter().flat_map(|known| {
+                            sets.iter().map(move |set| [&known[..], set].concat())
+                        }))?;
+                }
+            }
+        }
+        let each: Vec<Vec<usize>> = (0..grouping.keys.len()).map(|key| vec![key]).collect();
+        match &modifiers[..] {
+            [] => {}
+            [GroupByWithModifier::Rollup] => grouping.sets = rollup(&each)?,
+            [GroupByWithModifier::Cube] => grouping.sets = cube(&each)?,
+            other => return Err(Error::unsupported(&other[other.len() - 1])),
+        }
+        match grouping.keys.iter().any(|key| key.uses(computed)) {
+            true => invalid("GROUP BY cannot have an aggregate or a window function"),
+            false => Ok(grouping),
+        }
+    }
+
+    fn grouping_element(
+        &mut self,
+        element: &'a ast::Expr,
+        items: &[(String, Expr)],
+        grouping: &mut Grouping,
+    ) -> Result<Vec<Vec<usize>>> {
+        let mut places = |keys: &'a [ast::Expr]| -> Result<Vec<usize>> {
+            let key = |key: &'a ast::Expr| match key {
+                // Here a column of the table comes before an alias, except in ClickHouse.
+                ast::Expr::Identifier(name)
+                    if !self.is_clickhouse()
+                        && let name = self.fold(name)
+                        && !super::scope::lookup(&self.scope().entries, None, &name).is_empty() =>
+                {
+                    self.expr(key)
+                }
+                _ => self.item_or_expr(key, items),
+            };
+            keys.iter()
+                .map(key)
+                .map(|key| Ok(grouping.place(key?)))
+                .collect()
+        };
+        match element {
+            ast::Expr::Rollup(lists) => rollup(
+                &lists
+                    .iter()
+                    .map(|list| places(list))
+                    .collect::<Result<Vec<_>>>()?,
+            ),
+            ast::Expr::Cube(lists) => cube(
+                &lists
+                    .iter()
+                    .map(|list| places(list))
+                    .collect::<Result<Vec<_>>>()?,
+            ),
+            ast::Expr::GroupingSets(lists) => lists.iter().map(|list| places(list)).collect(),
+            ast::Expr::Tuple(keys) => Ok(vec![places(keys)?]),
+            key => Ok(vec![places(std::slice::from_ref(key))?]),
+        }
+    }
+}
+
+impl Late {
+    fn exprs(&mut self) -> impl Iterator<Item = &mut Expr> {
+        let named = self
+            .items
+            .iter_mut()
+            .map(|(_, item)| item)
+            .chain(self.order.iter_mut().map(|key| &mut key.expr));
+        named
+            .chain(&mut self.having)
+            .chain(&mut self.qualify)
+            .chain(&mut self.distinct_on)
+    }
+}
+
+impl Grouping {
+    fn place(&mut self, key: Expr) -> usize {
+        self.keys
+            .iter()
+            .position(|known| *known == key)
+            .unwrap_or_else(|| {
+                self.keys.push(key);
+                self.keys.len() - 1
+            })
+    }
+}
+
+fn bounded(sets: impl Iterator<Item = Vec<usize>>) -> Result<Vec<Vec<usize>>> {
+    let sets: Vec<_> = sets.take(MAX_SETS + 1).collect();
+    match sets.len() <= MAX_SETS {
+        true => Ok(sets),
+        false => {
+            Err(ErrorKind::Limit.because(format!("a query may have at most {MAX_SETS} groupings")))
+        }
+    }
+}
+
+fn rollup(lists: &[Vec<usize>]) -> Result<Vec<Vec<usize>>> {
+    bounded((0..=lists.len()).rev().map(|count| lists[..count].concat()))
+}
+
+fn cube(lists: &[Vec<usize>]) -> Result<Vec<Vec<usize>>> {
+    let set = |bits: usize| {
+        lists
+            .iter()
+            .zip(0..16)
+            .filter(|(_, at)| bits >> at & 1 == 0)
+            .flat_map(|(list, _)| list.clone())
+            .collect()
+    };
+    bounded((0..1 << lists.len().min(16)).map(set))
+}

@@ -1,0 +1,223 @@
+//! `OVER`, and the functions that need it.
+
+use super::{
+    Planner,
+    calls::{arguments_of, wrong_count},
+    invalid, refuse,
+};
+use crate::{
+    Error, ErrorKind, Result, Type,
+    expr::{Arithmetic, Expr, Var},
+    plan::{Edge, Window, WindowFunction},
+};
+use sqlparser::ast::{self, NamedWindowExpr, WindowFrameBound, WindowFrameUnits, WindowType};
+
+impl<'a> Planner<'a> {
+    /// Returns a window without its function. Its arguments are those that the frame needs.
+    pub(super) fn window(&mut self, written: &'a WindowType) -> Result<Window> {
+        let Some(windows) = self.scope().windows.take() else {
+            return invalid("a window function cannot stand here; use QUALIFY or a subquery");
+        };
+        let window = match written {
+            WindowType::WindowSpec(spec) => self.window_spec(spec),
+            WindowType::NamedWindow(name) => self.named_window(name),
+        };
+        self.scope().windows = Some(windows);
+        window
+    }
+
+    fn named_window(&mut self, name: &ast::Ident) -> Result<Window> {
+        let definitions = self.scope().named_windows;
+        match definitions
+            .iter()
+            .find(|definition| self.fold(&definition.0) == self.fold(name))
+            .map(|definition| &definition.1)
+        {
+            Some(NamedWindowExpr::WindowSpec(spec)) => {
+                self.deeper(|planner| planner.window_spec(spec))
+            }
+            _ => invalid(format!("there is no window {name}")),
+        }
+    }
+
+    fn window_spec(&mut self, spec: &'a ast::WindowSpec) -> Result<Window> {
+        let bare = Window {
+            function: WindowFunction::RowNumber,
+            arguments: Vec::new(),
+            partition: Vec::new(),
+            order: Vec::new(),
+            frame: [Edge::Rows(i64::MIN), Edge::Peers],
+        };
+        let mut window = spec
+            .window_name
+            .as_ref()
+            .map_or(Ok(bare), |name| self.named_window(name))?;
+        window.partition.extend(self.exprs(&spec.partition_by)?);
+        for key in &spec.order_by {
+            window.order.push(
+                self.expr(&key.expr)
+                    .map(|expr| self.sort_key(expr, &key.options))?,
+            );
+        }
+        if let Some(frame) = &spec.window_frame {
+            refuse([(frame.units == WindowFrameUnits::Groups, "a frame of GROUPS")])?;
+            let end = frame
+                .end_bound
+                .as_ref()
+                .unwrap_or(&WindowFrameBound::CurrentRow);
+            window.frame = [
+                self.edge(&frame.start_bound, frame.units, &mut window)?,
+                self.edge(end, frame.units, &mut window)?,
+            ];
+        }
+        Ok(window)
+    }
+
+    fn edge(
+        &mut self,
+        bound: &'a WindowFrameBound,
+        units: WindowFrameUnits,
+        window: &mut Window,
+    ) -> Result<Edge> {
+        let (distance, sign) = match bound {
+            WindowFrameBound::CurrentRow => {
+                return Ok(if units == WindowFrameUnits::Rows {
+                    Edge::Rows(0)
+                } else {
+                    Edge::Peers
+                });
+            }
+            WindowFrameBound::Preceding(None) => return Ok(Edge::Rows(i64::MIN)),
+            WindowFrameBound::Following(None) => return Ok(Edge::Rows(i64::MAX)),
+            WindowFrameBound::Preceding(Some(distance)) => (distance, -1),
+            WindowFrameBound::Following(Some(distance)) => (distance, 1),
+        };
+        if units == WindowFrameUnits::Rows {
+            return Ok(Edge::Rows(
+                sign * self.count(Some(distance))?.unwrap_or(0) as i64,
+            ));
+        }
+        let [key] = &mut window.order[..] else {
+            return invalid("RANGE with a distance needs exactly one key in ORDER BY");
+        };
+        let distance = match self.alone(distance)? {
+            // The parser reads `'3' PRECEDING` as an interval.
+            interval if key.expr.ty.is_number() && interval.ty == Type::Interval => {
+                return invalid("the distance of RANGE must be a number here");
+            }
+            distance => distance,
+        };
+        let reach = self.arithmetic(
+            if (sign < 0) == key.descending {
+                Arithmetic::Add
+            } else {
+                Arithmetic::Subtract
+            },
+            key.expr.clone(),
+            distance,
+        )?;
+        window.arguments.push(reach);
+        let mut all = self.unify(
+            [key.expr.clone()]
+                .into_iter()
+                .chain(std::mem::take(&mut window.arguments))
+                .collect(),
+        )?;
+        key.expr = all.remove(0);
+        window.arguments = all;
+        Ok(Edge::Reach(window.arguments.len() - 1))
+    }
+
+    pub(super) fn window_function(
+        &mut self,
+        name: &str,
+        function: &'a ast::Function,
+        window: Window,
+    ) -> Result<Expr> {
+        refuse([(
+            function.filter.is_some()
+                || matches!(&function.args, ast::FunctionArguments::List(list) if !list.clauses.is_empty()),
+            "a clause within this window function",
+        )])?;
+        let windows = self.scope().windows.take();
+        let mut arguments = self.exprs(arguments_of(&function.args)?)?;
+        self.scope().windows = windows;
+        let mut number = |planner: &mut Self, at: usize| match (at < arguments.len())
+            .then(|| arguments.remove(at))
+        {
+            Some(number) => planner.known(number, Type::Int64).map(|number| {
+                if number.is_null() {
+                    1
+                } else {
+                    number.int() as i64
+                }
+            }),
+            None => Ok(1),
+        };
+        let count = arguments_of(&function.args)?.len();
+        let (function, ty) = match (name, count) {
+            ("row_number", 0) => (WindowFunction::RowNumber, Some(Type::Int64)),
+            ("rank", 0) => (WindowFunction::Rank, Some(Type::Int64)),
+            ("dense_rank", 0) => (WindowFunction::DenseRank, Some(Type::Int64)),
+            ("percent_rank", 0) => (WindowFunction::PercentRank, Some(Type::Float64)),
+            ("cume_dist", 0) => (WindowFunction::CumeDist, Some(Type::Float64)),
+            ("ntile", 1) => (
+                WindowFunction::Ntile(positive(number(self, 0)?, name)? as usize),
+                Some(Type::Int64),
+            ),
+            ("lag", 1..=3) => (
+                WindowFunction::Shifted(number(self, 1)?.saturating_neg()),
+                None,
+            ),
+            ("lead", 1..=3) => (WindowFunction::Shifted(number(self, 1)?), None),
+            ("first_value", 1) => (WindowFunction::Nth(0), None),
+            ("last_value", 1) => (WindowFunction::Nth(-1), None),
+            ("nth_value", 2) => (
+                WindowFunction::Nth(positive(number(self, 1)?, name)? - 1),
+                None,
+            ),
+            (
+                "row_number" | "rank" | "dense_rank" | "ntile" | "lag" | "lead" | "first_value"
+                | "last_value" | "nth_value",
+                _,
+            ) => return Err(wrong_count(name, count)),
+            _ => return Err(Error::unsupported(format!("the window function {name}"))),
+        };
+        if ty.is_none() {
+            arguments.resize(2, Expr::null(Type::Text));
+            arguments = self.unify(arguments)?;
+        }
+        let var = self.var("", ty.unwrap_or_else(|| arguments[0].ty), ty.is_none());
+        self.add_window(var, window.with(function, arguments))
+    }
+
+    pub(super) fn add_window(&mut self, var: Var, window: Window) -> Result<Expr> {
+        self.count_relation()?;
+        self.scope()
+            .windows
+            .get_or_insert_default()
+            .push((var, window));
+        Ok(var.into())
+    }
+}
+
+fn positive(number: i64, function: &str) -> Result<i64> {
+    if number > 0 {
+        Ok(number)
+    } else {
+        Err(ErrorKind::Value.because(format!("the number of {function} must be positive")))
+    }
+}
+
+impl Window {
+    /// Gives it its function, whose arguments come before those of the frame.
+    pub(super) fn with(mut self, function: WindowFunction, arguments: Vec<Expr>) -> Window {
+        for edge in &mut self.frame {
+            if let Edge::Reach(place) = edge {
+                *place += arguments.len();
+            }
+        }
+        self.arguments.splice(..0, arguments);
+        Window { function, ..self }
+    }
+}

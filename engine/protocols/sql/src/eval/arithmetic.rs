@@ -1,0 +1,121 @@
+//! Arithmetic that fails where the kernels of polars would wrap around.
+
+use super::both_valid;
+use crate::{Array, Builder, Error, ErrorKind, Result, Type, Value, expr::Arithmetic};
+use polars_arrow::array::PrimitiveArray;
+
+/// Applies an operation to two slices, either of which may be a constant. Also returns true if it has failed for some row.
+fn zip<T: Copy + Default>(
+    one: &[T],
+    other: &[T],
+    operation: impl Fn(T, T) -> (T, bool),
+) -> (Vec<T>, bool) {
+    match (one, other) {
+        (&[one], _) => gather(other.iter().map(|other| operation(one, *other))),
+        (_, &[other]) => gather(one.iter().map(|one| operation(*one, other))),
+        _ => gather(
+            one.iter()
+                .zip(other)
+                .map(|(one, other)| operation(*one, *other)),
+        ),
+    }
+}
+
+/// A plain loop, in which the flag stays in a register.
+fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) -> (Vec<T>, bool) {
+    let (mut all, mut has_failed) = (vec![T::default(); results.len()], false);
+    for (place, (result, fails)) in all.iter_mut().zip(results) {
+        *place = result;
+        has_failed |= fails;
+    }
+    (all, has_failed)
+}
+
+fn by_zero() -> Error {
+    ErrorKind::Division.because("division by zero")
+}
+
+pub(super) fn compute(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Array> {
+    let validity = both_valid(one, other);
+    match (one, other) {
+        (Array::Float(one), Array::Float(divisors)) => {
+            let (one, other) = (one.values(), divisors.values());
+            let (results, has_zero) = match op {
+                Arithmetic::Add => zip(one, other, |one, other| (one + other, false)),
+                Arithmetic::Subtract => zip(one, other, |one, other| (one - other, false)),
+                Arithmetic::Multiply => zip(one, other, |one, other| (one * other, false)),
+                Arithmetic::Divide => zip(one, other, |one, other| (one / other, other == 0.0)),
+                Arithmetic::Remainder => zip(one, other, |one, other| (one % other, other == 0.0)),
+            };
+            let counts = |row: usize| {
+                other[row % other.len()] == 0.0
+                    && validity.as_ref().is_none_or(|valid| valid.get_bit(row))
+            };
+            if has_zero && (0..results.len()).any(counts) {
+                return Err(by_zero());
+            }
+            return Ok(Array::Float(
+                PrimitiveArray::from_vec(results).with_validity(validity),
+            ));
+        }
+        (Array::Int(one), Array::Int(other)) => {
+            let (one, other) = (one.values(), other.values());
+            let checked = |result: Option<i64>| (result.unwrap_or(0), result.is_none());
+            let (results, has_failed) = match op {
+                Arithmetic::Add => zip(one, other, i64::overflowing_add),
+                Arithmetic::Subtract => zip(one, other, i64::overflowing_sub),
+                Arithmetic::Multiply => zip(one, other, i64::overflowing_mul),
+                Arithmetic::Divide => zip(one, other, |one, other| checked(one.checked_div(other))),
+                Arithmetic::Remainder => {
+                    zip(one, other, |one, other| checked(one.checked_rem(other)))
+                }
+            };
+            // The type of a number has room for every result that fits into 64 bits.
+            if !has_failed
+                && (ty.is_number() || results.iter().all(|result| ty.holds((*result).into())))
+            {
+                return Ok(Array::ints(results).with_validity(validity));
+            }
+        }
+        _ => {}
+    }
+    row_by_row(op, one, other, ty)
+}
+
+/// Computes with 128 bits, and only for rows that are not null.
+fn row_by_row(op: Arithmetic, one: &Array, other: &Array, ty: Type) -> Result<Array> {
+    let mut results = Builder::new(ty);
+    for row in 0..one.len().max(other.len()) {
+        let (Value::Int(one), Value::Int(other)) = (
+            one.get(row.min(one.len() - 1)),
+            other.get(row.min(other.len() - 1)),
+        ) else {
+            results.push(&Value::Null);
+            continue;
+        };
+        let result = match op {
+            Arithmetic::Divide | Arithmetic::Remainder if other == 0 => return Err(by_zero()),
+            Arithmetic::Add => one.checked_add(other),
+            Arithmetic::Subtract => one.checked_sub(other),
+            Arithmetic::Multiply => one.checked_mul(other),
+            Arithmetic::Divide => one.checked_div(other),
+            Arithmetic::Remainder => one.checked_rem(other),
+        };
+        let result = result.filter(|result| ty.holds(*result));
+        results.push(&Value::Int(result.ok_or_else(|| {
+            ty.out_of_range(&format!("the result of {}", op.symbol()))
+        })?));
+    }
+    Ok(results.finish())
+}
+
+/// Divides by a positive number, and rounds half away from zero.
+pub(crate) fn round_division(number: i128, divisor: i128) -> i128 {
+    let rest = (number % divisor).abs();
+    number / divisor
+        + if rest >= divisor - rest {
+            number.signum()
+        } else {
+            0
+        }
+}

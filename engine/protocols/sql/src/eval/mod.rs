@@ -1,0 +1,349 @@
+//! Computes expressions for a batch. A result with one row is a constant for all rows.
+
+mod arithmetic;
+mod cast;
+mod pattern;
+
+use crate::{
+    Array, Batch, Bitmap, Builder, ErrorKind, Result, Type, Value, bits,
+    expr::{Comparison, Expr, Kind, Op},
+    functions::{Call, Function},
+};
+pub(crate) use arithmetic::round_division;
+pub use cast::cast;
+pub(crate) use cast::{can_cast, cast_value};
+pub(crate) use pattern::{Pattern, Syntax, regex};
+use polars_arrow::{array::PrimitiveArray, compute::utils::combine_validities_and};
+use polars_compute::comparisons::{TotalEqKernel, TotalOrdKernel};
+use std::sync::atomic::Ordering;
+
+/// The most bytes of text that a function may return for one batch.
+const MAX_TEXT_BYTES: usize = 256 << 20;
+/// Up to so many values of a list are compared one after the other.
+const SHORT_LIST: usize = 6;
+
+impl Expr {
+    /// Returns a value for each row.
+    pub fn eval(&self, batch: &Batch) -> Result<Array> {
+        Ok(self.compute(batch)?.spread(batch.rows))
+    }
+
+    /// Returns a value for each row. Long decimals may be held in 64 bits.
+    pub fn eval_narrow(&self, batch: &Batch) -> Result<Array> {
+        Ok(self.compute_narrow(batch)?.spread(batch.rows))
+    }
+
+    /// Returns the rows for which a condition is true.
+    pub fn truths(&self, batch: &Batch) -> Result<Bitmap> {
+        Ok(self.eval(batch)?.truths())
+    }
+
+    fn compute(&self, batch: &Batch) -> Result<Array> {
+        Ok(match self.compute_narrow(batch)? {
+            Array::Int(narrow) if self.ty.is_wide() => {
+                let wide = narrow
+                    .values()
+                    .iter()
+                    .map(|number| i128::from(*number))
+                    .collect();
+                Array::Wide(
+                    PrimitiveArray::from_vec(wide).with_validity(narrow.validity().cloned()),
+                )
+            }
+            array => array,
+        })
+    }
+
+    /// Most long decimals are small numbers, and computing with 64 bits is several times as fast.
+    fn compute_narrow(&self, batch: &Batch) -> Result<Array> {
+        let (op, arguments) = match &self.kind {
+            _ if batch.rows == 0 => return Ok(Builder::new(self.ty).finish()),
+            Kind::Column(place) => return Ok(batch.columns[*place].clone()),
+            Kind::Literal(Value::Int(number)) if i64::try_from(*number).is_ok() => {
+                return Ok(Array::ints(vec![*number as i64]));
+            }
+            Kind::Literal(value) => return Ok(Array::of(self.ty, [value])),
+            Kind::Parameter(number) => {
+                return Err(ErrorKind::Invalid.because(format!(
+                    "there is no value for the parameter ${}",
+                    number + 1
+                )));
+            }
+            Kind::Call(op, arguments) => (op, arguments),
+        };
+        let first = || arguments[0].compute(batch);
+        match op {
+            Op::And | Op::Or => logic(op, arguments, batch),
+            Op::Not => first().map(|array| tested(&array, !&array.truths())),
+            Op::IsNull => first().map(|array| {
+                Array::bools(
+                    array
+                        .validity()
+                        .map_or_else(|| Bitmap::new_zeroed(array.len()), |valid| !valid),
+                )
+            }),
+            Op::Compare(comparison) => Ok(compare(
+                *comparison,
+                &first()?,
+                &arguments[1].compute(batch)?,
+            )),
+            Op::Arithmetic(op) => arithmetic::compute(
+                *op,
+                &arguments[0].compute_narrow(batch)?,
+                &arguments[1].compute_narrow(batch)?,
+                self.ty,
+            ),
+            Op::Cast => cast::cast_narrow(
+                &arguments[0].compute_narrow(batch)?,
+                arguments[0].ty,
+                self.ty,
+            ),
+            Op::TryCast => {
+                let values: Vec<Value> = first()?
+                    .values()
+                    .map(|value| cast_value(value, arguments[0].ty, self.ty).unwrap_or_default())
+                    .collect();
+                Ok(Array::of(self.ty, &values))
+            }
+            Op::Case | Op::Coalesce => choose(op, arguments, batch),
+            Op::In(values) => {
+                first().map(|array| tested(&array, among(&array, arguments[0].ty, values)))
+            }
+            Op::Matches(pattern) => first().map(|array| tested(&array, pattern.matches(&array))),
+            Op::Among(keys) => first().map(|array| tested(&array, keys.contains(&array))),
+            Op::Function(function) => call(function, arguments, self.ty, batch),
+            Op::Random(counter) => {
+                let first = counter.0.fetch_add(batch.rows as u64, Ordering::Relaxed);
+                let draw = |row| {
+                    (xxhash_rust::xxh3::xxh3_64(&first.wrapping_add(row).to_le_bytes()) >> 11)
+                        as f64
+                        / (1u64 << 53) as f64
+                };
+                Ok(Array::Float(PrimitiveArray::from_vec(
+                    (0..batch.rows as u64).map(draw).collect(),
+                )))
+            }
+        }
+    }
+
+    /// Computes it for some rows only, since the others might make it fail.
+    fn eval_at(&self, batch: &Batch, rows: &[u32]) -> Result<Array> {
+        if rows.len() == batch.rows {
+            return self.eval(batch);
+        }
+        let used = self.columns();
+        let column = |(place, array): (usize, &Array)| {
+            if used.contains(&place) {
+                array.take(rows)
+            } else {
+                array.clone()
+            }
+        };
+        self.eval(&Batch {
+            rows: rows.len(),
+            columns: batch.columns.iter().enumerate().map(column).collect(),
+        })
+    }
+}
+
+/// The result of a test, which is null where its argument is.
+fn tested(argument: &Array, result: Bitmap) -> Array {
+    Array::bools(result).with_validity(argument.validity().cloned())
+}
+
+/// The rows in which neither of two arrays is null, either of which may be a constant.
+fn both_valid(one: &Array, other: &Array) -> Option<Bitmap> {
+    let rows = one.len().max(other.len());
+    let spread = |array: &Array| {
+        array.validity().map(|valid| {
+            if valid.len() == rows {
+                valid.clone()
+            } else {
+                Bitmap::new_zeroed(rows)
+            }
+        })
+    };
+    combine_validities_and(spread(one).as_ref(), spread(other).as_ref())
+}
+
+/// SQL's logic with three values.
+fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
+    let (mut decided, mut unknown) = (
+        Bitmap::new_zeroed(batch.rows),
+        Bitmap::new_zeroed(batch.rows),
+    );
+    for argument in arguments {
+        let array = argument.eval(batch).or_else(|_| {
+            // As in `x <> 0 AND 1 / x > 1`, rows that are decided must not make it fail.
+            let open: Vec<u32> = (!&decided).true_idx_iter().map(|row| row as u32).collect();
+            let mut places = vec![Array::NO_ROW; batch.rows];
+            (0..)
+                .zip(&open)
+                .for_each(|(place, row)| places[*row as usize] = place);
+            argument
+                .eval_at(batch, &open)
+                .map(|array| array.take(&places))
+        })?;
+        let decides = if *op == Op::Or {
+            array.truths()
+        } else {
+            tested(&array, !&array.truths()).truths()
+        };
+        decided = &decided | &decides;
+        if let Some(valid) = array.validity() {
+            unknown = &unknown | &!valid;
+        }
+    }
+    let validity = (unknown.set_bits() > 0).then(|| &decided | &!&unknown);
+    Ok(Array::bools(if *op == Op::Or { decided } else { !&decided }).with_validity(validity))
+}
+
+/// `CASE` and `coalesce`. Each branch sees only the rows that reach it.
+fn choose(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
+    let mut open: Vec<u32> = (0..batch.rows as u32).collect();
+    let (mut results, mut places, mut length) = (Vec::new(), vec![0; batch.rows], 0);
+    let branches = arguments.chunks(if *op == Op::Case { 2 } else { 1 });
+    let last = branches.len() - 1;
+    for (number, branch) in branches.enumerate() {
+        let first = branch[0].eval_at(batch, &open)?;
+        let taken = match branch {
+            [_, _] => Some(first.truths()),
+            _ => first.validity().filter(|_| number < last).cloned(),
+        };
+        let chosen = match &taken {
+            None => std::mem::take(&mut open),
+            Some(taken) => {
+                let chosen = taken.true_idx_iter().map(|at| open[at]).collect();
+                open = (!taken).true_idx_iter().map(|at| open[at]).collect();
+                chosen
+            }
+        };
+        results.push(match (branch, &taken) {
+            ([_, result], _) => result.eval_at(batch, &chosen)?,
+            (_, Some(taken)) => first.filter(taken),
+            (_, None) => first,
+        });
+        for row in chosen {
+            places[row as usize] = length;
+            length += 1;
+        }
+        if open.is_empty() {
+            break;
+        }
+    }
+    Ok(Array::concat(&results).take(&places))
+}
+
+fn compare(comparison: Comparison, one: &Array, other: &Array) -> Array {
+    fn kernel<A: TotalEqKernel + TotalOrdKernel<Scalar = <A as TotalEqKernel>::Scalar>>(
+        comparison: Comparison,
+        one: &A,
+        other: &A,
+        constant: &<A as TotalEqKernel>::Scalar,
+    ) -> Bitmap {
+        match (comparison, one.len() == other.len()) {
+            (Comparison::Equal, true) => one.tot_eq_kernel(other),
+            (Comparison::NotEqual, true) => one.tot_ne_kernel(other),
+            (Comparison::Less, true) => one.tot_lt_kernel(other),
+            (Comparison::LessOrEqual, true) => one.tot_le_kernel(other),
+            (Comparison::Greater, true) => one.tot_gt_kernel(other),
+            (Comparison::GreaterOrEqual, true) => one.tot_ge_kernel(other),
+            (Comparison::Equal, false) => one.tot_eq_kernel_broadcast(constant),
+            (Comparison::NotEqual, false) => one.tot_ne_kernel_broadcast(constant),
+            (Comparison::Less, false) => one.tot_lt_kernel_broadcast(constant),
+            (Comparison::LessOrEqual, false) => one.tot_le_kernel_broadcast(constant),
+            (Comparison::Greater, false) => one.tot_gt_kernel_broadcast(constant),
+            (Comparison::GreaterOrEqual, false) => one.tot_ge_kernel_broadcast(constant),
+        }
+    }
+    let result = match (one, other) {
+        _ if one.len() < other.len() => return compare(comparison.swapped(), other, one),
+        (Array::Bool(one), Array::Bool(other)) => kernel(comparison, one, other, &other.value(0)),
+        // The kernel has vector instructions only with a nightly compiler.
+        (Array::Int(numbers), Array::Int(other)) if other.len() == 1 => {
+            let (numbers, other) = (numbers.values(), other.value(0));
+            match comparison {
+                Comparison::Equal => bits(numbers, |number| *number == other),
+                Comparison::NotEqual => bits(numbers, |number| *number != other),
+                Comparison::Less => bits(numbers, |number| *number < other),
+                Comparison::LessOrEqual => bits(numbers, |number| *number <= other),
+                Comparison::Greater => bits(numbers, |number| *number > other),
+                Comparison::GreaterOrEqual => bits(numbers, |number| *number >= other),
+            }
+        }
+        (Array::Int(one), Array::Int(other)) => kernel(comparison, one, other, &other.value(0)),
+        (Array::Wide(one), Array::Wide(other)) => kernel(comparison, one, other, &other.value(0)),
+        (Array::Float(one), Array::Float(other)) => kernel(comparison, one, other, &other.value(0)),
+        (Array::Text(one), Array::Text(other)) => kernel(comparison, one, other, other.value(0)),
+        _ => unreachable!("both sides have one type"),
+    };
+    Array::bools(result).with_validity(both_valid(one, other))
+}
+
+fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
+    match array {
+        _ if values.len() <= SHORT_LIST => {
+            let equal = values
+                .iter()
+                .map(|value| compare(Comparison::Equal, array, &Array::of(ty, [value])).truths());
+            equal.fold(Bitmap::new_zeroed(array.len()), |any, one| &any | &one)
+        }
+        Array::Int(numbers) => bits(numbers.values(), |number| {
+            values
+                .binary_search_by_key(&i128::from(*number), Value::int)
+                .is_ok()
+        }),
+        _ => (0..array.len())
+            .map(|row| {
+                values
+                    .binary_search_by(|value| array.compare_with(row, value).reverse())
+                    .is_ok()
+            })
+            .collect(),
+    }
+}
+
+/// Calls a function for each row.
+fn call(function: &Function, arguments: &[Expr], ty: Type, batch: &Batch) -> Result<Array> {
+    let arrays = arguments
+        .iter()
+        .map(|argument| argument.compute(batch))
+        .collect::<Result<Vec<_>>>()?;
+    let mut call = Call::new(
+        arrays.iter().map(|array| array.get(0)).collect(),
+        arguments.iter().map(|argument| argument.ty).collect(),
+        ty,
+    );
+    let (mut results, mut bytes) = (Builder::new(ty), 0);
+    for row in 0..arrays.iter().map(Array::len).max().unwrap_or(1) {
+        for (value, array) in call
+            .values
+            .iter_mut()
+            .zip(&arrays)
+            .filter(|(_, array)| array.len() > 1)
+        {
+            match (value, array) {
+                (Value::Text(text), Array::Text(texts)) if !array.is_null(row) => {
+                    texts.value(row).clone_into(text)
+                }
+                (value, _) => *value = array.get(row),
+            }
+        }
+        let result = match function.takes_nulls || !call.values.iter().any(Value::is_null) {
+            true => (function.run)(&mut call)?,
+            false => Value::Null,
+        };
+        if matches!(result, Value::Int(number) if !ty.holds(number)) {
+            return Err(ty.out_of_range(&format!("the result of {}", function.name())));
+        }
+        bytes += result.bytes().len();
+        if bytes > MAX_TEXT_BYTES {
+            return Err(ErrorKind::Memory.because(format!(
+                "{} returns more than {MAX_TEXT_BYTES} bytes for one batch of rows",
+                function.name()
+            )));
+        }
+        results.push(&result);
+    }
+    Ok(results.finish())
+}

@@ -1,0 +1,138 @@
+//! `LIKE` and regular expressions.
+
+use crate::{Array, Bitmap, ErrorKind, Result, excerpt};
+use memchr::memmem::Finder;
+use regex::bytes::{Regex, RegexBuilder};
+
+/// The most memory of a compiled expression.
+const MAX_REGEX_BYTES: usize = 4 << 20;
+
+/// The language of a pattern.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Syntax {
+    /// With the character that escapes `%` and `_`.
+    Like(Option<char>),
+    LikeIgnoringCase(Option<char>),
+    Regex,
+}
+
+#[derive(Debug)]
+pub(crate) struct Pattern {
+    pub source: String,
+    syntax: Syntax,
+    matcher: Matcher,
+}
+
+#[derive(Debug)]
+enum Matcher {
+    /// The texts around each `%`. There are at least two.
+    Pieces(Vec<Finder<'static>>),
+    Regex(Regex),
+}
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Pattern) -> bool {
+        (&self.source, self.syntax) == (&other.source, other.syntax)
+    }
+}
+
+pub(crate) fn regex(source: &str) -> Result<Regex> {
+    RegexBuilder::new(source)
+        .dot_matches_new_line(true)
+        .size_limit(MAX_REGEX_BYTES)
+        .build()
+        .map_err(|error| {
+            let why = error.to_string();
+            ErrorKind::Value.because(format!(
+                "the regular expression \"{}\" cannot be used: {}",
+                excerpt(source),
+                why.lines()
+                    .last()
+                    .unwrap_or_default()
+                    .trim_start_matches("error: ")
+            ))
+        })
+}
+
+impl Pattern {
+    pub fn new(source: &str, syntax: Syntax) -> Result<Pattern> {
+        let matcher = match syntax {
+            Syntax::Regex => Matcher::Regex(regex(source)?),
+            Syntax::Like(escape) => like(source, escape, "")?,
+            Syntax::LikeIgnoringCase(escape) => like(source, escape, "(?i)")?,
+        };
+        Ok(Pattern {
+            source: source.to_owned(),
+            syntax,
+            matcher,
+        })
+    }
+
+    pub fn is_match(&self, text: &[u8]) -> bool {
+        let pieces = match &self.matcher {
+            Matcher::Regex(regex) => return regex.is_match(text),
+            Matcher::Pieces(pieces) => pieces,
+        };
+        let (first, last) = (pieces[0].needle(), pieces[pieces.len() - 1].needle());
+        let within = text
+            .strip_prefix(first)
+            .and_then(|rest| rest.strip_suffix(last));
+        within
+            .and_then(|within| {
+                pieces[1..pieces.len() - 1]
+                    .iter()
+                    .try_fold(within, |rest, piece| {
+                        Some(&rest[piece.find(rest)? + piece.needle().len()..])
+                    })
+            })
+            .is_some()
+    }
+
+    pub fn matches(&self, array: &Array) -> Bitmap {
+        let Array::Text(texts) = array else {
+            unreachable!("patterns match texts");
+        };
+        texts
+            .values_iter()
+            .map(|text| self.is_match(text))
+            .collect()
+    }
+}
+
+fn like(source: &str, escape: Option<char>, flags: &str) -> Result<Matcher> {
+    let (mut expression, mut pieces, mut is_plain) =
+        (format!("{flags}^"), vec![String::new()], flags.is_empty());
+    let mut letters = source.chars();
+    while let Some(mut letter) = letters.next() {
+        match letter {
+            _ if Some(letter) == escape => {
+                letter = letters.next().ok_or_else(|| {
+                    ErrorKind::Value
+                        .because("a pattern of LIKE must not end with its escape character")
+                })?
+            }
+            '%' => {
+                expression += ".*";
+                pieces.push(String::new());
+                continue;
+            }
+            '_' => {
+                expression.push('.');
+                is_plain = false;
+                continue;
+            }
+            _ => {}
+        }
+        expression += &regex::escape(&letter.to_string());
+        pieces.last_mut().expect("there is one").push(letter);
+    }
+    Ok(match is_plain && pieces.len() > 1 {
+        true => Matcher::Pieces(
+            pieces
+                .iter()
+                .map(|piece| Finder::new(piece).into_owned())
+                .collect(),
+        ),
+        false => Matcher::Regex(regex(&(expression + "$"))?),
+    })
+}

@@ -1,0 +1,382 @@
+//! Expressions whose names are resolved and whose types are checked.
+
+use crate::{Batch, Type, Value, eval::Pattern, functions::Function, run::KeySet};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    sync::{Arc, atomic::AtomicU64},
+};
+
+/// Names a column within a plan. Once the plan runs, it is the column's place in a batch.
+pub(crate) type Id = usize;
+
+/// A column that a step of a plan puts out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Var {
+    pub id: Id,
+    pub ty: Type,
+    pub nullable: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Expr {
+    pub kind: Kind,
+    pub ty: Type,
+    /// False if it is never null.
+    pub nullable: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Kind {
+    Column(Id),
+    Literal(Value),
+    /// A parameter of a statement that is only described.
+    Parameter(usize),
+    Call(Op, Vec<Expr>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Op {
+    And,
+    Or,
+    Not,
+    IsNull,
+    /// Both sides have one type.
+    Compare(Comparison),
+    /// Both sides are floating-point numbers, or whole numbers with the scales that the result needs.
+    Arithmetic(Arithmetic),
+    Cast,
+    /// A cast that gives null where it would fail.
+    TryCast,
+    /// Conditions and their results in turn, then the result for all other rows.
+    Case,
+    Coalesce,
+    /// Sorted values, none of them null.
+    In(Arc<[Value]>),
+    Matches(Arc<Pattern>),
+    /// The keys that the other side of a join has.
+    Among(Arc<KeySet>),
+    Function(&'static Function),
+    Random(Counter),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+impl Comparison {
+    /// The comparison with its sides swapped.
+    pub fn swapped(self) -> Comparison {
+        match self {
+            Self::Less => Self::Greater,
+            Self::LessOrEqual => Self::GreaterOrEqual,
+            Self::Greater => Self::Less,
+            Self::GreaterOrEqual => Self::LessOrEqual,
+            same => same,
+        }
+    }
+
+    pub fn negated(self) -> Comparison {
+        match self {
+            Self::Equal => Self::NotEqual,
+            Self::NotEqual => Self::Equal,
+            Self::Less => Self::GreaterOrEqual,
+            Self::LessOrEqual => Self::Greater,
+            Self::Greater => Self::LessOrEqual,
+            Self::GreaterOrEqual => Self::Less,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Arithmetic {
+    Add,
+    Subtract,
+    Multiply,
+    Divide,
+    Remainder,
+}
+
+impl Arithmetic {
+    pub fn symbol(self) -> &'static str {
+        ["+", "-", "*", "/", "%"][self as usize]
+    }
+}
+
+/// The state of one call of `random()`.
+#[derive(Clone, Debug)]
+pub(crate) struct Counter(pub Arc<AtomicU64>);
+
+impl PartialEq for Counter {
+    fn eq(&self, other: &Counter) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl From<Var> for Expr {
+    fn from(var: Var) -> Expr {
+        Expr {
+            kind: Kind::Column(var.id),
+            ty: var.ty,
+            nullable: var.nullable,
+        }
+    }
+}
+
+impl Expr {
+    pub fn literal(ty: Type, value: impl Into<Value>) -> Expr {
+        let value = value.into();
+        Expr {
+            nullable: value.is_null(),
+            kind: Kind::Literal(value),
+            ty,
+        }
+    }
+
+    pub fn int(number: i64) -> Expr {
+        Expr::literal(Type::Int64, number)
+    }
+
+    pub fn text(text: &str) -> Expr {
+        Expr::literal(Type::Text, text)
+    }
+
+    pub fn null(ty: Type) -> Expr {
+        Expr::literal(ty, Value::Null)
+    }
+
+    /// Makes a call. One of constants becomes its result, unless it fails: it may stand in a branch that no row takes.
+    pub fn call(op: Op, ty: Type, arguments: Vec<Expr>) -> Expr {
+        let nullable = match &op {
+            Op::IsNull | Op::Random(_) => false,
+            Op::TryCast => true,
+            Op::Function(function) if function.makes_nulls => true,
+            Op::Coalesce => arguments.iter().all(|argument| argument.nullable),
+            Op::Case => arguments
+                .chunks(2)
+                .any(|branch| branch[branch.len() - 1].nullable),
+            _ => arguments.iter().any(|argument| argument.nullable),
+        };
+        let is_constant = !matches!(op, Op::Random(_))
+            && arguments.iter().all(|argument| argument.value().is_some());
+        let call = Expr {
+            kind: Kind::Call(op, arguments),
+            ty,
+            nullable,
+        };
+        match is_constant.then(|| call.constant()) {
+            Some(Ok(value)) => Expr::literal(ty, value),
+            _ => call,
+        }
+    }
+
+    pub fn test(op: Op, arguments: Vec<Expr>) -> Expr {
+        Expr::call(op, Type::Bool, arguments)
+    }
+
+    pub fn not(self) -> Expr {
+        Expr::test(Op::Not, vec![self])
+    }
+
+    #[expect(clippy::wrong_self_convention, reason = "it builds SQL's IS NULL")]
+    pub fn is_null(self) -> Expr {
+        Expr::test(Op::IsNull, vec![self])
+    }
+
+    /// Joins conditions by `And` or `Or`.
+    pub fn joined(op: Op, mut conditions: Vec<Expr>) -> Expr {
+        match conditions.len() {
+            0 => Expr::literal(Type::Bool, op == Op::And),
+            1 => conditions.remove(0),
+            _ => Expr::test(op, conditions),
+        }
+    }
+
+    /// This value where a condition holds, and null elsewhere.
+    pub fn only_if(self, condition: Expr) -> Expr {
+        let ty = self.ty;
+        Expr::call(Op::Case, ty, vec![condition, self, Expr::null(ty)])
+    }
+
+    /// Computes an expression without columns.
+    pub fn constant(&self) -> crate::Result<Value> {
+        match self.value() {
+            Some(value) => Ok(value.clone()),
+            None => Ok(self
+                .eval(&Batch {
+                    rows: 1,
+                    columns: Vec::new(),
+                })?
+                .get(0)),
+        }
+    }
+
+    pub fn value(&self) -> Option<&Value> {
+        match &self.kind {
+            Kind::Literal(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    pub fn column(&self) -> Option<Id> {
+        match self.kind {
+            Kind::Column(id) => Some(id),
+            _ => None,
+        }
+    }
+
+    /// The arguments, if it is a call of this kind.
+    pub fn arguments_of(&self, wanted: &Op) -> Option<&[Expr]> {
+        match &self.kind {
+            Kind::Call(op, arguments) if op == wanted => Some(arguments),
+            _ => None,
+        }
+    }
+
+    /// The parts of a comparison between a column and a constant.
+    pub fn bound(&self) -> Option<(Id, Comparison, &Value)> {
+        let Kind::Call(Op::Compare(comparison), sides) = &self.kind else {
+            return None;
+        };
+        match (&sides[0].kind, &sides[1].kind) {
+            (Kind::Column(id), Kind::Literal(value)) => Some((*id, *comparison, value)),
+            (Kind::Literal(value), Kind::Column(id)) => Some((*id, comparison.swapped(), value)),
+            _ => None,
+        }
+    }
+
+    /// True if the test holds for it or a part of it.
+    pub fn any(&self, test: &mut dyn FnMut(&Expr) -> bool) -> bool {
+        test(self)
+            || matches!(&self.kind, Kind::Call(_, arguments) if arguments.iter().any(|argument| argument.any(test)))
+    }
+
+    pub fn add_columns(&self, columns: &mut BTreeSet<Id>) {
+        self.any(&mut |part| {
+            columns.extend(part.column());
+            false
+        });
+    }
+
+    pub fn columns(&self) -> BTreeSet<Id> {
+        let mut columns = BTreeSet::new();
+        self.add_columns(&mut columns);
+        columns
+    }
+
+    pub fn uses(&self, columns: &BTreeSet<Id>) -> bool {
+        self.any(&mut |part| part.column().is_some_and(|id| columns.contains(&id)))
+    }
+
+    /// True if each evaluation gives another result.
+    pub fn is_random(&self) -> bool {
+        self.any(&mut |part| matches!(part.kind, Kind::Call(Op::Random(_), _)))
+    }
+
+    /// True if some value could make it fail.
+    pub fn may_fail(&self) -> bool {
+        self.any(&mut |part| {
+            matches!(
+                part.kind,
+                Kind::Call(Op::Arithmetic(_) | Op::Cast | Op::Function(_), _)
+            )
+        })
+    }
+
+    /// Replaces the largest parts for which `with` has a replacement.
+    pub fn replace(&mut self, with: &mut dyn FnMut(&Expr) -> Option<Expr>) {
+        match (with(self), &mut self.kind) {
+            (Some(other), _) => *self = other,
+            (None, Kind::Call(_, arguments)) => arguments
+                .iter_mut()
+                .for_each(|argument| argument.replace(with)),
+            (None, _) => {}
+        }
+    }
+
+    /// Replaces columns by what they stand for. They keep their types.
+    pub fn substitute(&mut self, definitions: &[(Var, Expr)]) {
+        self.replace(&mut |part| {
+            let id = part.column()?;
+            let (_, definition) = definitions.iter().find(|(var, _)| var.id == id)?;
+            Some(definition.clone().cast(part.ty))
+        });
+    }
+
+    /// Converts it to a type that it can be converted to.
+    pub fn cast(self, ty: Type) -> Expr {
+        match self.kind {
+            _ if self.ty == ty => self,
+            Kind::Literal(Value::Null) | Kind::Parameter(_) => Expr { ty, ..self },
+            // A column that stays one can be tested against zone maps.
+            Kind::Column(_) if self.ty.is_within(ty) => Expr { ty, ..self },
+            _ => Expr::call(Op::Cast, ty, vec![self]),
+        }
+    }
+
+    /// Cuts it into the conditions that `op` joins.
+    pub fn split(self, op: &Op, parts: &mut Vec<Expr>) {
+        match self.kind {
+            Kind::Call(own, arguments) if own == *op => arguments
+                .into_iter()
+                .for_each(|argument| argument.split(op, parts)),
+            _ => parts.push(self),
+        }
+    }
+
+    /// Writes it for a plan that people read.
+    pub fn show(&self, name: &dyn Fn(Id) -> String) -> String {
+        let (op, arguments) = match &self.kind {
+            Kind::Column(id) => return name(*id),
+            Kind::Parameter(number) => return format!("${}", number + 1),
+            Kind::Literal(Value::Null) => return "NULL".into(),
+            Kind::Literal(value) if self.ty.is_number() || self.ty == Type::Bool => {
+                return self.ty.show(value);
+            }
+            Kind::Literal(value) => return format!("'{}'", self.ty.show(value)),
+            Kind::Call(op, arguments) => (op, arguments),
+        };
+        let shown: Vec<String> = arguments
+            .iter()
+            .map(|argument| argument.show(name))
+            .collect();
+        match op {
+            Op::And | Op::Or | Op::Compare(_) | Op::Arithmetic(_) => {
+                format!("({})", shown.join(&format!(" {op} ")))
+            }
+            Op::Cast => format!("{}::{}", shown[0], self.ty),
+            Op::IsNull | Op::In(_) | Op::Matches(_) | Op::Among(_) => {
+                format!("({} {op})", shown[0])
+            }
+            _ => format!("{op}({})", shown.join(", ")),
+        }
+    }
+}
+
+impl fmt::Display for Op {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Op::And => "AND",
+            Op::Or => "OR",
+            Op::Not => "NOT",
+            Op::IsNull => "IS NULL",
+            Op::Compare(comparison) => ["=", "<>", "<", "<=", ">", ">="][*comparison as usize],
+            Op::Arithmetic(arithmetic) => arithmetic.symbol(),
+            Op::Cast => "CAST",
+            Op::TryCast => "TRY_CAST",
+            Op::Case => "CASE",
+            Op::Coalesce => "coalesce",
+            Op::In(values) => return write!(f, "IN {} values", values.len()),
+            Op::Matches(pattern) => return write!(f, "MATCHES '{}'", pattern.source),
+            Op::Among(_) => "IN the keys of a join",
+            Op::Function(function) => function.name(),
+            Op::Random(_) => "random",
+        })
+    }
+}

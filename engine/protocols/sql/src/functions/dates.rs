@@ -1,0 +1,294 @@
+//! Functions of dates and times.
+
+use super::{Call, FLOAT, Function, INT, INTERVAL, TEXT, Takes, function, invalid};
+use crate::{
+    Error, Result,
+    Type::{self, Date, Float64, Int64, Text, Timestamp, TimestampTz},
+    Value, excerpt,
+    time::{self, DAY, HOUR, Interval, MINUTE, MONTHS, SECOND, civil, first_of},
+};
+
+const MOMENT: Takes = Takes::Moment;
+const WEEKDAYS: [&str; 7] = [
+    "Monday",
+    "Tuesday",
+    "Wednesday",
+    "Thursday",
+    "Friday",
+    "Saturday",
+    "Sunday",
+];
+
+pub(super) const ALL: &[Function] = &[
+    function(":extract", &[TEXT, Takes::Any], Int64, |c| {
+        whole_part(c).map(Value::from)
+    }),
+    function(":extract_seconds", &[TEXT, Takes::Any], Float64, seconds),
+    function("date_trunc datetrunc", &[TEXT, MOMENT], Timestamp, |c| {
+        truncate(c.int(1), &c.text(0)).map(Value::from)
+    })
+    .typed_as(1),
+    function("date_bin", &[INTERVAL, MOMENT, MOMENT], Timestamp, date_bin)
+        .optional(1)
+        .typed_as(1),
+    function(
+        "date_diff datediff",
+        &[TEXT, MOMENT, MOMENT],
+        Int64,
+        date_diff,
+    ),
+    function("make_date", &[INT, INT, INT], Date, |c| {
+        time::date(c.int(0), c.int(1), c.int(2)).map_or_else(
+            || {
+                invalid(format!(
+                    "there is no date {}-{}-{}",
+                    c.int(0),
+                    c.int(1),
+                    c.int(2)
+                ))
+            },
+            |date| Ok(date.into()),
+        )
+    }),
+    function(
+        "to_timestamp fromunixtimestamp",
+        &[FLOAT],
+        TimestampTz,
+        |c| {
+            Ok(Value::Int(if c.float(0).is_nan() {
+                i128::MAX
+            } else {
+                (c.float(0) * 1e6).round() as i128
+            }))
+        },
+    ),
+    function("to_char", &[MOMENT, TEXT], Text, to_char),
+    function(":to_local", &[TEXT, MOMENT], Timestamp, |c| {
+        let time = c.int(1);
+        Ok(Value::Int(
+            time::to_local(time, c.zone(0)?).map_or(i128::MAX, i128::from),
+        ))
+    }),
+    function(":to_utc", &[TEXT, MOMENT], TimestampTz, |c| {
+        let time = c.int(1);
+        Ok(Value::Int(
+            time::to_utc(time, c.zone(0)?).map_or(i128::MAX, i128::from),
+        ))
+    }),
+    function(":after", &[MOMENT, INTERVAL], Timestamp, |c| {
+        Ok(Value::Int(
+            Interval::unpack(c.values[1].int()).after(c.int(0)),
+        ))
+    })
+    .typed_as(0),
+    function(":time_after", &[Takes::Any, INTERVAL], Type::Time, |c| {
+        Ok(
+            (c.int(0) + Interval::unpack(c.values[1].int()).micros % DAY)
+                .rem_euclid(DAY)
+                .into(),
+        )
+    }),
+    function(":since", &[Takes::Any, Takes::Any], Type::Interval, |c| {
+        Ok(Interval {
+            months: 0,
+            micros: c.int(0) - c.int(1),
+        }
+        .into())
+    }),
+    function(":times", &[INTERVAL, FLOAT], Type::Interval, |c| {
+        Ok(Value::Int(
+            Interval::unpack(c.values[0].int())
+                .times(c.float(1))
+                .map_or(i128::MAX, Interval::pack),
+        ))
+    }),
+];
+
+fn no_unit<T>(unit: &str, ty: Type) -> Result<T> {
+    Err(Error::unsupported(format!(
+        "the unit \"{}\" of {ty}",
+        excerpt(unit)
+    )))
+}
+
+/// Counts from Monday as 0.
+fn weekday(date: i64) -> i64 {
+    (date + 3).rem_euclid(7)
+}
+
+/// The year and the week by ISO 8601: those of the week's Thursday.
+fn iso_week(date: i64) -> (i64, i64) {
+    let thursday = date - weekday(date) + 3;
+    let year = civil(thursday).0;
+    (year, (thursday - first_of(year, 1)) / 7 + 1)
+}
+
+/// The microseconds of the second argument.
+fn micros(call: &Call) -> i64 {
+    match call.types[1] {
+        Date => call.int(1) * DAY,
+        Type::Interval => Interval::unpack(call.values[1].int()).micros,
+        _ => call.int(1),
+    }
+}
+
+fn whole_part(call: &Call) -> Result<i64> {
+    let (unit, ty, micros) = (call.text(0), call.types[1], micros(call));
+    let (date, time) = match ty {
+        Type::Interval => (micros / DAY, micros % DAY),
+        _ => (micros.div_euclid(DAY), micros.rem_euclid(DAY)),
+    };
+    let months = i64::from(Interval::unpack(call.values[1].int()).months);
+    Ok(match (&*unit, ty) {
+        ("hour", _) => time / HOUR,
+        ("minute", _) => time % HOUR / MINUTE,
+        ("microsecond", _) => time % MINUTE,
+        ("year", Type::Interval) => months / 12,
+        ("month", Type::Interval) => months % 12,
+        ("day", Type::Interval) => date,
+        (_, Type::Interval | Type::Time) => return no_unit(&unit, ty),
+        ("year", _) => civil(date).0,
+        ("month", _) => civil(date).1,
+        ("day", _) => civil(date).2,
+        ("quarter", _) => (civil(date).1 + 2) / 3,
+        ("decade", _) => civil(date).0 / 10,
+        ("century", _) => (civil(date).0 + 99) / 100,
+        ("dow" | "dayofweek", _) => (weekday(date) + 1) % 7,
+        ("isodow", _) => weekday(date) + 1,
+        ("doy" | "dayofyear", _) => date - first_of(civil(date).0, 1) + 1,
+        ("week" | "isoweek", _) => iso_week(date).1,
+        ("isoyear", _) => iso_week(date).0,
+        _ => return no_unit(&unit, ty),
+    })
+}
+
+fn seconds(call: &mut Call) -> Result<Value> {
+    let (micros, is_interval) = (micros(call), call.types[1] == Type::Interval);
+    let within = if is_interval {
+        micros % MINUTE
+    } else {
+        micros.rem_euclid(MINUTE)
+    } as f64;
+    let months = if is_interval {
+        Interval::unpack(call.values[1].int()).months
+    } else {
+        0
+    };
+    Ok(Value::Float(match &*call.text(0) {
+        "second" => within / 1e6,
+        "millisecond" => within / 1e3,
+        _ => {
+            micros as f64 / 1e6
+                + (f64::from(months / 12) * 365.25 + f64::from(months % 12) * 30.0) * 86_400.0
+        }
+    }))
+}
+
+/// Counts the units before a time. Weeks begin on Mondays.
+fn units_before(time: i64, unit: Interval) -> i64 {
+    if unit.months == 0 {
+        return (time + 3 * DAY).div_euclid(unit.micros);
+    }
+    let (year, month, _) = civil(time.div_euclid(DAY));
+    (year * 12 + month - 1) / i64::from(unit.months)
+}
+
+fn unit_of(name: &str) -> Result<Interval> {
+    Interval::of_unit(name)
+        .filter(|unit| unit.months <= 120)
+        .map_or_else(|| no_unit(name, Timestamp), Ok)
+}
+
+fn truncate(time: i64, unit: &str) -> Result<i64> {
+    let unit = unit_of(unit)?;
+    Ok(match unit.months {
+        0 => units_before(time, unit) * unit.micros - 3 * DAY,
+        months => first_of(0, units_before(time, unit) * i64::from(months) + 1) * DAY,
+    })
+}
+
+fn date_diff(call: &mut Call) -> Result<Value> {
+    let unit = unit_of(&call.text(0))?;
+    Ok((units_before(call.int(2), unit) - units_before(call.int(1), unit)).into())
+}
+
+fn date_bin(call: &mut Call) -> Result<Value> {
+    match Interval::unpack(call.values[0].int()) {
+        Interval {
+            months: 0,
+            micros: width @ 1..,
+        } => Ok(Value::Int(
+            call.values[1].int() - i128::from((call.int(1) - call.int_or(2, 0)).rem_euclid(width)),
+        )),
+        _ => invalid("date_bin needs a positive interval without months or years"),
+    }
+}
+
+/// The text for a field of `to_char`, and the width to which it is filled.
+fn field(name: &str, micros: i64) -> Option<(String, usize)> {
+    let (date, time) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
+    let (year, month, day) = civil(date);
+    let (month_name, day_name) = (MONTHS[month as usize - 1], WEEKDAYS[weekday(date) as usize]);
+    let word = |word: &str, width| Some((word.to_owned(), width));
+    let (number, width) = match name {
+        "MONTH" => return word(month_name, 9),
+        "MON" => return word(&month_name[..3], 0),
+        "DAY" => return word(day_name, 9),
+        "DY" => return word(&day_name[..3], 0),
+        "AM" | "PM" => return word(if time < 12 * HOUR { "AM" } else { "PM" }, 0),
+        "YYYY" => (year, 4),
+        "IYYY" => (iso_week(date).0, 4),
+        "YY" => (year % 100, 2),
+        "Q" => ((month + 2) / 3, 1),
+        "MM" => (month, 2),
+        "IW" => (iso_week(date).1, 2),
+        "WW" => ((date - first_of(year, 1)) / 7 + 1, 2),
+        "DDD" => (date - first_of(year, 1) + 1, 3),
+        "DD" => (day, 2),
+        "ID" => (weekday(date) + 1, 1),
+        "D" => ((weekday(date) + 1) % 7 + 1, 1),
+        "HH24" => (time / HOUR, 2),
+        "HH12" | "HH" => ((time / HOUR + 11) % 12 + 1, 2),
+        "MI" => (time % HOUR / MINUTE, 2),
+        "SS" => (time % MINUTE / SECOND, 2),
+        "MS" => (time % SECOND / 1000, 3),
+        "US" => (time % SECOND, 6),
+        _ => return None,
+    };
+    Some((number.to_string(), width))
+}
+
+fn to_char(call: &mut Call) -> Result<Value> {
+    let (format, mut result) = (call.text(1), String::new());
+    let mut rest = &*format;
+    while let Some(first) = rest.chars().next() {
+        if let Some(quoted) = rest.strip_prefix('"') {
+            let (text, after) = quoted.split_once('"').unwrap_or((quoted, ""));
+            (result, rest) = (result + text, after);
+        } else if !first.is_ascii_alphabetic()
+            || first == 'T' && !rest.starts_with("TZ") && !rest.starts_with("TM")
+        {
+            result.push(first);
+            rest = &rest[first.len_utf8()..];
+        } else {
+            let named = rest.strip_prefix("FM").unwrap_or(rest);
+            let found = (1..=5).rev().find_map(|length| {
+                Some((
+                    named.get(..length)?,
+                    field(&named.get(..length)?.to_ascii_uppercase(), call.int(0))?,
+                ))
+            });
+            let (name, (text, width)) = found
+                .ok_or_else(|| Error::unsupported(format!("the format \"{rest}\" of to_char")))?;
+            let width = if named.len() < rest.len() { 0 } else { width };
+            result += &match text.starts_with(|first: char| first.is_ascii_digit()) {
+                true => format!("{text:0>width$}"),
+                false if name == name.to_uppercase() => format!("{:width$}", text.to_uppercase()),
+                false if name == name.to_lowercase() => format!("{:width$}", text.to_lowercase()),
+                false => format!("{text:width$}"),
+            };
+            rest = &named[name.len()..];
+        }
+    }
+    Ok(result.into())
+}

@@ -1,0 +1,192 @@
+//! The functions that take one row at a time.
+
+mod dates;
+mod numbers;
+mod texts;
+
+use crate::{ErrorKind, Result, Type, Value, eval::regex};
+use jiff::tz::TimeZone;
+use regex::bytes::Regex;
+use std::borrow::Cow;
+
+/// The type that a function takes in one place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Takes {
+    /// This type, or one that converts to it without being asked.
+    Type(Type),
+    /// Any number, as it is.
+    Number,
+    /// A timestamp, or a date as its midnight.
+    Moment,
+    /// Anything, as a text.
+    Shown,
+    /// Anything, as it is.
+    Any,
+}
+
+const TEXT: Takes = Takes::Type(Type::Text);
+const INT: Takes = Takes::Type(Type::Int64);
+const FLOAT: Takes = Takes::Type(Type::Float64);
+const INTERVAL: Takes = Takes::Type(Type::Interval);
+
+#[derive(Debug)]
+pub(crate) struct Function {
+    /// Its name, and other names, with spaces between them. Those with a colon are for the planner alone.
+    names: &'static str,
+    pub takes: &'static [Takes],
+    /// The number of arguments at the end that may be left out.
+    pub optional: usize,
+    /// True if the last argument may be repeated.
+    pub repeats: bool,
+    /// The type of the result, or the place of the argument whose type it has.
+    pub result: std::result::Result<Type, usize>,
+    /// False if a null among the arguments makes the result null.
+    pub takes_nulls: bool,
+    /// True if the result may be null although no argument is.
+    pub makes_nulls: bool,
+    pub run: Run,
+}
+
+type Run = fn(&mut Call) -> Result<Value>;
+
+impl PartialEq for Function {
+    fn eq(&self, other: &Function) -> bool {
+        self.names == other.names
+    }
+}
+
+const fn function(
+    names: &'static str,
+    takes: &'static [Takes],
+    result: Type,
+    run: Run,
+) -> Function {
+    Function {
+        names,
+        takes,
+        optional: 0,
+        repeats: false,
+        result: Ok(result),
+        takes_nulls: false,
+        makes_nulls: false,
+        run,
+    }
+}
+
+impl Function {
+    pub fn find(name: &str) -> Option<&'static Function> {
+        Function::all().find(|function| function.names.split(' ').any(|one| one == name))
+    }
+
+    pub fn all() -> impl Iterator<Item = &'static Function> {
+        [texts::ALL, numbers::ALL, dates::ALL].into_iter().flatten()
+    }
+
+    pub fn name(&self) -> &'static str {
+        self.names
+            .split(' ')
+            .next()
+            .unwrap_or_default()
+            .trim_start_matches(':')
+    }
+
+    const fn optional(self, optional: usize) -> Function {
+        Function { optional, ..self }
+    }
+
+    const fn repeating(self) -> Function {
+        Function {
+            repeats: true,
+            ..self
+        }
+    }
+
+    const fn typed_as(self, argument: usize) -> Function {
+        Function {
+            result: Err(argument),
+            ..self
+        }
+    }
+
+    const fn taking_nulls(self) -> Function {
+        Function {
+            takes_nulls: true,
+            ..self
+        }
+    }
+
+    const fn making_nulls(self) -> Function {
+        Function {
+            makes_nulls: true,
+            ..self
+        }
+    }
+}
+
+/// The arguments of a function for one row, and what it keeps from row to row.
+pub(crate) struct Call {
+    pub values: Vec<Value>,
+    types: Vec<Type>,
+    result: Type,
+    regex: Option<Regex>,
+    zone: Option<(Value, TimeZone)>,
+}
+
+impl Call {
+    pub fn new(values: Vec<Value>, types: Vec<Type>, result: Type) -> Call {
+        Call {
+            values,
+            types,
+            result,
+            regex: None,
+            zone: None,
+        }
+    }
+
+    fn text(&self, at: usize) -> Cow<'_, str> {
+        self.values[at].text()
+    }
+
+    fn text_or<'a>(&'a self, at: usize, otherwise: &'a str) -> Cow<'a, str> {
+        self.values.get(at).map_or(otherwise.into(), Value::text)
+    }
+
+    fn int(&self, at: usize) -> i64 {
+        self.values[at].int() as i64
+    }
+
+    fn int_or(&self, at: usize, otherwise: i64) -> i64 {
+        self.values
+            .get(at)
+            .map_or(otherwise, |value| value.int() as i64)
+    }
+
+    fn float(&self, at: usize) -> f64 {
+        self.values[at].float()
+    }
+
+    /// Compiles an expression, unless the row before had the same.
+    fn regex(&mut self, source: &str) -> Result<(&Regex, &[Value])> {
+        let known = self.regex.take().filter(|known| known.as_str() == source);
+        Ok((
+            self.regex.insert(known.map_or_else(|| regex(source), Ok)?),
+            &self.values,
+        ))
+    }
+
+    fn zone(&mut self, at: usize) -> Result<&TimeZone> {
+        let known = match self
+            .zone
+            .take()
+            .filter(|(name, _)| *name == self.values[at])
+        {
+            Some(known) => known,
+            None => (self.values[at].clone(), crate::time::zone(&self.text(at))?),
+        };
+        Ok(&self.zone.insert(known).1)
+    }
+}
+
+fn invalid<T>(message: impl Into<String>) -> Result<T> {
+    Err(ErrorKind::Value.because(message))
+}

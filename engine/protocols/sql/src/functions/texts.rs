@@ -1,0 +1,386 @@
+//! Functions of texts. Places count characters, from 1.
+
+use super::{Call, Function, INT, TEXT, Takes, function, invalid};
+use crate::{
+    ErrorKind, Result,
+    Type::{self, Bool, Int32, Text},
+    Value,
+    eval::{Pattern, Syntax},
+};
+
+/// The longest text that a function makes of shorter ones.
+const MAX_BYTES: usize = 64 << 20;
+
+pub(super) const ALL: &[Function] = &[
+    function("lower lcase lowerutf8", &[TEXT], Text, |c| {
+        Ok(c.text(0).to_lowercase().into())
+    }),
+    function("upper ucase upperutf8", &[TEXT], Text, |c| {
+        Ok(c.text(0).to_uppercase().into())
+    }),
+    function("initcap", &[TEXT], Text, initcap),
+    function(
+        "length char_length character_length lengthutf8",
+        &[TEXT],
+        Int32,
+        |c| Ok(count(&c.text(0)).into()),
+    ),
+    function("octet_length", &[Takes::Any], Int32, octet_length),
+    function(
+        "substring substr substringutf8",
+        &[TEXT, INT, INT],
+        Text,
+        substring,
+    )
+    .optional(1),
+    function("left", &[TEXT, INT], Text, |c| {
+        Ok(c.text(0).chars().take(kept(c)).collect::<String>().into())
+    }),
+    function("right", &[TEXT, INT], Text, |c| {
+        Ok(c.text(0)
+            .chars()
+            .skip((count(&c.text(0)) as usize).saturating_sub(kept(c)))
+            .collect::<String>()
+            .into())
+    }),
+    function("btrim trim trimboth", &[TEXT, TEXT], Text, |c| {
+        Ok(c.text(0).trim_matches(trimmed(c).as_slice()).into())
+    })
+    .optional(1),
+    function("ltrim trimleft", &[TEXT, TEXT], Text, |c| {
+        Ok(c.text(0).trim_start_matches(trimmed(c).as_slice()).into())
+    })
+    .optional(1),
+    function("rtrim trimright", &[TEXT, TEXT], Text, |c| {
+        Ok(c.text(0).trim_end_matches(trimmed(c).as_slice()).into())
+    })
+    .optional(1),
+    function("lpad", &[TEXT, INT, TEXT], Text, |c| {
+        padding(c).map(|(text, padding)| (padding + &text).into())
+    })
+    .optional(1),
+    function("rpad", &[TEXT, INT, TEXT], Text, |c| {
+        padding(c).map(|(text, padding)| (text + &padding).into())
+    })
+    .optional(1),
+    function("repeat", &[TEXT, INT], Text, repeat),
+    function("reverse", &[TEXT], Text, |c| {
+        Ok(c.text(0).chars().rev().collect::<String>().into())
+    }),
+    function("replace replaceall", &[TEXT, TEXT, TEXT], Text, replace),
+    function("strpos instr position", &[TEXT, TEXT], Int32, |c| {
+        Ok(c.text(0)
+            .split_once(&*c.text(1))
+            .map_or(0, |(before, _)| count(before) + 1)
+            .into())
+    }),
+    function("starts_with startswith", &[TEXT, TEXT], Bool, |c| {
+        Ok(c.values[0].bytes().starts_with(c.values[1].bytes()).into())
+    }),
+    function("ends_with endswith", &[TEXT, TEXT], Bool, |c| {
+        Ok(c.values[0].bytes().ends_with(c.values[1].bytes()).into())
+    }),
+    function("contains", &[TEXT, TEXT], Bool, |c| {
+        Ok(c.text(0).contains(&*c.text(1)).into())
+    }),
+    function("split_part", &[TEXT, TEXT, INT], Text, split_part),
+    function(":concatenation", &[Takes::Shown, Takes::Shown], Text, |c| {
+        joined(&c.values, b"")
+    }),
+    function("concat", &[Takes::Shown], Text, |c| joined(&c.values, b""))
+        .repeating()
+        .taking_nulls(),
+    function("concat_ws", &[TEXT, Takes::Shown], Text, |c| {
+        if c.values[0].is_null() {
+            Ok(Value::Null)
+        } else {
+            joined(&c.values[1..], c.values[0].bytes())
+        }
+    })
+    .repeating()
+    .taking_nulls(),
+    function("ascii", &[TEXT], Int32, |c| {
+        Ok(c.text(0)
+            .chars()
+            .next()
+            .map_or(0, |letter| letter as i64)
+            .into())
+    }),
+    function("chr", &[INT], Text, |c| {
+        u32::try_from(c.int(0))
+            .ok()
+            .and_then(char::from_u32)
+            .map_or_else(
+                || invalid(format!("there is no character {}", c.int(0))),
+                |letter| Ok(letter.to_string().into()),
+            )
+    }),
+    function("quote_ident", &[TEXT], Text, |c| {
+        Ok(crate::quote(&c.text(0)).into())
+    }),
+    function(":like", &[TEXT, TEXT], Bool, |c| {
+        like(c, Syntax::Like(Some('\\')))
+    }),
+    function(":ilike", &[TEXT, TEXT], Bool, |c| {
+        like(c, Syntax::LikeIgnoringCase(Some('\\')))
+    }),
+    function("regexp_like match", &[TEXT, TEXT, TEXT], Bool, regexp_like).optional(1),
+    function("regexp_substr regexp_extract", &[TEXT, TEXT], Text, |c| {
+        regexp_part(c, 0)
+    })
+    .making_nulls(),
+    function(":substring", &[TEXT, TEXT], Text, |c| regexp_part(c, 1)).making_nulls(),
+    function(
+        "regexp_replace",
+        &[TEXT, TEXT, TEXT, TEXT],
+        Text,
+        regexp_replace,
+    )
+    .optional(1),
+    function(
+        ":member",
+        &[Takes::Type(Type::Json), Takes::Any],
+        Type::Json,
+        |c| Ok(member(c).map(|json| json.to_string()).into()),
+    )
+    .making_nulls(),
+    function(
+        ":member_text",
+        &[Takes::Type(Type::Json), Takes::Any],
+        Text,
+        member_text,
+    )
+    .making_nulls(),
+    function("format_type", &[INT, INT], Text, format_type)
+        .taking_nulls()
+        .making_nulls(),
+];
+
+fn count(text: &str) -> i64 {
+    text.chars().count() as i64
+}
+
+fn bounded(bytes: usize) -> Result<()> {
+    match bytes <= MAX_BYTES {
+        true => Ok(()),
+        false => {
+            Err(ErrorKind::Limit.because(format!("a text would have more than {MAX_BYTES} bytes")))
+        }
+    }
+}
+
+fn octet_length(call: &mut Call) -> Result<Value> {
+    match call.types[0].is_string() {
+        true => Ok((call.values[0].bytes().len() as i64).into()),
+        false => Err(ErrorKind::Type.because(format!(
+            "octet_length takes a text or bytes, not {}",
+            call.types[0]
+        ))),
+    }
+}
+
+fn initcap(call: &mut Call) -> Result<Value> {
+    let (mut result, mut is_within) = (String::new(), false);
+    for letter in call.text(0).chars() {
+        match is_within {
+            true => result.extend(letter.to_lowercase()),
+            false => result.extend(letter.to_uppercase()),
+        }
+        is_within = letter.is_alphanumeric();
+    }
+    Ok(result.into())
+}
+
+fn substring(call: &mut Call) -> Result<Value> {
+    let (first, length) = (call.int(1), call.int_or(2, i64::MAX));
+    if length < 0 {
+        return invalid("the length of a substring must not be negative");
+    }
+    let length = first
+        .saturating_add(length)
+        .saturating_sub(first.max(1))
+        .max(0);
+    Ok(call
+        .text(0)
+        .chars()
+        .skip(first.max(1) as usize - 1)
+        .take(length as usize)
+        .collect::<String>()
+        .into())
+}
+
+/// The number of characters that `left` and `right` keep.
+fn kept(call: &Call) -> usize {
+    usize::try_from(call.int(1))
+        .unwrap_or_else(|_| (count(&call.text(0)) + call.int(1)).max(0) as usize)
+}
+
+fn trimmed(call: &Call) -> Vec<char> {
+    call.text_or(1, " ").chars().collect()
+}
+
+fn padding(call: &Call) -> Result<(String, String)> {
+    let length = call.int(1).max(0) as usize;
+    bounded(length)?;
+    let text: String = call.text(0).chars().take(length).collect();
+    let padding = call
+        .text_or(2, " ")
+        .chars()
+        .cycle()
+        .take(length - count(&text) as usize)
+        .collect();
+    Ok((text, padding))
+}
+
+fn repeat(call: &mut Call) -> Result<Value> {
+    let (text, times) = (call.values[0].bytes(), call.int(1).max(0) as usize);
+    bounded(text.len().saturating_mul(times))?;
+    Ok(Value::Text(text.repeat(times)))
+}
+
+fn replace(call: &mut Call) -> Result<Value> {
+    let (text, old, new) = (call.text(0), call.text(1), call.text(2));
+    if old.is_empty() {
+        return Ok(call.values[0].clone());
+    }
+    bounded(text.matches(&*old).count() * new.len())?;
+    Ok(text.replace(&*old, &new).into())
+}
+
+fn split_part(call: &mut Call) -> Result<Value> {
+    let (text, separator, number) = (call.text(0), call.text(1), call.int(2));
+    let parts: Vec<&str> = if separator.is_empty() {
+        vec![&text]
+    } else {
+        text.split(&*separator).collect()
+    };
+    let place = match number {
+        0 => return invalid("split_part counts from 1"),
+        1.. => number - 1,
+        _ => parts.len() as i64 + number,
+    };
+    Ok(parts
+        .get(place as usize)
+        .copied()
+        .unwrap_or_default()
+        .into())
+}
+
+fn joined(values: &[Value], separator: &[u8]) -> Result<Value> {
+    let parts: Vec<&[u8]> = values
+        .iter()
+        .filter(|value| !value.is_null())
+        .map(Value::bytes)
+        .collect();
+    bounded(parts.iter().map(|part| part.len() + separator.len()).sum())?;
+    Ok(Value::Text(parts.join(separator)))
+}
+
+fn like(call: &Call, syntax: Syntax) -> Result<Value> {
+    Ok(Pattern::new(&call.text(1), syntax)?
+        .is_match(call.values[0].bytes())
+        .into())
+}
+
+/// The expression in the second argument, with the flags at this place.
+fn flagged(call: &Call, flags: usize) -> Result<String> {
+    match call.text_or(flags, "").replace(['g', 'c'], "").as_str() {
+        "" => Ok(call.text(1).into_owned()),
+        "i" => Ok(format!("(?i){}", call.text(1))),
+        other => Err(crate::Error::unsupported(format!(
+            "the flag \"{other}\" of a regular expression"
+        ))),
+    }
+}
+
+fn regexp_like(call: &mut Call) -> Result<Value> {
+    let (regex, values) = call.regex(&flagged(call, 2)?)?;
+    Ok(regex.is_match(values[0].bytes()).into())
+}
+
+/// The first match, or a group of it if the expression has one.
+fn regexp_part(call: &mut Call, group: usize) -> Result<Value> {
+    let (regex, values) = call.regex(&flagged(call, 2)?)?;
+    let found = regex
+        .captures(values[0].bytes())
+        .and_then(|groups| groups.get(group.min(groups.len() - 1)));
+    Ok(found
+        .map(|found| String::from_utf8_lossy(found.as_bytes()).into_owned())
+        .into())
+}
+
+fn regexp_replace(call: &mut Call) -> Result<Value> {
+    let most = if call.text_or(3, "").contains('g') {
+        usize::MAX
+    } else {
+        1
+    };
+    let (regex, values) = call.regex(&flagged(call, 3)?)?;
+    let (text, mut result, mut done) = (values[0].bytes(), Vec::new(), 0);
+    for groups in regex.captures_iter(text).take(most) {
+        let whole = groups.get_match();
+        result.extend(&text[done..whole.start()]);
+        done = whole.end();
+        let mut written = values[2].bytes().iter();
+        while let Some(byte) = written.next() {
+            match (*byte == b'\\').then(|| written.next()).flatten() {
+                Some(digit @ b'0'..=b'9') => result.extend(
+                    groups
+                        .get(usize::from(digit - b'0'))
+                        .map_or(&[][..], |group| group.as_bytes()),
+                ),
+                Some(b'&') => result.extend(whole.as_bytes()),
+                Some(b'\\') | None => result.push(*byte),
+                Some(other) => result.extend([*byte, *other]),
+            }
+            bounded(result.len())?;
+        }
+    }
+    result.extend(&text[done..]);
+    Ok(String::from_utf8_lossy(&result).into_owned().into())
+}
+
+/// A member of a JSON object or an element of an array, as it is written.
+fn member(call: &Call) -> Option<&serde_json::value::RawValue> {
+    let json = call.values[0].bytes();
+    match &call.values[1] {
+        Value::Int(place) => {
+            let elements: Vec<_> = serde_json::from_slice(json).ok()?;
+            elements
+                .get(
+                    usize::try_from(if *place < 0 {
+                        elements.len() as i128 + place
+                    } else {
+                        *place
+                    })
+                    .ok()?,
+                )
+                .copied()
+        }
+        name => serde_json::from_slice::<std::collections::BTreeMap<String, _>>(json)
+            .ok()?
+            .remove(&*name.text()),
+    }
+}
+
+fn member_text(call: &mut Call) -> Result<Value> {
+    let json = member(call)
+        .map(|json| json.get())
+        .filter(|json| *json != "null");
+    Ok(json
+        .map(|json| serde_json::from_str::<String>(json).unwrap_or_else(|_| json.to_owned()))
+        .into())
+}
+
+fn format_type(call: &mut Call) -> Result<Value> {
+    let digits = call.int(1).saturating_sub(4);
+    Ok(Type::of_oid(call.int(0) as u32)
+        .map(|ty| match ty {
+            Type::Decimal(..) if digits > 0 => {
+                format!("numeric({},{})", digits >> 16, digits & 0xffff)
+            }
+            Type::Decimal(..) => "numeric".to_owned(),
+            other => other.to_string(),
+        })
+        .into())
+}

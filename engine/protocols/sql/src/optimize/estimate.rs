@@ -1,0 +1,186 @@
+//! Guesses how many rows a step puts out, from the sizes and zone maps of tables.
+
+use crate::{
+    Table, Value,
+    expr::{Comparison, Expr, Id, Kind, Op},
+    plan::{JoinKind, Plan},
+};
+
+/// The number of pieces that are looked at.
+const SAMPLE: usize = 32;
+/// The share of rows that a condition is taken to keep if nothing is known.
+pub(super) const USUAL: f64 = 0.25;
+
+fn sample(table: &Table) -> impl Iterator<Item = usize> {
+    let pieces = table.rows.pieces();
+    let count = pieces.min(SAMPLE);
+    (0..count).map(move |at| at * (pieces - 1) / (count - 1).max(1))
+}
+
+fn table_rows(table: &Table) -> f64 {
+    let (sampled, pieces) = (
+        sample(table)
+            .map(|piece| table.rows.rows(piece))
+            .sum::<usize>(),
+        table.rows.pieces(),
+    );
+    sampled as f64 * pieces as f64 / pieces.clamp(1, SAMPLE) as f64
+}
+
+/// The smallest and the largest value of a column of whole numbers.
+fn span(table: &Table, column: usize) -> Option<(f64, f64)> {
+    let zones = sample(table).filter_map(|piece| table.rows.zone(piece, column));
+    let spans = zones.filter_map(|zone| match (zone.least, zone.most) {
+        (Value::Int(least), Value::Int(most)) => Some((least as f64, most as f64)),
+        _ => None,
+    });
+    spans.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+}
+
+pub(super) fn rows(plan: &Plan) -> f64 {
+    let rows = match plan {
+        Plan::Scan(table, columns, conditions) => {
+            let span = |id| span(table, columns.iter().position(|column| column.id == id)?);
+            table_rows(table) * share_of_all(conditions, &span)
+        }
+        Plan::Filter(input, conditions) => rows(input) * share_of_all(conditions, &|_| None),
+        Plan::Project(input, _)
+        | Plan::Window(input, ..)
+        | Plan::Sort(input, ..)
+        | Plan::Apply(input, ..) => rows(input),
+        Plan::Limit(input, _, most) => rows(input).min(*most as f64),
+        Plan::Union(inputs, _) => inputs.iter().map(rows).sum(),
+        Plan::Aggregate(input, keys, _) => {
+            let rows = rows(input);
+            let distinct = |key: &Expr| {
+                key.column()
+                    .and_then(|id| origin(input, id))
+                    .map_or(rows * USUAL, |origin| origin.distinct)
+            };
+            keys.iter()
+                .map(|(_, key)| distinct(key))
+                .product::<f64>()
+                .min(rows * USUAL)
+        }
+        Plan::Join(join) => {
+            let (left, right) = (rows(&join.left), rows(&join.right));
+            match join.kind {
+                JoinKind::Inner => joined(left, right, &join.on, &|id| {
+                    origin(&join.left, id).or_else(|| origin(&join.right, id))
+                }),
+                JoinKind::Left | JoinKind::Right | JoinKind::Full => left.max(right),
+                JoinKind::Semi | JoinKind::Anti => left * USUAL,
+                JoinKind::RightSemi | JoinKind::RightAnti => right * USUAL,
+                JoinKind::Single | JoinKind::Mark(_) => left,
+            }
+        }
+    };
+    rows.max(1.0)
+}
+
+type Span<'a> = &'a dyn Fn(Id) -> Option<(f64, f64)>;
+
+fn share_of_all(conditions: &[Expr], span: Span<'_>) -> f64 {
+    // Two bounds on one column are not independent: what each leaves out adds up.
+    let (mut ranges, mut others) = (std::collections::BTreeMap::new(), 1.0);
+    for condition in conditions {
+        match condition.bound() {
+            Some((id, comparison, _)) if comparison != Comparison::Equal && span(id).is_some() => {
+                *ranges.entry(id).or_insert(1.0) -= 1.0 - share(condition, span)
+            }
+            _ => others *= share(condition, span),
+        }
+    }
+    others
+        * ranges
+            .values()
+            .map(|share: &f64| share.max(0.001))
+            .product::<f64>()
+}
+
+fn share(condition: &Expr, span: Span<'_>) -> f64 {
+    if let Some((id, comparison, value)) = condition.bound() {
+        let (equal, below) = match span(id) {
+            Some((least, most)) => (
+                1.0 / (most - least + 1.0),
+                ((value.int() as f64 - least) / (most - least + 1.0)).clamp(0.0, 1.0),
+            ),
+            None => (USUAL / 2.0, 0.5),
+        };
+        return match comparison {
+            Comparison::Equal => equal,
+            Comparison::NotEqual => 1.0 - equal,
+            Comparison::Less | Comparison::LessOrEqual => below,
+            Comparison::Greater | Comparison::GreaterOrEqual => 1.0 - below,
+        };
+    }
+    match &condition.kind {
+        Kind::Call(Op::And, parts) => share_of_all(parts, span),
+        Kind::Call(Op::Or, parts) => parts
+            .iter()
+            .map(|part| share(part, span))
+            .sum::<f64>()
+            .min(1.0),
+        Kind::Call(Op::Not, parts) => 1.0 - share(&parts[0], span),
+        _ => USUAL,
+    }
+}
+
+/// The facts of a column in the table that it comes from.
+#[derive(Clone, Copy)]
+pub(super) struct Origin {
+    rows: f64,
+    distinct: f64,
+}
+
+pub(super) fn origin(plan: &Plan, id: Id) -> Option<Origin> {
+    match plan {
+        Plan::Scan(table, columns, _) => {
+            let (column, rows) = (
+                columns.iter().position(|column| column.id == id)?,
+                table_rows(table).max(1.0),
+            );
+            Some(Origin {
+                rows,
+                distinct: span(table, column)
+                    .map_or(rows, |(least, most)| rows.min(most - least + 1.0)),
+            })
+        }
+        Plan::Project(input, columns) | Plan::Aggregate(input, columns, _) => origin(
+            input,
+            columns.iter().find(|(var, _)| var.id == id)?.1.column()?,
+        ),
+        Plan::Filter(input, _)
+        | Plan::Window(input, ..)
+        | Plan::Sort(input, ..)
+        | Plan::Limit(input, ..)
+        | Plan::Apply(input, ..) => origin(input, id),
+        Plan::Join(join) => origin(&join.left, id).or_else(|| origin(&join.right, id)),
+        Plan::Union(..) => None,
+    }
+}
+
+/// The rows of an inner join. The keys of the table with fewer different ones are taken to be unique in it.
+pub(super) fn joined<'a>(
+    left: f64,
+    right: f64,
+    on: impl IntoIterator<Item = &'a Expr>,
+    origin: &dyn Fn(Id) -> Option<Origin>,
+) -> f64 {
+    let (mut keys, mut most_keys, mut others) = (1.0, 1.0f64, 1.0);
+    for condition in on {
+        let Some(sides) = condition.arguments_of(&Op::Compare(Comparison::Equal)) else {
+            others *= USUAL;
+            continue;
+        };
+        let unknown = Origin {
+            rows: left.min(right),
+            distinct: left.min(right),
+        };
+        let [one, other] =
+            [&sides[0], &sides[1]].map(|side| side.column().and_then(origin).unwrap_or(unknown));
+        keys *= one.distinct.min(other.distinct);
+        most_keys = most_keys.max(one.rows.min(other.rows));
+    }
+    (left * right * others / f64::min(keys, most_keys).max(1.0)).max(1.0)
+}

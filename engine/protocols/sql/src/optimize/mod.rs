@@ -1,0 +1,169 @@
+//! Moves conditions towards the tables, and orders joins.
+
+mod estimate;
+mod joins;
+
+use crate::{
+    Value,
+    expr::{Expr, Id, Op, Var},
+    plan::{Join, JoinKind, Plan},
+};
+use std::collections::BTreeSet;
+
+/// The most parts that a condition may have to be moved further. It grows with each column that is replaced in it.
+const MAX_MOVED_PARTS: usize = 2000;
+
+pub(crate) fn optimize(plan: Plan) -> Plan {
+    push(plan, Vec::new())
+}
+
+/// Returns a plan for the rows of `plan` for which all conditions hold.
+fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
+    match plan {
+        Plan::Scan(table, columns, own) => Plan::Scan(table, columns, [own, conditions].concat()),
+        Plan::Filter(input, own) => {
+            let (random, steady) = conjuncts(own).into_iter().partition(Expr::is_random);
+            push(*input, [steady, conditions].concat()).filter(random)
+        }
+        Plan::Project(input, columns) => {
+            let (below, above) = through(conditions, &columns, &BTreeSet::new());
+            push(*input, below).project(columns).filter(above)
+        }
+        Plan::Aggregate(input, keys, calls) if !keys.is_empty() => {
+            let (below, above) = through(
+                conditions,
+                &keys,
+                &calls.iter().map(|(var, _)| var.id).collect(),
+            );
+            Plan::Aggregate(Box::new(push(*input, below)), keys, calls).filter(above)
+        }
+        Plan::Sort(input, keys, None) => Plan::Sort(Box::new(push(*input, conditions)), keys, None),
+        Plan::Apply(input, var, subquery) => {
+            let (above, below) = conditions
+                .into_iter()
+                .partition(|condition| condition.uses(&[var.id].into()));
+            Plan::Apply(Box::new(push(*input, below)), var, subquery).filter(above)
+        }
+        Plan::Union(inputs, columns) => {
+            let input = |input: Plan| {
+                let own: Vec<(Var, Expr)> = columns
+                    .iter()
+                    .copied()
+                    .zip(input.outputs().into_iter().map(Expr::from))
+                    .collect();
+                let mut conditions = conditions.clone();
+                conditions
+                    .iter_mut()
+                    .for_each(|condition| condition.substitute(&own));
+                push(input, conditions)
+            };
+            Plan::Union(inputs.into_iter().map(input).collect(), columns)
+        }
+        Plan::Join(join) if join.kind == JoinKind::Inner => {
+            joins::order(Plan::Join(join), conditions)
+        }
+        Plan::Join(join) => outer_join(*join, conditions),
+        mut other => {
+            for input in other.parts().0 {
+                *input = optimize(std::mem::replace(
+                    input,
+                    Plan::Union(Vec::new(), Vec::new()),
+                ));
+            }
+            other.filter(conditions)
+        }
+    }
+}
+
+/// Sorts conditions into those that can be tested before these columns are computed, and the others.
+fn through(
+    conditions: Vec<Expr>,
+    columns: &[(Var, Expr)],
+    later: &BTreeSet<Id>,
+) -> (Vec<Expr>, Vec<Expr>) {
+    let (mut below, mut above) = (Vec::new(), Vec::new());
+    for condition in conditions {
+        let (mut moved, mut parts) = (condition.clone(), 0);
+        moved.substitute(columns);
+        let is_large = moved.any(&mut |_| {
+            parts += 1;
+            parts > MAX_MOVED_PARTS
+        });
+        match is_large || moved.is_random() || condition.uses(later) {
+            true => above.push(condition),
+            false => below.push(moved),
+        }
+    }
+    (below, above)
+}
+
+/// Cuts conditions at `AND`, also where all branches of an `OR` have the same part.
+fn conjuncts(conditions: Vec<Expr>) -> Vec<Expr> {
+    let split = |condition: Expr, op| {
+        let mut parts = Vec::new();
+        condition.split(&op, &mut parts);
+        parts
+    };
+    let mut all = Vec::new();
+    for condition in conditions
+        .into_iter()
+        .flat_map(|condition| split(condition, Op::And))
+    {
+        let mut branches: Vec<Vec<Expr>> = split(condition, Op::Or)
+            .into_iter()
+            .map(|branch| split(branch, Op::And))
+            .collect();
+        let is_shared = |part: &&Expr| branches.iter().all(|branch| branch.contains(part));
+        let shared: Vec<Expr> = branches[0].iter().filter(is_shared).cloned().collect();
+        branches
+            .iter_mut()
+            .for_each(|branch| branch.retain(|part| !shared.contains(part)));
+        all.extend(shared);
+        if !branches.iter().any(Vec::is_empty) {
+            all.push(Expr::joined(
+                Op::Or,
+                branches
+                    .into_iter()
+                    .map(|branch| Expr::joined(Op::And, branch))
+                    .collect(),
+            ));
+        }
+    }
+    all.retain(|condition| condition.value() != Some(&Value::Bool(true)));
+    all
+}
+
+/// A join that keeps left rows without a partner, or that only tests for partners.
+fn outer_join(join: Join, conditions: Vec<Expr>) -> Plan {
+    let Join {
+        kind,
+        left,
+        right,
+        on,
+    } = join;
+    if kind == JoinKind::Full {
+        return optimize(left)
+            .join(kind, optimize(right), conjuncts(on))
+            .filter(conditions);
+    }
+    let (of_left, of_right) = (left.ids(), right.ids());
+    let (early, late) = conditions
+        .into_iter()
+        .partition(|condition| condition.columns().is_subset(&of_left));
+    let (on_right, on) = conjuncts(on)
+        .into_iter()
+        .partition(|condition| condition.columns().is_subset(&of_right) && !condition.is_random());
+    let (left, right) = (push(left, early), push(right, on_right));
+    let swapped = match kind {
+        _ if estimate::rows(&left) * 2.0 >= estimate::rows(&right) => None,
+        JoinKind::Left => Some(JoinKind::Right),
+        JoinKind::Semi => Some(JoinKind::RightSemi),
+        JoinKind::Anti => Some(JoinKind::RightAnti),
+        _ => None,
+    };
+    match swapped {
+        Some(kind) => right.join(kind, left, on),
+        None => left.join(kind, right, on),
+    }
+    .filter(late)
+}

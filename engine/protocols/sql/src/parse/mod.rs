@@ -1,0 +1,532 @@
+//! Reads statements. The crate `sqlparser` reads queries and expressions. The statements around them are read here, so that no clause
+//! is accepted and then ignored.
+
+mod definition;
+mod dialect;
+mod session;
+mod types;
+
+use crate::{
+    Error, ErrorKind, Name, Result, Statement, Type,
+    statement::{Change, CopyOptions, Select, Target},
+};
+pub use dialect::Dialect;
+use sqlparser::{
+    ast::{self, Ident},
+    keywords::Keyword,
+    parser::{Parser, ParserError},
+    tokenizer::{Token, TokenWithSpan, Tokenizer},
+};
+pub(crate) use types::type_of;
+
+/// The longest text of statements.
+const MAX_BYTES: usize = 16 << 20;
+/// The most levels of parentheses and subqueries.
+const MAX_NESTING: usize = 48;
+/// The most operators in a row, such as `a OR b OR ...`, each of which makes the tree one level deeper.
+const MAX_CHAIN: usize = 4000;
+
+impl From<ParserError> for Error {
+    fn from(error: ParserError) -> Error {
+        match error {
+            ParserError::TokenizerError(message) | ParserError::ParserError(message) => {
+                let (what, place) = message.rsplit_once(" at Line: ").unwrap_or((&message, ""));
+                let place = place
+                    .split_once(", Column: ")
+                    .map_or(String::new(), |(line, column)| {
+                        format!(" at line {line}, column {column}")
+                    });
+                let what = what
+                    .replace("Expected:", "expected")
+                    .replace("found: EOF", "found the end")
+                    .replace("found:", "found");
+                ErrorKind::Syntax.because(format!(
+                    "syntax error{place}: {}",
+                    what.chars().take(200).collect::<String>()
+                ))
+            }
+            ParserError::RecursionLimitExceeded => too_deep(),
+        }
+    }
+}
+
+fn too_deep() -> Error {
+    ErrorKind::Limit.because(format!(
+        "the statement is nested more than {MAX_NESTING} levels deep"
+    ))
+}
+
+/// Reads statements with semicolons between them. Each comes with the name in its `FORMAT` clause, if it has one.
+pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<String>)>> {
+    let (mut reader, mut statements) = (Reader::new(text, &dialect)?, Vec::new());
+    loop {
+        while reader.parser.consume_token(&Token::SemiColon) {}
+        if reader.is_at_end() {
+            return Ok(statements);
+        }
+        let statement = reader.statement()?;
+        reader.settings()?;
+        let format = if reader.takes("FORMAT") {
+            Some(reader.word()?)
+        } else {
+            None
+        };
+        reader.settings()?;
+        if !reader.is_at_end() {
+            return Err(reader.unexpected("the end of the statement"));
+        }
+        statements.push((statement, format));
+    }
+}
+
+/// Reads the name of a table as a statement would have it.
+pub fn parse_name(text: &str) -> Result<Name> {
+    Reader::whole(text, Reader::name)
+}
+
+/// Reads the name of a type.
+pub fn parse_type(text: &str) -> Result<Type> {
+    Reader::whole(text, |reader| {
+        Ok(type_of(&reader.parser.parse_data_type()?)?.0)
+    })
+}
+
+pub(crate) fn parse_expression(text: &str) -> Result<ast::Expr> {
+    Reader::whole(text, |reader| Ok(reader.parser.parse_expr()?))
+}
+
+/// Writes a name so that a statement reads it as it is.
+pub fn quote(name: &str) -> String {
+    const RESERVED: &str = "all and as by case default end false from group having in is join limit not null on or order select table true union user when where with";
+    let is_plain = name.starts_with(|first: char| first.is_lowercase() || first == '_')
+        && name
+            .chars()
+            .all(|letter| letter.is_lowercase() || letter.is_ascii_digit() || letter == '_');
+    match is_plain && !RESERVED.split(' ').any(|word| word == name) {
+        true => name.to_owned(),
+        false => format!("\"{}\"", name.replace('"', "\"\"")),
+    }
+}
+
+impl Dialect {
+    /// The name that an identifier stands for.
+    pub(crate) fn fold(self, identifier: &Ident) -> String {
+        match (self, identifier.quote_style) {
+            (Dialect::Postgres, None) => identifier.value.to_lowercase(),
+            _ => identifier.value.clone(),
+        }
+    }
+
+    pub(crate) fn table_name(self, name: &ast::ObjectName) -> Result<Name> {
+        let parts: Vec<String> = name
+            .0
+            .iter()
+            .filter_map(|part| part.as_ident())
+            .map(|part| self.fold(part))
+            .collect();
+        match &parts[..] {
+            [table] => Ok(Name::new("", table)),
+            [schema, table] | [_, schema, table] => Ok(Name::new(schema, table)),
+            _ => Err(ErrorKind::Syntax.because(format!("{name} is not the name of a table"))),
+        }
+    }
+}
+
+/// Refuses a text whose tree would be so deep that walking it could exhaust the stack.
+fn check_depth(tokens: &[TokenWithSpan]) -> Result<()> {
+    // For each open parenthesis: the tokens since the last comma, and the queries that are chained.
+    let mut levels = vec![(0, 0)];
+    for token in tokens {
+        let level = levels.last_mut().expect("the first one stays");
+        match &token.token {
+            Token::LParen | Token::LBracket => levels.push((0, 0)),
+            Token::RParen | Token::RBracket => levels.truncate((levels.len() - 1).max(1)),
+            Token::Comma => level.0 = 0,
+            Token::SemiColon => *level = (0, 0),
+            Token::Word(word)
+                if matches!(
+                    word.keyword,
+                    Keyword::UNION | Keyword::EXCEPT | Keyword::INTERSECT | Keyword::MINUS
+                ) =>
+            {
+                *level = (0, level.1 + 4)
+            }
+            Token::Word(word) if word.keyword == Keyword::NoKeyword => {}
+            Token::Whitespace(_) | Token::Number(..) | Token::SingleQuotedString(_) => {}
+            _ => level.0 += 1,
+        }
+        if levels.len() > MAX_NESTING {
+            return Err(too_deep());
+        }
+        if levels
+            .iter()
+            .map(|(operators, queries)| operators + queries)
+            .sum::<usize>()
+            > MAX_CHAIN
+        {
+            return Err(ErrorKind::Limit.because(format!(
+                "the statement chains more than {MAX_CHAIN} operators; use IN for a long list"
+            )));
+        }
+    }
+    Ok(())
+}
+
+struct Reader<'a> {
+    parser: Parser<'a>,
+    dialect: Dialect,
+}
+
+impl<'a> Reader<'a> {
+    fn new(text: &str, dialect: &'a Dialect) -> Result<Reader<'a>> {
+        if text.len() > MAX_BYTES {
+            return Err(ErrorKind::Limit.because(format!(
+                "SQL may have at most {MAX_BYTES} bytes; send many rows with COPY or as a file"
+            )));
+        }
+        let mut tokens = Tokenizer::new(dialect, text.trim_start_matches('\u{feff}'))
+            .tokenize_with_location()
+            .map_err(ParserError::from)?;
+        check_depth(&tokens)?;
+        types::respell(&mut tokens);
+        Ok(Reader {
+            parser: Parser::new(dialect)
+                .with_recursion_limit(MAX_NESTING)
+                .with_tokens_with_locations(tokens),
+            dialect: *dialect,
+        })
+    }
+
+    fn whole<T>(text: &str, read: impl FnOnce(&mut Reader<'a>) -> Result<T>) -> Result<T> {
+        let mut reader = Reader::new(text, &Dialect::Postgres)?;
+        let read = read(&mut reader)?;
+        match reader.parser.peek_token_ref().token {
+            Token::EOF => Ok(read),
+            _ => Err(reader.unexpected("the end")),
+        }
+    }
+
+    fn is_at_end(&self) -> bool {
+        matches!(
+            self.parser.peek_token_ref().token,
+            Token::EOF | Token::SemiColon
+        )
+    }
+
+    fn unexpected(&self, expected: &str) -> Error {
+        let error = self
+            .parser
+            .expected_ref::<()>(expected, self.parser.peek_token_ref());
+        error.expect_err("it only makes errors").into()
+    }
+
+    /// True if these words come next.
+    fn sees(&self, words: &str) -> bool {
+        words.split(' ').enumerate().all(|(at, wanted)| matches!(&self.parser.peek_nth_token_ref(at).token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted)))
+    }
+
+    /// Takes these words if they come next.
+    fn takes(&mut self, words: &str) -> bool {
+        let is_there = self.sees(words);
+        words
+            .split(' ')
+            .filter(|_| is_there)
+            .for_each(|_| self.parser.advance_token());
+        is_there
+    }
+
+    fn expect(&mut self, words: &str) -> Result<()> {
+        if self.takes(words) {
+            Ok(())
+        } else {
+            Err(self.unexpected(words))
+        }
+    }
+
+    /// Refuses a clause that begins with one of these.
+    fn refuse(&self, clauses: &[&str]) -> Result<()> {
+        clauses
+            .iter()
+            .find(|words| self.sees(words))
+            .map_or(Ok(()), |words| Err(Error::unsupported(words)))
+    }
+
+    fn word(&mut self) -> Result<String> {
+        Ok(self.dialect.fold(&self.parser.parse_identifier()?))
+    }
+
+    fn name(&mut self) -> Result<Name> {
+        self.dialect
+            .table_name(&self.parser.parse_object_name(false)?)
+    }
+
+    /// Reads a word, a number or a quoted text.
+    fn setting(&mut self) -> Result<String> {
+        let sign = if self.parser.consume_token(&Token::Minus) {
+            "-"
+        } else {
+            ""
+        };
+        let text = match &self.parser.peek_token_ref().token {
+            Token::Word(word) => word.value.clone(),
+            Token::Number(text, _)
+            | Token::SingleQuotedString(text)
+            | Token::EscapedStringLiteral(text) => text.clone(),
+            _ => return Err(self.unexpected("a value")),
+        };
+        self.parser.advance_token();
+        Ok(format!("{sign}{text}"))
+    }
+
+    fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        let mut items = vec![read(self)?];
+        while self.parser.consume_token(&Token::Comma) {
+            items.push(read(self)?);
+        }
+        Ok(items)
+    }
+
+    fn enclosed<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.parser.expect_token(&Token::LParen)?;
+        let read = read(self)?;
+        self.parser.expect_token(&Token::RParen)?;
+        Ok(read)
+    }
+
+    fn sees_parenthesis(&self) -> bool {
+        self.parser.peek_token_ref().token == Token::LParen
+    }
+
+    /// Skips the settings by which ClickHouse tunes a statement.
+    fn settings(&mut self) -> Result<()> {
+        if self.takes("SETTINGS") {
+            self.list(|reader| {
+                reader.word()?;
+                reader.parser.expect_token(&Token::Eq)?;
+                reader.setting()
+            })?;
+        }
+        Ok(())
+    }
+
+    fn select(&mut self) -> Result<Select> {
+        let (first, query) = (self.parser.index(), self.parser.parse_query()?);
+        let is_select = |at| matches!(&self.parser.token_at(at).token, Token::Word(word) if word.keyword == Keyword::SELECT);
+        Ok(Select {
+            query,
+            has_select: (first..self.parser.index()).any(is_select),
+        })
+    }
+
+    fn statement(&mut self) -> Result<Statement> {
+        if ["SELECT", "WITH", "VALUES"]
+            .iter()
+            .any(|word| self.sees(word))
+            || self.sees_parenthesis()
+        {
+            return self.select().map(Statement::Query);
+        }
+        let Token::Word(first) = self.parser.peek_token().token else {
+            return Err(self.unexpected("a statement, such as SELECT"));
+        };
+        self.parser.advance_token();
+        let first = first.value.to_uppercase();
+        Ok(match first.as_str() {
+            "TABLE" => Statement::Query(everything(&Target {
+                table: self.name()?,
+                columns: Vec::new(),
+            })?),
+            "EXPLAIN" if self.takes("ANALYZE") => Statement::Analyze(self.select()?),
+            "EXPLAIN" => Statement::Explain(self.select()?),
+            "INSERT" => self.insert()?,
+            "COPY" => self.copy()?,
+            "UPDATE" => {
+                let change = self.changed()?;
+                self.expect("SET")?;
+                self.update(change)?
+            }
+            "DELETE" => {
+                self.expect("FROM")?;
+                let change = self.changed()?;
+                self.condition(change)?
+            }
+            "TRUNCATE" => {
+                self.takes("TABLE");
+                Statement::Truncate(self.list(|reader| reader.name().map(whole))?)
+            }
+            "CREATE" => self.create()?,
+            "ALTER" => self.alter()?,
+            "RENAME" => self.rename()?,
+            "DROP" => self.drop()?,
+            _ => self.about_the_session(&first)?,
+        })
+    }
+
+    fn target(&mut self) -> Result<Target> {
+        let table = self.name()?;
+        let opens_query = matches!(&self.parser.peek_nth_token_ref(1).token, Token::Word(word) if matches!(word.keyword, Keyword::SELECT | Keyword::WITH));
+        let columns = if self.sees_parenthesis() && !opens_query {
+            self.enclosed(|reader| reader.list(Reader::word))?
+        } else {
+            Vec::new()
+        };
+        Ok(Target { table, columns })
+    }
+
+    fn insert(&mut self) -> Result<Statement> {
+        self.expect("INTO")?;
+        self.takes("TABLE");
+        let target = self.target()?;
+        self.settings()?;
+        if self.takes("FORMAT") && !self.sees("VALUES") {
+            return Ok(Statement::CopyIn(
+                target,
+                CopyOptions {
+                    format: self.word()?.to_lowercase(),
+                    ..CopyOptions::default()
+                },
+            ));
+        }
+        self.refuse(&["DEFAULT VALUES"])?;
+        let rows = self.select()?;
+        self.refuse(&["ON CONFLICT", "ON DUPLICATE KEY", "RETURNING"])?;
+        Ok(Statement::Insert(target, rows))
+    }
+
+    fn copy(&mut self) -> Result<Statement> {
+        let query = match self.sees_parenthesis() {
+            true => self.enclosed(Reader::select)?,
+            false => match self.target()? {
+                target if self.takes("FROM STDIN") => {
+                    return Ok(Statement::CopyIn(target, self.copy_options()?));
+                }
+                target => everything(&target)?,
+            },
+        };
+        match self.takes("TO STDOUT") {
+            true => Ok(Statement::CopyOut(query, self.copy_options()?)),
+            false => Err(ErrorKind::Unsupported.because("COPY works only FROM STDIN and TO STDOUT; use \\copy in psql, or engine columns import")),
+        }
+    }
+
+    /// Reads options in parentheses, or in the older form without them.
+    fn copy_options(&mut self) -> Result<CopyOptions> {
+        self.takes("WITH");
+        let (mut options, is_enclosed) = (
+            CopyOptions {
+                format: "text".into(),
+                ..CopyOptions::default()
+            },
+            self.parser.consume_token(&Token::LParen),
+        );
+        while !self.is_at_end() && !self.parser.consume_token(&Token::RParen) {
+            let option = self.word()?.to_lowercase();
+            self.takes("AS");
+            let is_bare = matches!(
+                self.parser.peek_token_ref().token,
+                Token::Comma | Token::RParen
+            ) || !is_enclosed && matches!(&*option, "csv" | "binary" | "header");
+            match (
+                option.as_str(),
+                if is_bare {
+                    "true".into()
+                } else {
+                    self.setting()?
+                },
+            ) {
+                ("csv" | "binary", _) => options.format = option,
+                ("format", format) => options.format = format.to_lowercase(),
+                ("delimiter", delimiter) if delimiter.len() == 1 => {
+                    options.delimiter = delimiter.bytes().next()
+                }
+                ("null", null) => options.null = Some(null),
+                ("header", header) => options.header = Type::Bool.read(&header)? == true.into(),
+                ("quote" | "escape", quote) if quote == "\"" => {}
+                ("encoding", encoding)
+                    if encoding.replace('-', "").eq_ignore_ascii_case("utf8") => {}
+                ("freeze", _) => {}
+                (_, value) => {
+                    return Err(Error::unsupported(format!(
+                        "the option {option} '{value}' of COPY"
+                    )));
+                }
+            }
+            let _ = self.parser.consume_token(&Token::Comma);
+        }
+        Ok(options)
+    }
+
+    fn changed(&mut self) -> Result<Change> {
+        let table = self.name()?;
+        let has_alias = self.takes("AS")
+            || !self.is_at_end()
+                && !["SET", "WHERE", "USING", "RETURNING"]
+                    .iter()
+                    .any(|word| self.sees(word));
+        Ok(Change {
+            alias: has_alias.then(|| self.word()).transpose()?,
+            ..whole(table)
+        })
+    }
+
+    fn update(&mut self, change: Change) -> Result<Statement> {
+        let assignments = self.list(|reader| {
+            let column = reader.word()?;
+            reader.parser.expect_token(&Token::Eq)?;
+            Ok((column, reader.parser.parse_expr()?))
+        })?;
+        self.condition(Change {
+            assignments,
+            ..change
+        })
+    }
+
+    fn condition(&mut self, change: Change) -> Result<Statement> {
+        if self.sees("FROM") || self.sees("USING") {
+            return Err(ErrorKind::Unsupported.because(
+                "UPDATE ... FROM and DELETE ... USING are not supported; use a subquery",
+            ));
+        }
+        let condition = self
+            .takes("WHERE")
+            .then(|| self.parser.parse_expr())
+            .transpose()?
+            .map(Box::new);
+        self.refuse(&["RETURNING"])?;
+        Ok(Statement::Change(Change {
+            condition,
+            ..change
+        }))
+    }
+}
+
+/// Deletes all rows.
+fn whole(table: Name) -> Change {
+    Change {
+        table,
+        alias: None,
+        assignments: Vec::new(),
+        condition: None,
+    }
+}
+
+fn everything(Target { table, columns }: &Target) -> Result<Select> {
+    let columns = if columns.is_empty() {
+        "*".into()
+    } else {
+        columns
+            .iter()
+            .map(|column| quote(column))
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
+    let schema = if table.schema.is_empty() {
+        String::new()
+    } else {
+        quote(&table.schema) + "."
+    };
+    Reader::whole(
+        &format!("SELECT {columns} FROM {schema}{}", quote(&table.table)),
+        Reader::select,
+    )
+}

@@ -1,0 +1,311 @@
+//! The steps of a query.
+
+use crate::{
+    Table,
+    expr::{Expr, Id, Var},
+};
+use std::{collections::BTreeSet, sync::Arc};
+
+#[derive(Clone, Debug)]
+pub(crate) enum Plan {
+    /// Reads the rows for which all conditions hold. There is a column for each of the table's.
+    Scan(Arc<Table>, Vec<Var>, Vec<Expr>),
+    Filter(Box<Plan>, Vec<Expr>),
+    Project(Box<Plan>, Vec<(Var, Expr)>),
+    Join(Box<Join>),
+    /// Has keys and aggregates. Without keys, it puts out exactly one row.
+    Aggregate(Box<Plan>, Vec<(Var, Expr)>, Vec<(Var, Aggregate)>),
+    /// Adds a column.
+    Window(Box<Plan>, Var, Box<Window>),
+    /// Needs to put out only so many rows.
+    Sort(Box<Plan>, Vec<SortKey>, Option<usize>),
+    /// Skips so many rows, and puts out at most so many.
+    Limit(Box<Plan>, usize, usize),
+    /// Each input has one column for each of these.
+    Union(Vec<Plan>, Vec<Var>),
+    /// Adds a column: the only value of a subquery, which runs once for each set of values that it uses from the input.
+    Apply(Box<Plan>, Var, Box<Plan>),
+}
+
+/// The right side is held in memory, and the left one passes by.
+#[derive(Clone, Debug)]
+pub(crate) struct Join {
+    pub kind: JoinKind,
+    pub left: Plan,
+    pub right: Plan,
+    pub on: Vec<Expr>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+    /// As `Left`, but a second partner is an error.
+    Single,
+    /// The left rows that have a partner.
+    Semi,
+    /// The left rows that have none.
+    Anti,
+    RightSemi,
+    RightAnti,
+    /// The left rows, with a column that says whether they have a partner.
+    Mark(Var),
+}
+
+impl JoinKind {
+    pub fn shows_left(self) -> bool {
+        !matches!(self, JoinKind::RightSemi | JoinKind::RightAnti)
+    }
+
+    pub fn shows_right(self) -> bool {
+        !matches!(self, JoinKind::Semi | JoinKind::Anti | JoinKind::Mark(_))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SortKey {
+    pub expr: Expr,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+impl SortKey {
+    pub fn ascending(expr: Expr) -> SortKey {
+        SortKey {
+            expr,
+            descending: false,
+            nulls_first: false,
+        }
+    }
+}
+
+/// Leaves out the rows in which its argument is null.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Aggregate {
+    pub fold: Fold,
+    pub argument: Expr,
+    pub distinct: bool,
+    /// The order in which an ordered fold sees its rows.
+    pub order: Vec<SortKey>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Fold {
+    Count,
+    Sum,
+    Min,
+    Max,
+    /// Divides by the number of rows less this.
+    Variance(u8),
+    /// The value of the last key in the first row. This and those below are ordered.
+    First,
+    /// Joins texts with this between them.
+    Joined(Vec<u8>),
+    /// The value below which this share of the rows lies, between two rows if need be.
+    Percentile(f64),
+    DiscretePercentile(f64),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Window {
+    pub function: WindowFunction,
+    pub arguments: Vec<Expr>,
+    pub partition: Vec<Expr>,
+    pub order: Vec<SortKey>,
+    pub frame: [Edge; 2],
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum WindowFunction {
+    RowNumber,
+    Rank,
+    DenseRank,
+    PercentRank,
+    CumeDist,
+    Ntile(usize),
+    /// The first argument so many rows further on, or else the second.
+    Shifted(i64),
+    /// The row of the frame at this place, from 0. Negative places count from its end.
+    Nth(i64),
+    /// `Count`, `Sum`, `Min` or `Max`.
+    Fold(Fold),
+}
+
+/// The first or the last row of a frame.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Edge {
+    /// So many rows after the current one, within the partition.
+    Rows(i64),
+    /// As far as rows are equal to the current one in their order.
+    Peers,
+    /// As far as the key of the order is before or at the argument at this place.
+    Reach(usize),
+}
+
+impl Plan {
+    /// One row without columns.
+    pub fn unit() -> Plan {
+        Plan::Scan(
+            Arc::new(Table::of("one row", Vec::new(), &[Vec::new()])),
+            Vec::new(),
+            Vec::new(),
+        )
+    }
+
+    pub fn filter(self, conditions: Vec<Expr>) -> Plan {
+        if conditions.is_empty() {
+            self
+        } else {
+            Plan::Filter(Box::new(self), conditions)
+        }
+    }
+
+    pub fn project(self, columns: Vec<(Var, Expr)>) -> Plan {
+        Plan::Project(Box::new(self), columns)
+    }
+
+    pub fn join(self, kind: JoinKind, right: Plan, on: Vec<Expr>) -> Plan {
+        Plan::Join(Box::new(Join {
+            kind,
+            left: self,
+            right,
+            on,
+        }))
+    }
+
+    pub fn outputs(&self) -> Vec<Var> {
+        match self {
+            Plan::Scan(_, columns, _) | Plan::Union(_, columns) => columns.clone(),
+            Plan::Filter(input, _) | Plan::Sort(input, ..) | Plan::Limit(input, ..) => {
+                input.outputs()
+            }
+            Plan::Project(_, columns) => columns.iter().map(|(var, _)| *var).collect(),
+            Plan::Aggregate(_, keys, calls) => keys
+                .iter()
+                .map(|(var, _)| *var)
+                .chain(calls.iter().map(|(var, _)| *var))
+                .collect(),
+            Plan::Window(input, var, _) | Plan::Apply(input, var, _) => {
+                [input.outputs(), vec![*var]].concat()
+            }
+            Plan::Join(join) => {
+                let mut outputs = if join.kind.shows_left() {
+                    join.left.outputs()
+                } else {
+                    Vec::new()
+                };
+                match join.kind {
+                    JoinKind::Mark(mark) => outputs.push(mark),
+                    kind if kind.shows_right() => outputs.extend(join.right.outputs()),
+                    _ => {}
+                }
+                outputs
+            }
+        }
+    }
+
+    pub fn ids(&self) -> BTreeSet<Id> {
+        self.outputs().iter().map(|var| var.id).collect()
+    }
+
+    /// The steps that it reads from, and its own expressions.
+    pub fn parts(&mut self) -> (Vec<&mut Plan>, Vec<&mut Expr>) {
+        fn keys(keys: &mut [SortKey]) -> impl Iterator<Item = &mut Expr> {
+            keys.iter_mut().map(|key| &mut key.expr)
+        }
+        match self {
+            Plan::Scan(_, _, conditions) => (vec![], conditions.iter_mut().collect()),
+            Plan::Filter(input, conditions) => (vec![input], conditions.iter_mut().collect()),
+            Plan::Project(input, columns) => (
+                vec![input],
+                columns.iter_mut().map(|(_, expr)| expr).collect(),
+            ),
+            Plan::Join(join) => (
+                vec![&mut join.left, &mut join.right],
+                join.on.iter_mut().collect(),
+            ),
+            Plan::Aggregate(input, groups, calls) => {
+                let arguments = calls
+                    .iter_mut()
+                    .flat_map(|(_, call)| keys(&mut call.order).chain([&mut call.argument]));
+                (
+                    vec![input],
+                    groups
+                        .iter_mut()
+                        .map(|(_, expr)| expr)
+                        .chain(arguments)
+                        .collect(),
+                )
+            }
+            Plan::Window(input, _, window) => (vec![input], window.exprs().collect()),
+            Plan::Sort(input, order, _) => (vec![input], keys(order).collect()),
+            Plan::Limit(input, ..) => (vec![input], vec![]),
+            Plan::Union(inputs, _) => (inputs.iter_mut().collect(), vec![]),
+            Plan::Apply(input, _, subquery) => (vec![input, subquery], vec![]),
+        }
+    }
+
+    /// Visits the expressions of all steps.
+    pub fn each_expr(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
+        let (inputs, exprs) = self.parts();
+        exprs.into_iter().for_each(&mut *visit);
+        inputs.into_iter().for_each(|input| input.each_expr(visit));
+    }
+
+    /// The columns that a subquery takes from the queries around it.
+    pub fn outer_columns(&mut self) -> BTreeSet<Id> {
+        let mut own = if matches!(self, Plan::Scan(..)) {
+            self.ids()
+        } else {
+            BTreeSet::new()
+        };
+        let (mut used, (inputs, exprs)) = (BTreeSet::new(), self.parts());
+        exprs
+            .into_iter()
+            .for_each(|expr| expr.add_columns(&mut used));
+        for input in inputs {
+            used.extend(input.outer_columns());
+            own.extend(input.ids());
+        }
+        &used - &own
+    }
+
+    /// Writes the steps for people, each indented under the one that reads it.
+    pub fn explain(&mut self, depth: usize, name: &dyn Fn(Id) -> String, lines: &mut Vec<String>) {
+        let title = match &*self {
+            Plan::Scan(table, ..) => format!("Scan {}", table.name),
+            Plan::Filter(..) => "Filter".into(),
+            Plan::Project(..) => "Project".into(),
+            Plan::Join(join) if matches!(join.kind, JoinKind::Mark(_)) => "Mark join".into(),
+            Plan::Join(join) => format!("{:?} join", join.kind),
+            Plan::Aggregate(_, keys, _) => format!("Aggregate by {} keys", keys.len()),
+            Plan::Window(..) => "Window".into(),
+            Plan::Sort(..) => "Sort".into(),
+            Plan::Limit(..) => "Limit".into(),
+            Plan::Union(..) => "Union".into(),
+            Plan::Apply(..) => "Run the subquery for each distinct set of outer values".into(),
+        };
+        let (inputs, exprs) = self.parts();
+        let shown: Vec<String> = exprs.iter().map(|expr| expr.show(name)).collect();
+        lines.push(format!(
+            "{}{title}{}{}",
+            "  ".repeat(depth),
+            if shown.is_empty() { "" } else { ": " },
+            shown.join(", ")
+        ));
+        inputs
+            .into_iter()
+            .for_each(|input| input.explain(depth + 1, name, lines));
+    }
+}
+
+impl Window {
+    pub fn exprs(&mut self) -> impl Iterator<Item = &mut Expr> {
+        self.arguments
+            .iter_mut()
+            .chain(&mut self.partition)
+            .chain(self.order.iter_mut().map(|key| &mut key.expr))
+    }
+}

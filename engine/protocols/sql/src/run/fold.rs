@@ -1,0 +1,320 @@
+//! The state of one aggregate, for all groups.
+
+use super::{keys::Keys, memory::check_rows, sort::Order};
+use crate::{
+    Array, Batch, Builder, Result, Type, Value,
+    plan::{Aggregate, Fold},
+};
+use std::{cmp::Ordering, ops::Range};
+
+pub(super) struct Folder {
+    call: Aggregate,
+    ty: Type,
+    /// For `DISTINCT`: the pairs of group and value that were seen.
+    seen: Keys,
+    /// The number of rows that each group has left out. It ends after the last group that has any.
+    left_out: Vec<u64>,
+    state: State,
+    /// The memory of texts and rows in the state.
+    bytes: usize,
+}
+
+enum State {
+    Count,
+    Sum(Vec<i128>),
+    FloatSum(Vec<Precise>),
+    /// The sums of values and of their squares.
+    Moments(Vec<[Precise; 2]>),
+    Values(Vec<Value>),
+    /// The group, the argument and the keys of each row.
+    Rows(Vec<Batch>),
+}
+
+/// A sum with its rounding error. With these 106 bits, the order of rows hardly ever reaches the 53 bits of the result.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Precise(f64, f64);
+
+impl Precise {
+    pub fn of(number: f64) -> Precise {
+        Precise(number, 0.0)
+    }
+
+    pub fn plus(self, other: Precise) -> Precise {
+        let sum = self.0 + other.0;
+        let taken = sum - self.0;
+        Precise(
+            sum,
+            self.1 + other.1 + ((self.0 - (sum - taken)) + (other.0 - taken)),
+        )
+    }
+
+    fn times(self, other: Precise) -> Precise {
+        let product = self.0 * other.0;
+        Precise(
+            product,
+            self.0.mul_add(other.0, -product) + self.0 * other.1 + self.1 * other.0,
+        )
+    }
+
+    pub fn value(self) -> f64 {
+        if self.0.is_finite() {
+            self.0 + self.1
+        } else {
+            self.0
+        }
+    }
+}
+
+impl Folder {
+    pub fn new(ty: Type, call: Aggregate) -> Folder {
+        let state = match call.fold {
+            Fold::Count => State::Count,
+            Fold::Sum if ty.is_float() => State::FloatSum(Vec::new()),
+            Fold::Sum => State::Sum(Vec::new()),
+            Fold::Variance(_) => State::Moments(Vec::new()),
+            Fold::Min | Fold::Max => State::Values(Vec::new()),
+            _ => State::Rows(Vec::new()),
+        };
+        Folder {
+            call,
+            ty,
+            seen: Keys::default(),
+            left_out: Vec::new(),
+            state,
+            bytes: 0,
+        }
+    }
+
+    pub fn size(&self) -> usize {
+        self.bytes
+            + self.seen.size()
+            + self.left_out.len() * 8
+            + match &self.state {
+                State::Count | State::Rows(_) => 0,
+                State::Sum(sums) => size_of_val(&sums[..]),
+                State::FloatSum(sums) => size_of_val(&sums[..]),
+                State::Moments(sums) => size_of_val(&sums[..]),
+                State::Values(values) => size_of_val(&values[..]),
+            }
+    }
+
+    /// Adds rows, each to its group. There are `count` groups so far.
+    pub fn add(&mut self, batch: &Batch, groups: &[u32], count: usize) -> Result<()> {
+        let mut values = match self.call.fold {
+            Fold::Count
+                if self
+                    .call
+                    .argument
+                    .value()
+                    .is_some_and(|value| !value.is_null())
+                    && !self.call.distinct =>
+            {
+                return Ok(());
+            }
+            Fold::Sum if !self.call.distinct => self.call.argument.eval_narrow(batch)?,
+            _ => self.call.argument.eval(batch)?,
+        };
+        let numbered = || Array::ints(groups.iter().map(|group| i64::from(*group)).collect());
+        if self.call.distinct {
+            let mut is_new = vec![false; batch.rows];
+            self.seen
+                .insert(&[numbered(), values.clone()], batch.rows)
+                .1
+                .into_iter()
+                .for_each(|row| is_new[row as usize] = !values.is_null(row as usize));
+            values = values.with_validity(Some(crate::bits(&is_new, |is_new| *is_new)));
+            check_rows(self.seen.count())?;
+        }
+        let valid = values.validity().cloned();
+        if let State::Rows(rows) = &mut self.state {
+            let keys = self.call.order.iter().map(|key| key.expr.eval(batch));
+            let all = Batch {
+                rows: batch.rows,
+                columns: [Ok(numbered()), Ok(values)]
+                    .into_iter()
+                    .chain(keys)
+                    .collect::<Result<_>>()?,
+            };
+            let kept = valid
+                .map_or(all.clone(), |valid| all.filter(&valid))
+                .compact();
+            self.bytes += kept.size() + kept.rows * Order::BYTES_PER_ROW;
+            rows.push(kept);
+            return Ok(());
+        }
+        let Some(valid) = valid else {
+            return self.fold(&values, groups, count);
+        };
+        self.left_out.resize(count, 0);
+        (!&valid)
+            .true_idx_iter()
+            .for_each(|row| self.left_out[groups[row] as usize] += 1);
+        self.fold(
+            &values.filter(&valid),
+            &valid
+                .true_idx_iter()
+                .map(|row| groups[row])
+                .collect::<Vec<_>>(),
+            count,
+        )
+    }
+
+    fn grow(&mut self, count: usize) {
+        match &mut self.state {
+            State::Count | State::Rows(_) => {}
+            State::Sum(sums) => sums.resize(count, 0),
+            State::FloatSum(sums) => sums.resize(count, Precise::default()),
+            State::Moments(sums) => sums.resize(count, Default::default()),
+            State::Values(values) => values.resize(count, Value::Null),
+        }
+    }
+
+    /// Adds values, none of which is null.
+    fn fold(&mut self, values: &Array, groups: &[u32], count: usize) -> Result<()> {
+        self.grow(count);
+        let groups = groups.iter().map(|group| *group as usize);
+        match (&mut self.state, values) {
+            (State::Count, _) => {}
+            (State::Sum(sums), Array::Int(values)) if count == 1 => {
+                sums[0] = sums[0].wrapping_add(
+                    values
+                        .values()
+                        .iter()
+                        .fold(0i128, |sum, value| sum.wrapping_add((*value).into())),
+                )
+            }
+            (State::Sum(sums), Array::Int(values)) => groups
+                .zip(values.values().iter())
+                .for_each(|(group, value)| sums[group] = sums[group].wrapping_add((*value).into())),
+            (State::Sum(sums), Array::Wide(values)) => {
+                for (group, value) in groups.zip(values.values().iter()) {
+                    // Some range is left, so that narrow values cannot make it wrap around.
+                    let sum = sums[group]
+                        .checked_add(*value)
+                        .filter(|sum| sum.unsigned_abs() < i128::MAX as u128 - (1 << 120));
+                    sums[group] = sum.ok_or_else(|| self.ty.out_of_range("a sum"))?;
+                }
+            }
+            (State::FloatSum(sums), Array::Float(values)) => groups
+                .zip(values.values().iter())
+                .for_each(|(group, value)| sums[group] = sums[group].plus(Precise::of(*value))),
+            (State::Moments(sums), Array::Float(values)) => {
+                for (group, value) in groups.zip(values.values().iter().copied().map(Precise::of)) {
+                    sums[group] = [
+                        sums[group][0].plus(value),
+                        sums[group][1].plus(value.times(value)),
+                    ];
+                }
+            }
+            (State::Values(best), _) => {
+                let wanted = if self.call.fold == Fold::Min {
+                    Ordering::Less
+                } else {
+                    Ordering::Greater
+                };
+                for (row, group) in groups.enumerate() {
+                    if best[group].is_null() || values.compare_with(row, &best[group]) == wanted {
+                        let before = std::mem::replace(&mut best[group], values.get(row));
+                        self.bytes = self.bytes + best[group].bytes().len() - before.bytes().len();
+                    }
+                }
+            }
+            _ => unreachable!("the planner has checked the type"),
+        }
+        Ok(())
+    }
+
+    /// Ends the input, which had so many groups.
+    pub fn end(&mut self, count: usize) -> Result<()> {
+        self.seen = Keys::default();
+        if let State::Rows(batches) = &mut self.state {
+            let mut results = vec![Value::Null; count];
+            if !batches.is_empty() {
+                let all = Batch::concat(std::mem::take(batches));
+                check_rows(all.rows)?;
+                let keys = all.columns[2..]
+                    .iter()
+                    .zip(&self.call.order)
+                    .map(|(array, key)| Order::key(array.clone(), key));
+                let order = Order(
+                    [Order::ascending(all.columns[0].clone())]
+                        .into_iter()
+                        .chain(keys)
+                        .collect(),
+                );
+                for rows in order.sort(all.rows).chunk_by(|one, other| {
+                    all.columns[0]
+                        .compare(*one as usize, *other as usize)
+                        .is_eq()
+                }) {
+                    results[all.columns[0].get(rows[0] as usize).int() as usize] =
+                        ordered(&self.call.fold, &all, rows);
+                }
+            }
+            self.state = State::Values(results);
+        }
+        self.grow(count);
+        self.left_out
+            .resize(if self.left_out.is_empty() { 0 } else { count }, 0);
+        Ok(())
+    }
+
+    /// The results of some groups. `sizes` has the number of rows in each group.
+    pub fn results(&mut self, groups: Range<usize>, sizes: &[u64]) -> Result<Array> {
+        let mut results = Builder::new(self.ty);
+        for group in groups {
+            let count = sizes[group] - self.left_out.get(group).unwrap_or(&0);
+            results.push(&match (&mut self.state, &self.call.fold) {
+                (State::Count, _) => Value::Int(count.into()),
+                (State::Values(values), _) => std::mem::take(&mut values[group]),
+                _ if count == 0 => Value::Null,
+                (State::Sum(sums), _) if self.ty.holds(sums[group]) => Value::Int(sums[group]),
+                (State::Sum(_), _) => return Err(self.ty.out_of_range("a sum")),
+                (State::FloatSum(sums), _) => sums[group].value().into(),
+                (State::Moments(sums), Fold::Variance(fewer)) if count > u64::from(*fewer) => {
+                    let ([sum, squares], count) = (sums[group], count as f64);
+                    let spread = squares
+                        .times(Precise::of(count))
+                        .plus(sum.times(sum).times(Precise::of(-1.0)))
+                        .value();
+                    Value::Float(if spread < 0.0 {
+                        0.0
+                    } else {
+                        spread / (count * (count - f64::from(*fewer)))
+                    })
+                }
+                _ => Value::Null,
+            });
+        }
+        Ok(results.finish())
+    }
+}
+
+/// Folds the sorted rows of one group.
+fn ordered(fold: &Fold, all: &Batch, rows: &[u32]) -> Value {
+    let value = |at: usize| all.columns[1].get(rows[at] as usize);
+    match fold {
+        Fold::Joined(separator) => Value::Text(
+            (0..rows.len())
+                .map(|at| value(at).bytes().to_vec())
+                .collect::<Vec<_>>()
+                .join(&separator[..]),
+        ),
+        Fold::DiscretePercentile(share) => {
+            value(((share * rows.len() as f64).ceil() as usize).max(1) - 1)
+        }
+        Fold::Percentile(share) => {
+            let place = share * (rows.len() - 1) as f64;
+            let (below, above) = (
+                value(place as usize).float(),
+                value(place.ceil() as usize).float(),
+            );
+            Value::Float(if below == above {
+                below
+            } else {
+                below + (above - below) * place.fract()
+            })
+        }
+        _ => all.columns[all.columns.len() - 1].get(rows[0] as usize),
+    }
+}

@@ -1,0 +1,270 @@
+//! Numbers the distinct keys of groups and joins, in the order in which they first appear. So no hash reaches an answer.
+
+use crate::Array;
+use hashbrown::HashTable;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The number of a key that is not there.
+pub(super) const ABSENT: u32 = u32::MAX;
+/// The longest text that is its own word.
+const SHORT: u32 = 7;
+
+/// A key is a row of words. Long texts are numbered first. Once a null has come, further words mark the nulls.
+#[derive(Default)]
+pub(super) struct Keys {
+    /// The words of all keys.
+    words: Vec<u64>,
+    count: usize,
+    marks_nulls: bool,
+    /// The numbers of keys by their hashes, with linear probing. Empty as long as single words have come in ascending order.
+    slots: Vec<u32>,
+    texts: Texts,
+}
+
+#[derive(Default)]
+struct Texts {
+    /// The start and the end in `bytes`.
+    places: HashTable<(usize, usize)>,
+    bytes: Vec<u8>,
+}
+
+impl Texts {
+    /// The word of a long text. No short one ends in its last byte.
+    fn word(&mut self, text: &[u8], mode: Mode) -> u64 {
+        let (hash, bytes) = (xxh3_64(text), &mut self.bytes);
+        let start = match self
+            .places
+            .find(hash, |(start, end)| bytes[*start..*end] == *text)
+        {
+            Some((start, _)) => *start,
+            None if mode == Mode::Find => return u64::MAX,
+            None => {
+                bytes.extend(text);
+                let place = (bytes.len() - text.len(), bytes.len());
+                self.places
+                    .insert_unique(hash, place, |(start, end)| xxh3_64(&bytes[*start..*end]));
+                place.0
+            }
+        };
+        (start as u64) << 8 | 0xff
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Insert,
+    Find,
+}
+
+#[inline(always)]
+pub(super) fn hash(words: &[u64]) -> u64 {
+    words.iter().fold(0x243f_6a88_85a3_08d3, |hash, word| {
+        let product = u128::from(hash ^ word) * 0x9e37_79b9_7f4a_7c15;
+        product as u64 ^ (product >> 64) as u64
+    })
+}
+
+fn words_of(column: &Array) -> usize {
+    1 + usize::from(matches!(column, Array::Wide(_)))
+}
+
+impl Keys {
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    /// The memory that it takes, and that it needs to grow.
+    pub fn size(&self) -> usize {
+        self.words.len() * 8
+            + self.slots.len().max(2 * self.count) * 4
+            + self.texts.bytes.len()
+            + self.texts.places.capacity() * 17
+    }
+
+    /// Returns the number of each row's key, and the rows whose keys are new. Nulls are equal to each other.
+    pub fn insert(&mut self, columns: &[Array], rows: usize) -> (Vec<u32>, Vec<u32>) {
+        if columns.is_empty() {
+            let is_new = rows > 0 && std::mem::replace(&mut self.count, 1) == 0;
+            return (vec![0; rows], if is_new { vec![0] } else { Vec::new() });
+        }
+        let (words, width) = self.encode(columns, rows, Mode::Insert);
+        if width == 1
+            && self.slots.is_empty()
+            && self.words.last().into_iter().chain(&words).is_sorted()
+        {
+            return self.insert_ascending(&words);
+        }
+        if self.slots.len() < 2 * (self.count + rows.min(1024))
+            || self.slots.len() <= self.count + rows
+        {
+            self.rehash(
+                (2 * self.count + rows + 1)
+                    .max(2 * self.slots.len())
+                    .next_power_of_two(),
+                width,
+            );
+        }
+        // With a constant width, the loops over a key's words disappear.
+        match width {
+            1 => self.insert_words(&words, 1),
+            2 => self.insert_words(&words, 2),
+            3 => self.insert_words(&words, 3),
+            _ => self.insert_words(&words, width),
+        }
+    }
+
+    /// Returns the number of each row's key. One with a null is absent.
+    pub fn find(&mut self, columns: &[Array], rows: usize) -> Vec<u32> {
+        if columns.is_empty() || self.count == 0 {
+            return vec![if self.count == 0 { ABSENT } else { 0 }; rows];
+        }
+        let (words, width) = self.encode(columns, rows, Mode::Find);
+        if self.slots.is_empty() {
+            self.rehash((2 * self.count).next_power_of_two(), width);
+        }
+        let mut numbers = match width {
+            1 => self.find_words(&words, 1),
+            2 => self.find_words(&words, 2),
+            _ => self.find_words(&words, width),
+        };
+        for valid in columns.iter().filter_map(Array::validity) {
+            (!valid)
+                .true_idx_iter()
+                .for_each(|row| numbers[row] = ABSENT);
+        }
+        numbers
+    }
+
+    /// The slot that has a key, or the empty one where it belongs.
+    #[inline(always)]
+    fn slot(&self, key: &[u64], width: usize) -> usize {
+        let mut slot = hash(&key[..width]) as usize;
+        loop {
+            slot &= self.slots.len() - 1;
+            let number = self.slots[slot];
+            if number == ABSENT
+                || self.words[number as usize * width..][..width]
+                    .iter()
+                    .zip(key)
+                    .all(|(one, other)| one == other)
+            {
+                return slot;
+            }
+            slot += 1;
+        }
+    }
+
+    #[inline(always)]
+    fn find_words(&self, words: &[u64], width: usize) -> Vec<u32> {
+        words
+            .chunks_exact(width)
+            .map(|key| self.slots[self.slot(key, width)])
+            .collect()
+    }
+
+    #[inline(always)]
+    fn insert_words(&mut self, words: &[u64], width: usize) -> (Vec<u32>, Vec<u32>) {
+        let (mut numbers, mut new) = (vec![0; words.len() / width], Vec::new());
+        for (row, (key, number)) in words.chunks_exact(width).zip(&mut numbers).enumerate() {
+            let slot = self.slot(key, width);
+            if self.slots[slot] == ABSENT {
+                self.slots[slot] = self.count as u32;
+                self.words.extend_from_slice(key);
+                self.count += 1;
+                new.push(row as u32);
+            }
+            *number = self.slots[slot];
+        }
+        (numbers, new)
+    }
+
+    /// A key is new here if it is not the last one.
+    fn insert_ascending(&mut self, words: &[u64]) -> (Vec<u32>, Vec<u32>) {
+        let (mut numbers, mut new) = (vec![0; words.len()], vec![0; words.len()]);
+        let (mut last, mut added) = (self.words.last().copied(), 0);
+        for (row, (word, number)) in words.iter().zip(&mut numbers).enumerate() {
+            new[added] = row as u32;
+            added += usize::from(last.replace(*word) != Some(*word));
+            *number = (self.count + added - 1) as u32;
+        }
+        new.truncate(added);
+        self.words
+            .extend(new.iter().map(|row| words[*row as usize]));
+        self.count += added;
+        (numbers, new)
+    }
+
+    fn rehash(&mut self, slots: usize, width: usize) {
+        self.slots = Vec::new();
+        self.slots.resize(slots, ABSENT);
+        for (number, key) in self.words.chunks_exact(width).enumerate() {
+            let mut slot = hash(key) as usize & (slots - 1);
+            while self.slots[slot] != ABSENT {
+                slot = (slot + 1) & (slots - 1);
+            }
+            self.slots[slot] = number as u32;
+        }
+    }
+
+    /// Returns the words of all rows, and the number of words in a row.
+    fn encode(&mut self, columns: &[Array], rows: usize, mode: Mode) -> (Vec<u64>, usize) {
+        let (values, marks): (usize, usize) = (
+            columns.iter().map(words_of).sum(),
+            columns.len().div_ceil(64),
+        );
+        if mode == Mode::Insert
+            && !self.marks_nulls
+            && columns.iter().any(|column| column.validity().is_some())
+        {
+            self.marks_nulls = true;
+            self.words = self
+                .words
+                .chunks_exact(values)
+                .flat_map(|key| key.iter().copied().chain(std::iter::repeat_n(0, marks)))
+                .collect();
+            self.rehash((2 * self.count + 1).next_power_of_two(), values + marks);
+        }
+        let width = values + if self.marks_nulls { marks } else { 0 };
+        let (mut words, mut at) = (vec![0u64; rows * width], 0);
+        for (number, column) in columns.iter().enumerate() {
+            let keys = words.chunks_exact_mut(width);
+            match column {
+                Array::Bool(array) => keys
+                    .zip(array.values())
+                    .for_each(|(key, value)| key[at] = value.into()),
+                Array::Int(array) => keys
+                    .zip(array.values().iter())
+                    .for_each(|(key, value)| key[at] = *value as u64),
+                Array::Wide(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
+                    (key[at], key[at + 1]) = (*value as u64, (*value >> 64) as u64)
+                }),
+                Array::Float(array) => keys.zip(array.values().iter()).for_each(|(key, value)| {
+                    key[at] = if value.is_nan() {
+                        u64::MAX
+                    } else {
+                        (value + 0.0).to_bits()
+                    }
+                }),
+                Array::Text(array) => {
+                    for (row, (key, view)) in keys.zip(array.views().iter()).enumerate() {
+                        key[at] = match view.length {
+                            // A view has a short text in itself, with zeros behind it.
+                            length @ ..=SHORT => {
+                                ((view.as_u128() >> 32) as u64) << 8 | u64::from(length)
+                            }
+                            _ => self.texts.word(array.value(row), mode),
+                        };
+                    }
+                }
+            }
+            if let Some(valid) = column.validity().filter(|_| self.marks_nulls) {
+                for row in (!valid).true_idx_iter() {
+                    words[row * width + at..][..words_of(column)].fill(0);
+                    words[row * width + values + number / 64] |= 1 << (number % 64);
+                }
+            }
+            at += words_of(column);
+        }
+        (words, width)
+    }
+}

@@ -1,0 +1,213 @@
+//! Runs plans. Each step pulls batches from those below it, on the caller's thread.
+
+mod aggregate;
+mod fold;
+mod join;
+mod key_set;
+mod keys;
+mod memory;
+mod scan;
+mod sort;
+mod steps;
+mod window;
+
+use crate::{
+    Batch, ErrorKind, Files, Result,
+    expr::{Expr, Id, Kind, Var},
+    plan::{Plan, SortKey},
+};
+pub(crate) use key_set::KeySet;
+pub use memory::{Budget, Reservation};
+pub use sort::sorted_order;
+use std::{collections::BTreeSet, sync::Arc};
+
+/// The usual number of rows in a batch. Its columns then stay in the processor's cache.
+const BATCH_ROWS: usize = 8192;
+
+/// The things that a query needs while it computes a batch.
+pub struct Context<'a> {
+    /// The files of its tables.
+    pub files: &'a mut dyn Files,
+    /// The memory that it may hold.
+    pub budget: &'a Budget,
+    /// Asked between batches. The query ends when it says no.
+    pub is_wanted: &'a dyn Fn() -> bool,
+    /// Counts what it reads.
+    pub scanned: Scanned,
+}
+
+/// The work of reading tables.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Scanned {
+    /// The pieces that were read.
+    pub pieces: u64,
+    /// The pieces that zone maps have ruled out.
+    pub skipped: u64,
+    /// The rows in the pieces that were read.
+    pub rows: u64,
+}
+
+impl Context<'_> {
+    /// Fails if nobody wants the result any more.
+    pub fn check(&self) -> Result<()> {
+        match (self.is_wanted)() {
+            true => Ok(()),
+            false => Err(ErrorKind::Cancelled.because("the statement was cancelled")),
+        }
+    }
+}
+
+trait Step: Send {
+    /// Returns the next rows. A batch may be empty.
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>>;
+
+    /// Says that rows whose value in a column is not among these keys will be dropped, so that the step need not put them out.
+    fn restrict(&mut self, _column: usize, _keys: &Arc<KeySet>) {}
+}
+
+/// A step with the columns of its batches.
+struct Input {
+    step: Box<dyn Step>,
+    columns: Vec<Var>,
+}
+
+impl Input {
+    /// Returns the next batch that has rows.
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        loop {
+            context.check()?;
+            match self.step.next(context)? {
+                Some(batch) if batch.rows == 0 => {}
+                batch => return Ok(batch),
+            }
+        }
+    }
+
+    fn empty(&self) -> Batch {
+        Batch::of(self.columns.iter().map(|column| column.ty), &[])
+    }
+
+    /// Reads all rows into memory.
+    fn collect(
+        &mut self,
+        context: &mut Context<'_>,
+        memory: &mut Reservation,
+        bytes_per_row: usize,
+    ) -> Result<Batch> {
+        let mut batches = vec![self.empty()];
+        while let Some(batch) = self.next(context)? {
+            memory.grow(context.budget, batch.size() + batch.rows * bytes_per_row)?;
+            batches.push(batch.compact());
+        }
+        let all = Batch::concat(batches);
+        memory::check_rows(all.rows)?;
+        Ok(all)
+    }
+}
+
+/// Replaces the columns of an expression by their places.
+fn placed(mut expr: Expr, columns: &[Var]) -> Expr {
+    expr.replace(&mut |part| {
+        Some(Expr {
+            kind: Kind::Column(place(part.column()?, columns)),
+            ..*part
+        })
+    });
+    expr
+}
+
+fn place(id: Id, columns: &[Var]) -> usize {
+    columns
+        .iter()
+        .position(|column| column.id == id)
+        .expect("the input has each column that is needed")
+}
+
+fn placed_keys(keys: Vec<SortKey>, columns: &[Var]) -> Vec<SortKey> {
+    keys.into_iter()
+        .map(|key| SortKey {
+            expr: placed(key.expr, columns),
+            ..key
+        })
+        .collect()
+}
+
+/// Makes the steps of a plan. They put out the `needed` columns, and few others.
+fn build(mut plan: Plan, needed: &BTreeSet<Id>) -> Input {
+    match &mut plan {
+        Plan::Project(_, columns) => columns.retain(|(var, _)| needed.contains(&var.id)),
+        Plan::Aggregate(_, _, calls) => calls.retain(|(var, _)| needed.contains(&var.id)),
+        _ => {}
+    }
+    let mut used = if matches!(plan, Plan::Project(..) | Plan::Aggregate(..)) {
+        BTreeSet::new()
+    } else {
+        needed.clone()
+    };
+    plan.parts()
+        .1
+        .into_iter()
+        .for_each(|expr| expr.add_columns(&mut used));
+    match plan {
+        Plan::Scan(table, columns, conditions) => scan::build(table, &columns, conditions, needed),
+        Plan::Filter(input, conditions) => steps::filter(build(*input, &used), conditions),
+        Plan::Project(input, columns) => steps::project(build(*input, &used), columns),
+        Plan::Join(join) => join::build(*join, needed, &used),
+        Plan::Aggregate(input, keys, calls) => aggregate::build(build(*input, &used), keys, calls),
+        Plan::Window(input, var, _) | Plan::Apply(input, var, _) if !needed.contains(&var.id) => {
+            build(*input, needed)
+        }
+        Plan::Window(input, var, call) => window::build(build(*input, &used), var, *call),
+        Plan::Sort(input, keys, most) => sort::build(build(*input, &used), keys, most),
+        Plan::Limit(input, skipped, most) => steps::limit(build(*input, &used), skipped, most),
+        Plan::Union(inputs, columns) => steps::union(inputs, &columns, needed),
+        Plan::Apply(input, var, mut subquery) => {
+            let outer = subquery.outer_columns();
+            steps::apply(build(*input, &(&used | &outer)), var, *subquery, &outer)
+        }
+    }
+}
+
+/// A query that runs.
+pub struct Cursor(Input);
+
+impl Cursor {
+    pub(crate) fn new(plan: Plan, columns: &[Var]) -> Cursor {
+        let input = build(
+            crate::optimize::optimize(plan),
+            &columns.iter().map(|column| column.id).collect(),
+        );
+        Cursor(steps::project(
+            input,
+            columns.iter().map(|var| (*var, Expr::from(*var))).collect(),
+        ))
+    }
+
+    /// Returns the next rows, until there are no more. After an error it must not be asked again.
+    pub fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        self.0.next(context)
+    }
+}
+
+/// Rows that are put out in batches.
+#[derive(Default)]
+struct Slices {
+    all: Batch,
+    at: usize,
+}
+
+impl Slices {
+    fn of(all: Batch) -> Slices {
+        Slices { all, at: 0 }
+    }
+}
+
+impl Iterator for Slices {
+    type Item = Batch;
+
+    fn next(&mut self) -> Option<Batch> {
+        let slice = (self.at < self.all.rows).then(|| self.all.slice(self.at, BATCH_ROWS))?;
+        self.at += slice.rows;
+        Some(slice)
+    }
+}

@@ -1,0 +1,255 @@
+//! Reads a table. Zone maps rule out pieces, and each condition narrows the rows for which further columns are decoded.
+
+use super::{Context, Input, KeySet, Slices, Step, placed};
+use crate::{
+    Array, Batch, Bitmap, Result, Table, Value, Zone,
+    expr::{Comparison, Expr, Id, Kind, Op, Var},
+};
+use std::{collections::BTreeSet, sync::Arc};
+
+struct Scan {
+    table: Arc<Table>,
+    conditions: Vec<Expr>,
+    /// The places in the table of the columns that are put out.
+    outputs: Vec<usize>,
+    next_piece: usize,
+    ready: Slices,
+}
+
+pub(super) fn build(
+    table: Arc<Table>,
+    columns: &[Var],
+    conditions: Vec<Expr>,
+    needed: &BTreeSet<Id>,
+) -> Input {
+    let mut conditions: Vec<Expr> = conditions
+        .into_iter()
+        .map(|condition| placed(condition, columns))
+        .collect();
+    // Numbers are cheaper to read than texts, and what can fail waits for the conditions that may guard it.
+    let reads_text = |condition: &Expr| condition.any(&mut |part| part.ty.is_string());
+    conditions.sort_by_key(|condition| match condition.may_fail() {
+        true => 3,
+        false if reads_text(condition) => 2,
+        false => u8::from(condition.bound().is_none()),
+    });
+    let (outputs, columns) = columns
+        .iter()
+        .copied()
+        .enumerate()
+        .filter(|(_, column)| needed.contains(&column.id))
+        .unzip();
+    Input {
+        step: Box::new(Scan {
+            table,
+            conditions,
+            outputs,
+            next_piece: 0,
+            ready: Slices::default(),
+        }),
+        columns,
+    }
+}
+
+/// False if no row within these zones can meet the condition.
+fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
+    let within = |column: Option<usize>, test: &dyn Fn(Zone) -> bool| {
+        column
+            .and_then(zone)
+            .is_none_or(|zone| !zone.least.is_null() && test(zone))
+    };
+    if let Some((column, comparison, value)) = condition.bound() {
+        // An unknown upper bound is null, which is larger than all values.
+        return !value.is_null()
+            && within(Some(column), &|Zone { least, most, .. }| match comparison {
+                Comparison::Equal => least <= *value && *value <= most,
+                Comparison::NotEqual => least != *value || most != *value,
+                Comparison::Less => least < *value,
+                Comparison::LessOrEqual => least <= *value,
+                Comparison::Greater => most > *value,
+                Comparison::GreaterOrEqual => most >= *value,
+            });
+    }
+    match &condition.kind {
+        Kind::Literal(value) => *value == Value::Bool(true),
+        Kind::Call(Op::And, parts) => parts.iter().all(|part| may_hold(part, zone)),
+        Kind::Call(Op::Or, parts) => parts.iter().any(|part| may_hold(part, zone)),
+        Kind::Call(Op::IsNull, of) => of[0]
+            .column()
+            .and_then(zone)
+            .is_none_or(|zone| zone.has_nulls),
+        Kind::Call(Op::In(values), of) => within(of[0].column(), &|zone| {
+            values
+                .get(values.partition_point(|value| *value < zone.least))
+                .is_some_and(|value| *value <= zone.most)
+        }),
+        Kind::Call(Op::Among(keys), of) => within(of[0].column(), &|zone| keys.overlaps(&zone)),
+        _ => true,
+    }
+}
+
+/// Returns the rows of a mask that stay. `stays` has a bit for each of them.
+fn thinned(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
+    let words = |bitmap: &Bitmap| {
+        let chunks = bitmap.chunks::<u64>();
+        let rest = chunks.remainder() & !(u64::MAX << (bitmap.len() % 64));
+        chunks.chain([rest, 0]).collect::<Vec<u64>>()
+    };
+    let (stays, mut used) = (words(stays), 0);
+    let thin = |mut rows: u64| {
+        let pair = u128::from(stays[used / 64]) | u128::from(stays[used / 64 + 1]) << 64;
+        let (mut next, mut kept) = ((pair >> (used % 64)) as u64, 0);
+        used += rows.count_ones() as usize;
+        while next != 0 && rows != 0 {
+            kept |= rows & rows.wrapping_neg() & (next & 1).wrapping_neg();
+            (rows, next) = (rows & rows.wrapping_sub(1), next >> 1);
+        }
+        kept.to_le_bytes()
+    };
+    let kept: Vec<[u8; 8]> = words(mask).into_iter().map(thin).collect();
+    Bitmap::from_u8_vec(kept.into_flattened(), mask.len())
+}
+
+/// A piece while it is read.
+struct Piece<'a> {
+    table: &'a Table,
+    number: usize,
+    /// The rows that are left, unless all are.
+    mask: Option<Bitmap>,
+    /// These rows, with a place for each column of the table.
+    batch: Batch,
+    is_read: Vec<bool>,
+    /// The rows of the batch that have met the conditions since it was last narrowed.
+    passed: Option<Bitmap>,
+}
+
+impl Piece<'_> {
+    fn narrow(&mut self, still_needed: &dyn Fn(usize) -> bool) {
+        let Some(passed) = self.passed.take().filter(|passed| passed.unset_bits() > 0) else {
+            return;
+        };
+        for (place, column) in self.batch.columns.iter_mut().enumerate() {
+            if self.is_read[place] && still_needed(place) {
+                *column = column.filter(&passed);
+            }
+        }
+        self.batch.rows = passed.set_bits();
+        self.mask = Some(match &self.mask {
+            None => passed,
+            Some(mask) => thinned(mask, &passed),
+        });
+    }
+
+    fn read(
+        &mut self,
+        columns: impl IntoIterator<Item = usize>,
+        context: &mut Context<'_>,
+    ) -> Result<()> {
+        for place in columns {
+            if !std::mem::replace(&mut self.is_read[place], true) {
+                self.batch.columns[place] =
+                    self.table
+                        .rows
+                        .read(context.files, self.number, place, self.mask.as_ref())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Scan {
+    fn read(&self, number: usize, context: &mut Context<'_>) -> Result<Batch> {
+        let (rows, width) = (&self.table.rows, self.table.fields.len());
+        let mask = rows.visible(context.files, number)?;
+        let batch = Batch {
+            rows: mask.as_ref().map_or(rows.rows(number), Bitmap::set_bits),
+            columns: vec![Array::ints(Vec::new()); width],
+        };
+        let mut piece = Piece {
+            table: &self.table,
+            number,
+            mask,
+            batch,
+            is_read: vec![false; width],
+            passed: None,
+        };
+        let used: Vec<BTreeSet<usize>> = self.conditions.iter().map(Expr::columns).collect();
+        for (at, condition) in self.conditions.iter().enumerate() {
+            if condition.may_fail() || used[at].iter().any(|place| !piece.is_read[*place]) {
+                piece.narrow(&|place| {
+                    self.outputs.contains(&place)
+                        || used[at..].iter().any(|used| used.contains(&place))
+                });
+            }
+            if piece.batch.rows == 0 {
+                return Ok(Batch::default());
+            }
+            piece.read(used[at].iter().copied(), context)?;
+            let truths = condition.truths(&piece.batch)?;
+            piece.passed = Some(
+                piece
+                    .passed
+                    .as_ref()
+                    .map_or(truths.clone(), |passed| passed & &truths),
+            );
+        }
+        piece.narrow(&|place| self.outputs.contains(&place));
+        if piece.batch.rows > 0 {
+            piece.read(self.outputs.iter().copied(), context)?;
+        }
+        Ok(Batch {
+            rows: piece.batch.rows,
+            columns: self
+                .outputs
+                .iter()
+                .map(|place| piece.batch.columns[*place].clone())
+                .collect(),
+        })
+    }
+}
+
+impl Step for Scan {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        if let Some(batch) = self.ready.next() {
+            return Ok(Some(batch));
+        }
+        self.ready = Slices::default();
+        while self.next_piece < self.table.rows.pieces() {
+            let number = self.next_piece;
+            self.next_piece += 1;
+            if self.conditions.iter().all(|condition| {
+                may_hold(condition, &|column| self.table.rows.zone(number, column))
+            }) {
+                context.scanned.pieces += 1;
+                context.scanned.rows += self.table.rows.rows(number) as u64;
+                self.ready = Slices::of(self.read(number, context)?);
+                return Ok(Some(self.ready.next().unwrap_or_default()));
+            }
+            context.scanned.skipped += 1;
+        }
+        Ok(None)
+    }
+
+    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+        let id = self.outputs[column];
+        let condition = Expr::test(
+            Op::Among(keys.clone()),
+            vec![
+                Var {
+                    id,
+                    ty: self.table.fields[id].ty,
+                    nullable: true,
+                }
+                .into(),
+            ],
+        );
+        self.conditions.insert(
+            if keys.is_sparse() {
+                0
+            } else {
+                self.conditions.len()
+            },
+            condition,
+        );
+    }
+}

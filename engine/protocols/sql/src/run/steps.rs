@@ -1,0 +1,233 @@
+//! The steps that look at one batch at a time.
+
+use super::{Context, Cursor, Input, KeySet, Reservation, Step, build, place, placed};
+use crate::{
+    Array, Batch, Builder, ErrorKind, Result, Value,
+    expr::{Expr, Id, Var},
+    plan::Plan,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+struct Filter(Input, Vec<Expr>);
+
+pub(super) fn filter(input: Input, conditions: Vec<Expr>) -> Input {
+    let (conditions, columns) = (
+        conditions
+            .into_iter()
+            .map(|condition| placed(condition, &input.columns))
+            .collect(),
+        input.columns.clone(),
+    );
+    Input {
+        step: Box::new(Filter(input, conditions)),
+        columns,
+    }
+}
+
+impl Step for Filter {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        let keep = |batch: Batch, condition: &Expr| Ok(batch.filter(&condition.truths(&batch)?));
+        self.0
+            .next(context)?
+            .map(|batch| self.1.iter().try_fold(batch, keep))
+            .transpose()
+    }
+
+    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+        self.0.step.restrict(column, keys);
+    }
+}
+
+struct Project(Input, Vec<Expr>);
+
+pub(super) fn project(input: Input, columns: Vec<(Var, Expr)>) -> Input {
+    let (columns, exprs) = columns
+        .into_iter()
+        .map(|(var, expr)| (var, placed(expr, &input.columns)))
+        .unzip();
+    Input {
+        step: Box::new(Project(input, exprs)),
+        columns,
+    }
+}
+
+impl Step for Project {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        let Some(batch) = self.0.next(context)? else {
+            return Ok(None);
+        };
+        Ok(Some(Batch {
+            rows: batch.rows,
+            columns: self
+                .1
+                .iter()
+                .map(|expr| expr.eval(&batch))
+                .collect::<Result<_>>()?,
+        }))
+    }
+
+    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+        if let Some(column) = self.1[column].column() {
+            self.0.step.restrict(column, keys);
+        }
+    }
+}
+
+struct Limit {
+    input: Input,
+    skipped: usize,
+    most: usize,
+}
+
+pub(super) fn limit(input: Input, skipped: usize, most: usize) -> Input {
+    Input {
+        columns: input.columns.clone(),
+        step: Box::new(Limit {
+            input,
+            skipped,
+            most,
+        }),
+    }
+}
+
+impl Step for Limit {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        if self.most == 0 {
+            return Ok(None);
+        }
+        Ok(self.input.next(context)?.map(|batch| {
+            let first = self.skipped.min(batch.rows);
+            let slice = batch.slice(first, self.most);
+            (self.skipped, self.most) = (self.skipped - first, self.most - slice.rows);
+            slice
+        }))
+    }
+}
+
+struct Union(VecDeque<Input>);
+
+pub(super) fn union(inputs: Vec<Plan>, columns: &[Var], needed: &BTreeSet<Id>) -> Input {
+    let input = |plan: Plan| {
+        let pairs = columns
+            .iter()
+            .zip(plan.outputs())
+            .filter(|(column, _)| needed.contains(&column.id));
+        let own: Vec<(Var, Expr)> = pairs.map(|(column, own)| (*column, own.into())).collect();
+        build(plan.project(own), needed)
+    };
+    let inputs: VecDeque<Input> = inputs.into_iter().map(input).collect();
+    Input {
+        columns: inputs[0].columns.clone(),
+        step: Box::new(Union(inputs)),
+    }
+}
+
+impl Step for Union {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        while let Some(input) = self.0.front_mut() {
+            match input.next(context)? {
+                None => self.0.pop_front(),
+                batch => return Ok(batch),
+            };
+        }
+        Ok(None)
+    }
+
+    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+        self.0
+            .iter_mut()
+            .for_each(|input| input.step.restrict(column, keys));
+    }
+}
+
+struct Apply {
+    input: Input,
+    result: Var,
+    subquery: Plan,
+    /// The places of the columns that the subquery uses.
+    outer: Vec<usize>,
+    known: BTreeMap<Vec<Value>, Value>,
+    memory: Reservation,
+}
+
+pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<Id>) -> Input {
+    let (outer, columns) = (
+        outer.iter().map(|id| place(*id, &input.columns)).collect(),
+        [&input.columns[..], &[result]].concat(),
+    );
+    let memory = Reservation::new("a subquery");
+    Input {
+        step: Box::new(Apply {
+            input,
+            result,
+            subquery,
+            outer,
+            known: BTreeMap::new(),
+            memory,
+        }),
+        columns,
+    }
+}
+
+pub(super) fn several_rows() -> crate::Error {
+    ErrorKind::Cardinality
+        .because("a subquery that stands for one value has returned more than one row")
+}
+
+impl Apply {
+    fn answer(&mut self, values: Vec<Value>, context: &mut Context<'_>) -> Result<&Value> {
+        if !self.known.contains_key(&values) {
+            let columns = self.outer.iter().map(|place| self.input.columns[*place]);
+            let constants: Vec<(Var, Expr)> = columns
+                .zip(&values)
+                .map(|(var, value)| (var, Expr::literal(var.ty, value.clone())))
+                .collect();
+            let mut plan = self.subquery.clone();
+            plan.each_expr(&mut |expr| expr.substitute(&constants));
+            let outputs = plan.outputs();
+            let (mut cursor, mut answer) = (Cursor::new(plan, &outputs), None);
+            while let Some(batch) = cursor.next(context)? {
+                if answer.replace(batch.columns[0].get(0)).is_some() || batch.rows > 1 {
+                    return Err(several_rows());
+                }
+            }
+            self.memory.grow(
+                context.budget,
+                2 * values.iter().chain(&answer).map(Value::size).sum::<usize>(),
+            )?;
+            self.known
+                .insert(values.clone(), answer.unwrap_or_default());
+        }
+        Ok(&self.known[&values])
+    }
+}
+
+impl Step for Apply {
+    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
+        let Some(mut batch) = self.input.next(context)? else {
+            return Ok(None);
+        };
+        let mut answers = Builder::new(self.result.ty);
+        for row in 0..if self.outer.is_empty() { 1 } else { batch.rows } {
+            let values = self
+                .outer
+                .iter()
+                .map(|place| batch.columns[*place].get(row))
+                .collect();
+            answers.push(self.answer(values, context)?);
+        }
+        batch
+            .columns
+            .push(Array::spread(answers.finish(), batch.rows));
+        Ok(Some(batch))
+    }
+
+    fn restrict(&mut self, column: usize, keys: &Arc<KeySet>) {
+        if column < self.input.columns.len() {
+            self.input.step.restrict(column, keys);
+        }
+    }
+}

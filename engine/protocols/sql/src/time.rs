@@ -1,0 +1,385 @@
+//! The calendar. Dates count days since 1970, and times count microseconds.
+
+use crate::{ErrorKind, Result, Value, excerpt};
+use jiff::{
+    Timestamp,
+    tz::{Offset, TimeZone},
+};
+use std::{io::Write, ops::RangeInclusive};
+
+/// The microseconds of a second.
+pub const SECOND: i64 = 1_000_000;
+/// The microseconds of a minute.
+pub const MINUTE: i64 = 60 * SECOND;
+/// The microseconds of an hour.
+pub const HOUR: i64 = 60 * MINUTE;
+/// The microseconds of a day.
+pub const DAY: i64 = 24 * HOUR;
+/// The dates that there are: the years 1 to 9999.
+pub(crate) const DAYS: RangeInclusive<i128> = -719_162..=2_932_896;
+/// The names of the months.
+pub const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+
+/// The days in 400 years.
+const ERA: i64 = 146_097;
+/// The days from 1 March of the year 0 to 1970.
+const EPOCH: i64 = 719_468;
+
+/// Returns the year, month and day of a date.
+pub fn civil(date: i64) -> (i64, i64, i64) {
+    // Years begin in March here, so that the leap day is their last.
+    let (era, day) = (
+        (date + EPOCH).div_euclid(ERA),
+        (date + EPOCH).rem_euclid(ERA),
+    );
+    let year = (day - day / 1460 + day / 36_524 - day / (ERA - 1)) / 365;
+    let day = day - (365 * year + year / 4 - year / 100);
+    let month = (5 * day + 2) / 153;
+    (
+        era * 400 + year + i64::from(month >= 10),
+        (month + 2) % 12 + 1,
+        day - (153 * month + 2) / 5 + 1,
+    )
+}
+
+/// The first day of a month. Months beyond 1 to 12 lie in other years.
+pub(crate) fn first_of(year: i64, month: i64) -> i64 {
+    let months = year * 12 + month - 3;
+    let (year, month) = (months.div_euclid(12), months.rem_euclid(12));
+    let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
+    era * ERA + 365 * year + year / 4 - year / 100 + (153 * month + 2) / 5 - EPOCH
+}
+
+/// Returns a date, if the calendar has it.
+pub fn date(year: i64, month: i64, day: i64) -> Option<i64> {
+    if !(1..=9999).contains(&year) || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
+        return None;
+    }
+    let date = first_of(year, month) + day - 1;
+    (day <= 28 || date < first_of(year, month + 1)).then_some(date)
+}
+
+/// A timestamp as it was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Written {
+    /// The time on its own clock.
+    pub local: i64,
+    /// The microseconds by which that clock is ahead of UTC, if it says so.
+    pub offset: Option<i64>,
+}
+
+impl Written {
+    /// The time in UTC, which is its zone unless it names one.
+    pub fn utc(self) -> i64 {
+        self.local - self.offset.unwrap_or(0)
+    }
+}
+
+/// Takes a number of so many digits from the front of a text.
+fn number(text: &mut &str, digits: RangeInclusive<usize>) -> Option<i64> {
+    let length = text
+        .bytes()
+        .take(*digits.end())
+        .take_while(u8::is_ascii_digit)
+        .count();
+    let number = text
+        .bytes()
+        .take(length)
+        .fold(0, |number, digit| number * 10 + i64::from(digit - b'0'));
+    *text = &text[length..];
+    digits.contains(&length).then_some(number)
+}
+
+fn skip(text: &mut &str, marks: &[char]) -> Option<()> {
+    *text = text.strip_prefix(marks)?;
+    Some(())
+}
+
+/// Reads a date with the year first, which a time and a zone may follow.
+pub fn read_timestamp(mut text: &str) -> Option<Written> {
+    let year = number(&mut text, 4..=4)?;
+    let digits = if skip(&mut text, &['-', '/']).is_some() {
+        1..=2
+    } else {
+        2..=2
+    };
+    let month = number(&mut text, digits.clone())?;
+    if *digits.start() == 1 {
+        skip(&mut text, &['-', '/'])?;
+    }
+    let day = number(&mut text, digits)?;
+    read_after(date(year, month, day)?, text)
+}
+
+/// Reads the time and the zone that may follow a date.
+pub fn read_after(date: i64, text: &str) -> Option<Written> {
+    let mut text = text.trim_start_matches([' ', 'T', 't', ',']);
+    let time = match text.starts_with(|first: char| first.is_ascii_digit()) {
+        true => take_time(&mut text)?,
+        false => 0,
+    };
+    let local = date * DAY + time;
+    let offset = match text.trim_start() {
+        "" => None,
+        "Z" | "z" | "UTC" => Some(0),
+        zone => Some(match read_offset(zone) {
+            Some(offset) => offset,
+            None => local - to_utc(local, &TimeZone::get(zone).ok()?)?,
+        }),
+    };
+    Some(Written { local, offset })
+}
+
+fn take_time(text: &mut &str) -> Option<i64> {
+    let mut hour = number(text, 1..=2).filter(|hour| *hour < 24)?;
+    skip(text, &[':'])?;
+    let mut micros = number(text, 2..=2).filter(|minute| *minute < 60)? * MINUTE;
+    if skip(text, &[':']).is_some() {
+        micros += number(text, 2..=2).filter(|second| *second < 60)? * SECOND;
+        if skip(text, &['.', ',']).is_some() {
+            let before = text.len();
+            micros += number(text, 1..=6)? * 10i64.pow((6 + text.len() - before) as u32);
+            *text = text.trim_start_matches(|digit: char| digit.is_ascii_digit());
+        }
+    }
+    for (half, hours) in [("am", 0), ("pm", 12)] {
+        let rest = text.trim_start();
+        if rest
+            .get(..2)
+            .is_some_and(|word| word.eq_ignore_ascii_case(half))
+            && matches!(rest.as_bytes().get(2), None | Some(b' '))
+        {
+            hour = (hour <= 12).then_some(hour % 12 + hours)?;
+            *text = &rest[2..];
+        }
+    }
+    Some(hour * HOUR + micros)
+}
+
+/// Reads a time of day.
+pub fn read_time(mut text: &str) -> Option<i64> {
+    take_time(&mut text).filter(|_| text.is_empty() || read_offset(text).is_some())
+}
+
+fn read_offset(mut text: &str) -> Option<i64> {
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    skip(&mut text, &['+', '-'])?;
+    let mut offset = number(&mut text, 1..=2).filter(|hours| *hours < 24)? * HOUR;
+    for unit in [MINUTE, SECOND] {
+        if !text.is_empty() {
+            skip(&mut text, &[':']);
+            offset += number(&mut text, 2..=2).filter(|count| *count < 60)? * unit;
+        }
+    }
+    text.is_empty().then_some(sign * offset)
+}
+
+/// Finds a time zone by its name, such as `Europe/Berlin`.
+pub fn zone(name: &str) -> Result<TimeZone> {
+    TimeZone::get(name).map_err(|_| {
+        ErrorKind::Value.because(format!(
+            "there is no time zone \"{}\"; use a name such as Europe/Berlin",
+            excerpt(name)
+        ))
+    })
+}
+
+/// The time on the clocks of a zone.
+pub(crate) fn to_local(utc: i64, zone: &TimeZone) -> Option<i64> {
+    Some(
+        utc + i64::from(
+            zone.to_offset(Timestamp::from_microsecond(utc).ok()?)
+                .seconds(),
+        ) * SECOND,
+    )
+}
+
+/// The time in UTC at which the clocks of a zone show this. As in PostgreSQL, a time that they skip or repeat is the later one.
+pub fn to_utc(local: i64, zone: &TimeZone) -> Option<i64> {
+    let shown = Offset::UTC.to_datetime(Timestamp::from_microsecond(local).ok()?);
+    Some(
+        zone.to_ambiguous_timestamp(shown)
+            .later()
+            .ok()?
+            .as_microsecond(),
+    )
+}
+
+pub(crate) fn write_date(date: i64, out: &mut Vec<u8>) {
+    let (year, month, day) = civil(date);
+    let _ = write!(out, "{year:04}-{month:02}-{day:02}");
+}
+
+pub(crate) fn write_time(micros: u64, out: &mut Vec<u8>) {
+    let (seconds, fraction) = (micros / SECOND as u64, micros % SECOND as u64);
+    let _ = write!(
+        out,
+        "{:02}:{:02}:{:02}",
+        seconds / 3600,
+        seconds / 60 % 60,
+        seconds % 60
+    );
+    if fraction > 0 {
+        out.extend(format!(".{fraction:06}").trim_end_matches('0').bytes());
+    }
+}
+
+/// A span of time. A day always has 24 hours, since timestamps are in UTC.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Interval {
+    /// The months, whose length varies.
+    pub months: i32,
+    /// The rest.
+    pub micros: i64,
+}
+
+impl Interval {
+    /// The length of a month when intervals are compared.
+    pub const MONTH: i64 = 30 * DAY;
+
+    /// Returns a number that orders and adds as the interval does.
+    pub fn pack(self) -> i128 {
+        let months = i128::from(self.months);
+        ((i128::from(self.micros) + months * i128::from(Self::MONTH)) << 32) + months
+    }
+
+    /// The reverse of [`pack`](Self::pack).
+    pub fn unpack(packed: i128) -> Interval {
+        let months = packed as i32;
+        let micros =
+            ((packed - i128::from(months)) >> 32) - i128::from(months) * i128::from(Self::MONTH);
+        Interval {
+            months,
+            micros: micros as i64,
+        }
+    }
+
+    /// The interval of a unit, such as `day` or `months`.
+    pub(crate) fn of_unit(unit: &str) -> Option<Interval> {
+        let unit = unit.to_ascii_lowercase();
+        let (months, micros) = match if unit.len() > 2 {
+            unit.trim_end_matches('s')
+        } else {
+            &unit
+        } {
+            "century" => (1200, 0),
+            "decade" => (120, 0),
+            "year" | "yr" | "y" => (12, 0),
+            "quarter" => (3, 0),
+            "month" | "mon" => (1, 0),
+            "week" | "w" => (0, 7 * DAY),
+            "day" | "d" => (0, DAY),
+            "hour" | "hr" | "h" => (0, HOUR),
+            "minute" | "min" | "m" => (0, MINUTE),
+            "second" | "sec" | "s" => (0, SECOND),
+            "millisecond" | "ms" => (0, 1000),
+            "microsecond" | "us" => (0, 1),
+            _ => return None,
+        };
+        Some(Interval { months, micros })
+    }
+
+    /// Multiplies it. A fraction of a month becomes days.
+    pub(crate) fn times(self, factor: f64) -> Option<Interval> {
+        let months = f64::from(self.months) * factor;
+        let micros = (self.micros as f64 * factor + months.fract() * Self::MONTH as f64).round();
+        (months.abs() < 1e6 && micros.abs() < 4e18).then_some(Interval {
+            months: months as i32,
+            micros: micros as i64,
+        })
+    }
+
+    /// Reads numbers with units, such as `1 year 2 days 03:00:00`.
+    pub fn read(text: &str) -> Option<Interval> {
+        let (text, sign) = text
+            .strip_suffix(" ago")
+            .map_or((text, 1), |text| (text, -1));
+        let (mut rest, mut sum) = (text.trim_start_matches(['@', ' ']), None);
+        while !rest.is_empty() {
+            let (amount, after) = rest.split_at(
+                rest.find(|letter: char| !"0123456789.:+-".contains(letter))
+                    .unwrap_or(rest.len()),
+            );
+            let after = after.trim_start();
+            let (unit, after) = after.split_at(
+                after
+                    .find(|letter: char| !letter.is_ascii_alphabetic())
+                    .unwrap_or(after.len()),
+            );
+            let part = match amount.contains(':') {
+                true if unit.is_empty() && amount.matches(':').count() <= 2 => {
+                    let units = amount
+                        .trim_start_matches('-')
+                        .split(':')
+                        .zip([HOUR, MINUTE, SECOND]);
+                    let micros = units
+                        .map(|(count, unit)| Some(count.parse::<f64>().ok()? * unit as f64))
+                        .sum::<Option<f64>>()?;
+                    Interval::of_unit("us")?.times(if amount.starts_with('-') {
+                        -micros
+                    } else {
+                        micros
+                    })?
+                }
+                _ => Interval::of_unit(if unit.is_empty() { "s" } else { unit })?
+                    .times(amount.parse().ok()?)?,
+            };
+            sum = Some(sum.unwrap_or(0) + sign * part.pack());
+            rest = after.trim_start_matches([' ', ',']);
+        }
+        sum.filter(|sum| crate::Type::Interval.holds(*sum))
+            .map(Interval::unpack)
+    }
+
+    pub(crate) fn write(self, out: &mut Vec<u8>) {
+        let (begin, rest) = (out.len(), self.micros % DAY);
+        let months = i64::from(self.months);
+        for (count, unit) in [
+            (months / 12, "year"),
+            (months % 12, "mon"),
+            (self.micros / DAY, "day"),
+        ] {
+            if count != 0 {
+                let _ = write!(out, "{count} {unit}{} ", if count == 1 { "" } else { "s" });
+            }
+        }
+        if rest != 0 || out.len() == begin {
+            out.extend((rest < 0).then_some(b'-'));
+            write_time(rest.unsigned_abs(), out);
+        } else {
+            out.pop();
+        }
+    }
+
+    /// Adds it to a timestamp. A day that the new month lacks becomes its last.
+    pub(crate) fn after(self, time: i64) -> i128 {
+        let mut date = time.div_euclid(DAY);
+        if self.months != 0 {
+            let (year, month, day) = civil(date);
+            let month = month + i64::from(self.months);
+            date = (first_of(year, month) + day).min(first_of(year, month + 1)) - 1;
+        }
+        i128::from(date) * i128::from(DAY)
+            + i128::from(time.rem_euclid(DAY))
+            + i128::from(self.micros)
+    }
+}
+
+impl From<Interval> for Value {
+    fn from(interval: Interval) -> Value {
+        Value::Int(interval.pack())
+    }
+}

@@ -1,0 +1,135 @@
+use serde::{Deserialize, Serialize};
+use std::{borrow::Cow, cmp::Ordering};
+
+/// One value. Its [`Type`](crate::Type) says what it means. Tables store it, so variants are only added at the end.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub enum Value {
+    /// No value.
+    #[default]
+    Null,
+    /// True or false.
+    Bool(bool),
+    /// A whole number, the digits of a decimal, or a date, time or interval.
+    Int(i128),
+    /// A floating-point number.
+    Float(f64),
+    /// A text, or bytes.
+    Text(Vec<u8>),
+}
+
+impl Value {
+    /// True for null.
+    pub fn is_null(&self) -> bool {
+        matches!(self, Value::Null)
+    }
+
+    /// The whole number, or 0.
+    pub fn int(&self) -> i128 {
+        match self {
+            Value::Int(number) => *number,
+            _ => 0,
+        }
+    }
+
+    /// The floating-point number, or 0.
+    pub fn float(&self) -> f64 {
+        match self {
+            Value::Float(number) => *number,
+            _ => 0.0,
+        }
+    }
+
+    /// The bytes, or none.
+    pub fn bytes(&self) -> &[u8] {
+        match self {
+            Value::Text(bytes) => bytes,
+            _ => &[],
+        }
+    }
+
+    /// The text, or an empty one.
+    pub fn text(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(self.bytes())
+    }
+
+    /// The memory that it takes.
+    pub fn size(&self) -> usize {
+        size_of::<Value>() + self.bytes().len()
+    }
+}
+
+/// Orders numbers as SQL does: both zeros are equal, and NaN is equal to itself and larger than all others.
+pub(crate) fn order_floats(one: f64, other: f64) -> Ordering {
+    one.partial_cmp(&other)
+        .unwrap_or_else(|| one.is_nan().cmp(&other.is_nan()))
+}
+
+/// Values of one type are in SQL's order, with null at the end.
+impl Ord for Value {
+    fn cmp(&self, other: &Value) -> Ordering {
+        let rank = |value: &Value| match value {
+            Value::Bool(_) => 0,
+            Value::Int(_) => 1,
+            Value::Float(_) => 2,
+            Value::Text(_) => 3,
+            Value::Null => 4,
+        };
+        match (self, other) {
+            (Value::Bool(one), Value::Bool(other)) => one.cmp(other),
+            (Value::Int(one), Value::Int(other)) => one.cmp(other),
+            (Value::Float(one), Value::Float(other)) => order_floats(*one, *other),
+            (Value::Text(one), Value::Text(other)) => one.cmp(other),
+            _ => rank(self).cmp(&rank(other)),
+        }
+    }
+}
+
+impl PartialOrd for Value {
+    fn partial_cmp(&self, other: &Value) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Value {
+    fn eq(&self, other: &Value) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Value {}
+
+impl From<bool> for Value {
+    fn from(value: bool) -> Value {
+        Value::Bool(value)
+    }
+}
+
+impl From<i64> for Value {
+    fn from(value: i64) -> Value {
+        Value::Int(value.into())
+    }
+}
+
+impl From<f64> for Value {
+    fn from(value: f64) -> Value {
+        Value::Float(value)
+    }
+}
+
+impl From<&str> for Value {
+    fn from(value: &str) -> Value {
+        Value::Text(value.into())
+    }
+}
+
+impl From<String> for Value {
+    fn from(value: String) -> Value {
+        Value::Text(value.into())
+    }
+}
+
+impl<T: Into<Value>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Value {
+        value.map_or(Value::Null, Into::into)
+    }
+}
