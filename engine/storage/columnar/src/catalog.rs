@@ -1,0 +1,297 @@
+//! All tables, and what transactions do to them.
+
+use crate::{
+    Done, File, Inserted, Key, Mutant, Seen, Step, Table, Transaction, Version,
+    table::{Data, Part},
+};
+use holdfast_sql::{
+    Batch, Error, ErrorKind, FileName, Name, Result, statement::suggestion, time::DAY,
+};
+use imbl::{OrdMap, Vector};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// The time for which an idempotency key is remembered, and the most that are.
+const KEYS: (i64, usize) = (DAY, 100_000);
+const MAX_TABLES: usize = 10_000;
+
+/// All tables at one point of the log.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Catalog {
+    pub(crate) tables: OrdMap<Name, Table>,
+    last_id: u64,
+    pub(crate) keys: OrdMap<String, (u128, Done)>,
+    /// The keys with their times, the oldest first.
+    pub(crate) key_times: Vector<(i64, String)>,
+}
+
+/// Finds the files that a transaction names.
+pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
+
+fn conflict(name: &Name, what: &str) -> Error {
+    ErrorKind::Conflict.because(format!(
+        "another transaction has {what} table {name} meanwhile; try again"
+    ))
+}
+
+impl Catalog {
+    /// The tables, by their names.
+    pub fn tables(&self) -> impl Iterator<Item = (&Name, &Table)> {
+        self.tables.iter()
+    }
+
+    /// Finds a table by a name with its schema. Letter case counts only where it tells two tables apart.
+    pub fn find(&self, name: &Name) -> Result<(&Name, &Table)> {
+        let is_alike = |one: &str, other: &str| one.to_lowercase() == other.to_lowercase();
+        let mut alike = self.tables().filter(|(other, _)| {
+            is_alike(&other.schema, &name.schema) && is_alike(&other.table, &name.table)
+        });
+        self.tables
+            .get_key_value(name)
+            .or_else(|| alike.next().filter(|_| alike.next().is_none()))
+            .ok_or_else(|| {
+                let others = self
+                    .tables
+                    .keys()
+                    .filter(|other| other.schema == name.schema)
+                    .map(|other| other.table.as_str());
+                ErrorKind::NoTable.because(format!(
+                    "table {name} does not exist{}",
+                    suggestion(others, &name.table)
+                ))
+            })
+    }
+
+    /// The result of the request with this key, if there was one.
+    pub fn replay(&self, key: &Key) -> Result<Option<Done>> {
+        match self.keys.get(&key.name) {
+            Some((fingerprint, _)) if *fingerprint != key.fingerprint => Err(ErrorKind::KeyReused
+                .because(format!(
+                    "the idempotency key {} was used for another request",
+                    key.name
+                ))),
+            known => Ok(known.map(|(_, done)| Done {
+                is_replayed: true,
+                ..*done
+            })),
+        }
+    }
+
+    pub(crate) fn seen(&self, name: &Name) -> Seen {
+        Seen {
+            name: name.clone(),
+            table: self
+                .tables
+                .get(name)
+                .map(|table| (table.id, table.version().number, table.version().next_row)),
+        }
+    }
+
+    pub(crate) fn each_table(&mut self, mut change: impl FnMut(&mut Table)) {
+        for name in self.tables.keys().cloned().collect::<Vec<_>>() {
+            change(self.tables.get_mut(&name).expect("it was listed"));
+        }
+    }
+
+    /// Carries out a transaction, or changes nothing.
+    pub(crate) fn commit(
+        &mut self,
+        transaction: &Transaction,
+        now: i64,
+        files: FindFile<'_>,
+        mutant: Option<Mutant>,
+    ) -> Result<Done> {
+        while let Some((time, name)) = self.key_times.front().cloned()
+            && (time + KEYS.0 <= now || self.keys.len() >= KEYS.1)
+        {
+            self.key_times.pop_front();
+            self.keys.remove(&name);
+        }
+        if let Some(done) = transaction
+            .key
+            .as_ref()
+            .map(|key| self.replay(key))
+            .transpose()?
+            .flatten()
+        {
+            return Ok(done);
+        }
+        let mut bases = Vec::new();
+        for Seen { name, table: seen } in &transaction.seen {
+            match (self.tables.get(name), *seen) {
+                (None, None) => {}
+                (Some(table), Some((id, version, next_row))) if table.id == id => {
+                    if table
+                        .schemas
+                        .last()
+                        .is_some_and(|(since, _)| *since > version)
+                    {
+                        return Err(conflict(name, "altered"));
+                    }
+                    bases.push(Base {
+                        id,
+                        version,
+                        next_row,
+                        added: table.version().next_row - next_row,
+                        newest: table.version().number,
+                        oldest: table.versions[0].number,
+                    });
+                }
+                _ => return Err(conflict(name, "created or dropped")),
+            }
+        }
+        let mut change = Change {
+            catalog: self.clone(),
+            now,
+            files,
+            mutant,
+            bases,
+            begun: BTreeSet::new(),
+        };
+        let version = transaction
+            .steps
+            .iter()
+            .try_fold(0, |_, step| change.step(step));
+        if version.is_ok() || Mutant::HalfCommitted.is_in(mutant) {
+            *self = change.catalog;
+        }
+        let done = Done {
+            version: version?,
+            rows: transaction.rows,
+            is_replayed: false,
+        };
+        for seen in &transaction.seen {
+            self.tables
+                .get_mut(&seen.name)
+                .into_iter()
+                .for_each(|table| table.expire(now));
+        }
+        if let Some(key) = &transaction.key {
+            self.keys.insert(key.name.clone(), (key.fingerprint, done));
+            self.key_times.push_back((now, key.name.clone()));
+        }
+        Ok(done)
+    }
+}
+
+/// A table as a transaction has seen it, and what has happened to it since.
+struct Base {
+    id: u64,
+    version: u64,
+    next_row: u64,
+    /// The rows that others have added.
+    added: u64,
+    /// The versions that the table has before the transaction.
+    oldest: u64,
+    newest: u64,
+}
+
+/// A transaction that is being carried out.
+struct Change<'a> {
+    catalog: Catalog,
+    now: i64,
+    files: FindFile<'a>,
+    mutant: Option<Mutant>,
+    bases: Vec<Base>,
+    /// The tables that have its version.
+    begun: BTreeSet<u64>,
+}
+
+impl Change<'_> {
+    fn add(&mut self, name: &Name, table: Table) -> Result<()> {
+        if self.catalog.tables.len() >= MAX_TABLES {
+            return Err(
+                ErrorKind::Limit.because(format!("there may be at most {MAX_TABLES} tables"))
+            );
+        }
+        match self.catalog.tables.insert(name.clone(), table) {
+            Some(_) => Err(ErrorKind::Exists.because(format!("table {name} exists already"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the version of the step's table.
+    fn step(&mut self, step: &Step) -> Result<u64> {
+        if let Step::Create(name, schema) = step {
+            self.catalog.last_id += 1;
+            self.begun.insert(self.catalog.last_id);
+            return self
+                .add(
+                    name,
+                    Table::new(self.catalog.last_id, schema.clone(), self.now),
+                )
+                .map(|()| 0);
+        }
+        let name = step.names()[0];
+        let mut table =
+            self.catalog.tables.remove(name).ok_or_else(|| {
+                ErrorKind::NoTable.because(format!("table {name} does not exist"))
+            })?;
+        if self.begun.insert(table.id) {
+            let last = table.version();
+            table.versions.push_back(Version {
+                number: last.number + 1,
+                time: self.now.max(last.time),
+                ..last
+            });
+        }
+        let (version, changed) = (table.version().number, self.change(&mut table, step));
+        match step {
+            Step::Drop(_) => {}
+            Step::Rename(_, new) => self.add(new, table)?,
+            _ => self.add(name, table)?,
+        }
+        changed.map(|()| version)
+    }
+
+    fn change(&self, table: &mut Table, step: &Step) -> Result<()> {
+        let version = table.version().number;
+        match step {
+            Step::Create(..) | Step::Drop(_) | Step::Rename(..) => {}
+            Step::Redefine(_, schema) => {
+                table.schemas.retain(|(since, _)| *since < version);
+                table.schemas.push((version, Arc::new(schema.clone())));
+            }
+            Step::Insert(_, Inserted::Rows(rows)) => table.buffer(
+                Batch::of(
+                    table.schema().columns.iter().map(|column| column.field.ty),
+                    rows,
+                ),
+                self.mutant,
+            ),
+            Step::Insert(_, Inserted::File(name)) => {
+                let file = (self.files)(*name).ok_or_else(|| ErrorKind::Conflict.because("the rows of this transaction have waited too long for its commit; try again"))?;
+                let ids = table.take_ids(file.rows);
+                table.parts.push_back(Part {
+                    ids,
+                    data: Data::File(file),
+                });
+            }
+            Step::Delete(name, ids) => {
+                let mut ids = ids.clone();
+                if let Some(base) = self.bases.iter().find(|base| base.id == table.id) {
+                    // The transaction has numbered its own rows as if nobody else added any.
+                    if !Mutant::OwnRowsNotRenumbered.is_in(self.mutant) {
+                        ids = ids.raised(base.next_row, base.added);
+                    }
+                    let mut since = table
+                        .deletions
+                        .iter()
+                        .rev()
+                        .take_while(|(version, _)| *version > base.version)
+                        .filter(|(version, _)| *version <= base.newest);
+                    if base.version < base.oldest
+                        || since.any(|(_, other)| other.meets(&ids))
+                            && !Mutant::ConflictIgnored.is_in(self.mutant)
+                    {
+                        return Err(conflict(name, "changed the same rows of"));
+                    }
+                }
+                let newest = table.versions.back_mut().expect("a table has a version");
+                newest.rows = newest.rows.saturating_sub(ids.count());
+                table.deletions.push_back((version, Arc::new(ids)));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads Parquet's `DELTA_BINARY_PACKED`, in which most keys and amounts are written. The general reader of polars would take a third of
+//! the time of a join.
+
+use polars_parquet::parquet::encoding::{bitpacked::Unpackable, uleb128, zigzag_leb128};
+
+/// The differences that are unpacked at once.
+const PACK: usize = 64;
+
+fn read<T>(bytes: &mut &[u8], decode: fn(&[u8]) -> (T, usize)) -> Option<T> {
+    let (number, length) = decode(bytes);
+    bytes.split_off(..length).map(|_| number)
+}
+
+/// Returns the numbers of a page without nulls, if it has `count` of them in blocks of one miniblock.
+pub(crate) fn decode(mut bytes: &[u8], count: usize) -> Option<Vec<i64>> {
+    let bytes = &mut bytes;
+    let block = read(bytes, uleb128::decode)? as usize;
+    let (miniblocks, total) = (read(bytes, uleb128::decode)?, read(bytes, uleb128::decode)?);
+    if block == 0 || !block.is_multiple_of(PACK) || miniblocks != 1 || total != count as u64 {
+        return None;
+    }
+    let mut numbers = Vec::with_capacity(count + PACK);
+    numbers.push(read(bytes, zigzag_leb128::decode)?);
+    let mut pack = [0; PACK];
+    while numbers.len() < count {
+        let least = read(bytes, zigzag_leb128::decode)?;
+        let width = usize::from(*bytes.split_off_first().filter(|width| **width <= 64)?);
+        for _ in 0..block.min(count - numbers.len()).div_ceil(PACK) {
+            u64::unpack(bytes.split_off(..width * PACK / 8)?, width, &mut pack);
+            let mut last: i64 = numbers[numbers.len() - 1];
+            numbers.extend(pack.iter().map(move |difference| {
+                last = last.wrapping_add(least.wrapping_add_unsigned(*difference));
+                last
+            }));
+        }
+    }
+    numbers.truncate(count);
+    Some(numbers)
+}
+
+#[cfg(test)]
+mod tests {
+    use polars_arrow::array::PrimitiveArray;
+    use polars_parquet::{parquet::page::Page, write::*};
+
+    /// The page that polars writes for these numbers.
+    fn page_of(numbers: &[i64]) -> Vec<u8> {
+        let options = WriteOptions {
+            statistics: StatisticsOptions::empty(),
+            version: Version::V1,
+            compression: CompressionOptions::Uncompressed,
+            data_page_size: None,
+        };
+        let field = polars_arrow::datatypes::Field::new(
+            "n".into(),
+            polars_arrow::datatypes::ArrowDataType::Int64,
+            false,
+        );
+        let (array, ty) = (
+            PrimitiveArray::from_slice(numbers).boxed(),
+            to_parquet_type(&field).expect("it has a type"),
+        );
+        let columns = array_to_columns(array, ty, options, &[Encoding::DeltaBinaryPacked]);
+        match columns.expect("they are written").remove(0).next() {
+            Some(Ok(Page::Data(page))) => page.buffer().to_vec(),
+            _ => panic!("there is no page"),
+        }
+    }
+
+    #[test]
+    fn numbers_of_every_width_come_back() {
+        for (width, count) in (0..62).flat_map(|width| [1, 2, 65, 257, 700].map(|n| (width, n))) {
+            let number = |n: i64| (n.wrapping_mul(0x1e37_79b9_7f4a_7c15) & ((1 << width) - 1)) - 9;
+            let numbers: Vec<i64> = (0..count).map(number).collect();
+            let bytes = page_of(&numbers);
+            assert_eq!(super::decode(&bytes, numbers.len() + 1), None);
+            assert_eq!(super::decode(&bytes, numbers.len()), Some(numbers));
+        }
+    }
+}

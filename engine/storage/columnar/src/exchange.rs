@@ -1,0 +1,319 @@
+//! Parquet and Arrow files of other programs.
+
+use crate::{
+    arrow::{arrow_type, from_arrow, sql_type, to_arrow, unreadable},
+    file::{decode, failed},
+};
+use holdfast_sql::{Array, Batch, Budget, Builder, Field, Reservation, Result, quote};
+use polars_arrow::{
+    array::Array as Arrow,
+    datatypes::{self, ArrowSchema},
+    io::ipc::{read, write},
+    record_batch::RecordBatchT,
+};
+use polars_parquet::{
+    read::{infer_schema, read_metadata},
+    write::{
+        CompressionOptions, Encoding, FileWriter, StatisticsOptions, Version, WriteOptions,
+        row_group_iter,
+    },
+};
+use std::{
+    io::{self, Read, Seek, SeekFrom, Write},
+    sync::{Arc, Mutex},
+};
+
+/// The rows, and the bytes in memory, at which a row group is written.
+const GROUP: (usize, usize) = (1 << 17, 16 << 20);
+
+/// A binary format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exchange {
+    /// Parquet.
+    Parquet,
+    /// Arrow's IPC stream.
+    ArrowStream,
+    /// Arrow's IPC file, also called Feather.
+    ArrowFile,
+}
+
+impl Exchange {
+    /// Tells the format by the first bytes of a file.
+    pub fn of(begin: &[u8]) -> Option<Exchange> {
+        let marks = [
+            (&b"PAR1"[..], Exchange::Parquet),
+            (b"ARROW1\0\0", Exchange::ArrowFile),
+            (&[0xff; 4], Exchange::ArrowStream),
+        ];
+        marks
+            .into_iter()
+            .find(|(mark, _)| begin.starts_with(mark))
+            .map(|(_, format)| format)
+    }
+}
+
+fn fields_of(schema: &ArrowSchema) -> Result<Vec<Field>> {
+    let field = |field: &datatypes::Field| {
+        sql_type(&field.dtype)
+            .map(|ty| Field::new(field.name.as_str(), ty))
+            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
+    };
+    schema.iter_values().map(field).collect()
+}
+
+fn column(field: &Field, arrays: &[Box<dyn Arrow>]) -> Result<Array> {
+    let arrays = arrays
+        .iter()
+        .map(|array| from_arrow(&**array))
+        .chain([Ok(Builder::new(field.ty).finish())])
+        .collect::<Result<Vec<_>>>();
+    Ok(Array::concat(&arrays.map_err(|error| {
+        error.at(format!("column {}", quote(&field.name)))
+    })?))
+}
+
+/// The batches of a file.
+pub type Batches<'a> = Box<dyn Iterator<Item = Result<Batch>> + 'a>;
+
+/// Opens a file, and returns its columns and its rows. A row group is read as a whole, within the budget.
+///
+/// # Panics
+/// Polars panics at some malformed files.
+pub fn import<'a>(
+    format: Exchange,
+    mut file: impl Read + Seek + 'a,
+    budget: &'a Budget,
+) -> Result<(Vec<Field>, Batches<'a>)> {
+    let of_arrow = |fields: &[Field], batch: RecordBatchT<Box<dyn Arrow>>| {
+        let columns = fields
+            .iter()
+            .zip(batch.arrays())
+            .map(|(field, array)| column(field, std::slice::from_ref(array)))
+            .collect::<Result<_>>()?;
+        Ok(Batch {
+            rows: batch.height(),
+            columns,
+        })
+    };
+    match format {
+        Exchange::Parquet => import_parquet(file, budget),
+        Exchange::ArrowFile => {
+            let metadata = read::read_file_metadata(&mut file).map_err(unreadable)?;
+            let fields = fields_of(&metadata.schema)?;
+            Ok((
+                fields.clone(),
+                Box::new(
+                    read::FileReader::new(file, metadata, None, None)
+                        .map(move |batch| of_arrow(&fields, batch.map_err(unreadable)?)),
+                ),
+            ))
+        }
+        Exchange::ArrowStream => {
+            let metadata = read::read_stream_metadata(&mut file).map_err(unreadable)?;
+            let fields = fields_of(&metadata.schema)?;
+            Ok((
+                fields.clone(),
+                Box::new(
+                    read::StreamReader::new(file, metadata, None).map(move |state| {
+                        match state.map_err(unreadable)? {
+                            read::StreamState::Some(batch) => of_arrow(&fields, batch),
+                            read::StreamState::Waiting => {
+                                Err(unreadable("the stream has no end mark"))
+                            }
+                        }
+                    }),
+                ),
+            ))
+        }
+    }
+}
+
+fn import_parquet<'a>(
+    mut file: impl Read + Seek + 'a,
+    budget: &'a Budget,
+) -> Result<(Vec<Field>, Batches<'a>)> {
+    let (length, metadata) = (
+        file.seek(SeekFrom::End(0))?,
+        read_metadata(&mut file).map_err(unreadable)?,
+    );
+    let schema = infer_schema(&metadata).map_err(unreadable)?;
+    let (fields, mut memory) = (
+        fields_of(&schema)?,
+        Reservation::new("a row group of the file"),
+    );
+    let own = fields.clone();
+    let batches = metadata
+        .row_groups
+        .into_iter()
+        .filter(|group| group.num_rows() > 0)
+        .map(move |group| {
+            let (rows, chunks, mut columns) =
+                (group.num_rows(), group.parquet_columns(), Vec::new());
+            let unpacked = chunks.iter().fold(0usize, |sum, chunk| {
+                sum.saturating_add(chunk.uncompressed_size() as usize)
+            });
+            memory.resize(
+                budget,
+                rows.saturating_mul(12 * chunks.len())
+                    .saturating_add(unpacked),
+            )?;
+            for ((chunk, written), field) in chunks.iter().zip(schema.iter_values()).zip(&own) {
+                let range = chunk.byte_range();
+                if range.start > range.end
+                    || range.end > length
+                    || chunk.num_values() as usize != rows
+                {
+                    return Err(unreadable("its footer does not fit its content"));
+                }
+                let mut bytes = vec![0; (range.end - range.start) as usize];
+                file.seek(SeekFrom::Start(range.start))?;
+                file.read_exact(&mut bytes)?;
+                let mut written = written.clone();
+                // The pages have the values themselves, whatever the writer had in memory.
+                if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {
+                    (written.dtype, written.metadata) = (
+                        if field.ty.is_string() {
+                            datatypes::ArrowDataType::Utf8View
+                        } else {
+                            arrow_type(field.ty)
+                        },
+                        None,
+                    );
+                }
+                // Parquet has no times in seconds.
+                if let datatypes::ArrowDataType::Time32(unit) = &mut written.dtype {
+                    *unit = datatypes::TimeUnit::Millisecond;
+                }
+                columns.push(column(field, &decode(bytes, chunk.into(), written, None)?)?);
+            }
+            match columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {
+                true => Ok(Batch { rows, columns }),
+                false => Err(unreadable("its columns differ in length")),
+            }
+        });
+    Ok((fields, Box::new(batches)))
+}
+
+/// Bytes that a writer of polars owns, and that are taken from it as they come.
+#[derive(Clone, Default)]
+struct Shared(Arc<Mutex<Vec<u8>>>);
+
+impl Write for Shared {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0
+            .lock()
+            .expect("no panic under this lock")
+            .write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+enum Writer {
+    Parquet(FileWriter<Shared>),
+    Stream(write::StreamWriter<Shared>),
+    File(write::FileWriter<Shared>),
+}
+
+/// Writes a file piece by piece.
+pub struct Exporter {
+    fields: Vec<Field>,
+    schema: Arc<ArrowSchema>,
+    writer: Writer,
+    written: Shared,
+    waiting: Vec<Batch>,
+}
+
+impl Exporter {
+    /// Begins a file with these columns, whose names differ.
+    pub fn new(format: Exchange, fields: &[Field]) -> Result<Exporter> {
+        let schema: ArrowSchema = fields
+            .iter()
+            .map(|field| {
+                datatypes::Field::new(field.name.as_str().into(), arrow_type(field.ty), true)
+            })
+            .collect();
+        let (schema, written, plain) = (
+            Arc::new(schema),
+            Shared::default(),
+            write::WriteOptions { compression: None },
+        );
+        let options = WriteOptions {
+            statistics: StatisticsOptions::default(),
+            version: Version::V1,
+            compression: CompressionOptions::Snappy,
+            data_page_size: None,
+        };
+        let writer = match format {
+            Exchange::Parquet => FileWriter::try_new(written.clone(), (*schema).clone(), options)
+                .map(Writer::Parquet),
+            Exchange::ArrowFile => {
+                write::FileWriter::try_new(written.clone(), schema.clone(), None, plain)
+                    .map(Writer::File)
+            }
+            Exchange::ArrowStream => {
+                let mut writer = write::StreamWriter::new(written.clone(), plain);
+                writer.start(&schema, None).map(|()| Writer::Stream(writer))
+            }
+        };
+        Ok(Exporter {
+            fields: fields.to_vec(),
+            schema,
+            writer: writer.map_err(failed)?,
+            written,
+            waiting: Vec::new(),
+        })
+    }
+
+    /// Adds rows, or ends the file. Returns its next bytes.
+    pub fn write(&mut self, batch: Option<&Batch>) -> Result<Vec<u8>> {
+        self.waiting
+            .extend(batch.map(|batch| batch.clone().compact()));
+        let (rows, size) = self.waiting.iter().fold((0, 0), |(rows, size), batch| {
+            (rows + batch.rows, size + batch.size())
+        });
+        if rows > 0 && (batch.is_none() || rows >= GROUP.0 || size >= GROUP.1) {
+            let all = Batch::concat(std::mem::take(&mut self.waiting));
+            let arrays = all
+                .columns
+                .iter()
+                .zip(&self.fields)
+                .map(|(array, field)| to_arrow(array, field.ty))
+                .collect::<Result<_>>()?;
+            let group = RecordBatchT::try_new(rows, self.schema.clone(), arrays).map_err(failed)?;
+            match &mut self.writer {
+                Writer::Stream(writer) => writer.write(&group, None),
+                Writer::File(writer) => writer.write(&group, None),
+                Writer::Parquet(writer) => {
+                    let encoding = |field: &Field| {
+                        vec![if field.ty.is_integer() || field.ty.is_string() {
+                            Encoding::RleDictionary
+                        } else {
+                            Encoding::Plain
+                        }]
+                    };
+                    let chunks = row_group_iter(
+                        group,
+                        self.fields.iter().map(encoding).collect::<Vec<_>>().into(),
+                        writer.parquet_schema().fields().to_vec(),
+                        writer.options(),
+                    );
+                    writer.write(rows as u64, chunks)
+                }
+            }
+            .map_err(failed)?;
+        }
+        match &mut self.writer {
+            _ if batch.is_some() => Ok(()),
+            Writer::Parquet(writer) => writer.end(Some(Vec::new())).map(drop),
+            Writer::Stream(writer) => writer.finish(),
+            Writer::File(writer) => writer.finish(),
+        }
+        .map_err(failed)?;
+        Ok(std::mem::take(
+            &mut self.written.0.lock().expect("no panic under this lock"),
+        ))
+    }
+}

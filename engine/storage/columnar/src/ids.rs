@@ -1,0 +1,85 @@
+use serde::{Deserialize, Serialize};
+use std::ops::Range;
+
+/// A set of row numbers, as sorted ranges that do not touch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ids(Vec<Range<u64>>);
+
+impl FromIterator<Range<u64>> for Ids {
+    fn from_iter<I: IntoIterator<Item = Range<u64>>>(ranges: I) -> Ids {
+        let mut ranges: Vec<_> = ranges
+            .into_iter()
+            .filter(|range| !range.is_empty())
+            .collect();
+        ranges.sort_by_key(|range| range.start);
+        ranges.dedup_by(|next, last| {
+            let touches = next.start <= last.end;
+            last.end = if touches {
+                last.end.max(next.end)
+            } else {
+                last.end
+            };
+            touches
+        });
+        Ids(ranges)
+    }
+}
+
+impl Ids {
+    /// The ranges.
+    pub fn ranges(&self) -> impl ExactSizeIterator<Item = Range<u64>> + '_ {
+        self.0.iter().cloned()
+    }
+
+    /// The number of rows.
+    pub fn count(&self) -> u64 {
+        self.ranges().map(|range| range.end - range.start).sum()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn contains(&self, id: u64) -> bool {
+        self.0
+            .get(self.0.partition_point(|range| range.end <= id))
+            .is_some_and(|range| range.start <= id)
+    }
+
+    /// The parts that lie within a range.
+    pub(crate) fn within(&self, bounds: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
+        let from = &self.0[self.0.partition_point(|range| range.end <= bounds.start)..];
+        from.iter()
+            .take_while(move |range| range.start < bounds.end)
+            .map(move |range| range.start.max(bounds.start)..range.end.min(bounds.end))
+    }
+
+    pub(crate) fn meets(&self, other: &Ids) -> bool {
+        self.ranges()
+            .any(|range| other.within(range).next().is_some())
+    }
+
+    pub(crate) fn without(&self, other: &Ids) -> Ids {
+        let mut kept = Vec::new();
+        for range in self.ranges() {
+            let rest = other
+                .within(range.clone())
+                .fold(range.start, |start, gone| {
+                    kept.push(start..gone.start);
+                    gone.end
+                });
+            kept.push(rest..range.end);
+        }
+        kept.into_iter().collect()
+    }
+
+    /// Raises the numbers from `first` on.
+    pub(crate) fn raised(&self, first: u64, by: u64) -> Ids {
+        self.within(0..first)
+            .chain(
+                self.within(first..u64::MAX)
+                    .map(|range| range.start + by..range.end + by),
+            )
+            .collect()
+    }
+}

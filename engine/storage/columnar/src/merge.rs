@@ -1,0 +1,164 @@
+//! Joins neighbouring parts into one sorted file, and drops the rows and columns that no version has.
+
+use crate::{
+    Catalog, Column, Ids, Mutant, Sizes, Table,
+    packer::sorted_file,
+    table::{Part, ROW},
+    view::View,
+};
+use holdfast_sql::{Batch, Files, Result, Rows};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+
+/// Says how readily files are written anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urge {
+    /// When that saves enough. A row is then written a few times in all.
+    Usual,
+    /// Whenever it saves anything, for the table with this id.
+    Optimize(u64),
+}
+
+/// A merge that is planned. It runs beside the store, and keeps its files on the disk.
+#[derive(Debug)]
+pub struct Merge {
+    table: u64,
+    parts: Vec<Part>,
+    columns: Vec<Column>,
+    sort_by: Vec<u32>,
+    dropped: Arc<Ids>,
+    sizes: Sizes,
+    mutant: Option<Mutant>,
+}
+
+/// The result of a merge, for [`Store::finish_merge`](crate::Store::finish_merge).
+#[derive(Debug)]
+pub struct Merged {
+    pub(crate) table: u64,
+    pub(crate) parts: Vec<Part>,
+    pub(crate) dropped: Arc<Ids>,
+    /// `None` if no row is left.
+    pub(crate) file: Option<Vec<u8>>,
+}
+
+impl Merge {
+    /// Plans the next merge, if one is due.
+    pub fn plan(
+        catalog: &Catalog,
+        urge: Urge,
+        sizes: Sizes,
+        mutant: Option<Mutant>,
+    ) -> Option<Merge> {
+        let mut tables = catalog
+            .tables
+            .values()
+            .filter(|table| urge == Urge::Usual || urge == Urge::Optimize(table.id));
+        tables.find_map(|table| Some(Merge::of(table, choose(table, urge, sizes)?, sizes, mutant)))
+    }
+
+    pub(crate) fn of(
+        table: &Table,
+        places: Range<usize>,
+        sizes: Sizes,
+        mutant: Option<Mutant>,
+    ) -> Merge {
+        let parts: Vec<Part> = places.map(|place| table.parts[place].clone()).collect();
+        let oldest = if Mutant::HistoryMergedAway.is_in(mutant) {
+            table.version()
+        } else {
+            table.versions[0]
+        };
+        let dropped = Arc::new(
+            table
+                .deleted(oldest.number)
+                .within(parts[0].ids.start..parts[parts.len() - 1].ids.end)
+                .collect(),
+        );
+        let columns: BTreeMap<u32, &Column> = table
+            .schemas
+            .iter()
+            .flat_map(|(_, schema)| &schema.columns)
+            .map(|column| (column.id, column))
+            .collect();
+        Merge {
+            table: table.id,
+            parts,
+            columns: columns.into_values().cloned().collect(),
+            sort_by: table.schema().sort_by.clone(),
+            dropped,
+            sizes,
+            mutant,
+        }
+    }
+
+    /// Reads the parts, and writes the new file into memory.
+    pub fn run(self, files: &mut dyn Files) -> Result<Merged> {
+        let ids: Vec<u32> = self
+            .columns
+            .iter()
+            .map(|column| column.id)
+            .chain([ROW])
+            .collect();
+        let view = View::new(self.columns, &self.parts, u64::MAX, self.dropped.clone())?;
+        let batches = (0..view.pieces())
+            .map(|piece| view.batch(files, piece))
+            .collect::<Result<Vec<_>>>()?;
+        let has_rows = batches.iter().any(|batch| batch.rows > 0);
+        let file = has_rows
+            .then(|| {
+                sorted_file(
+                    &ids,
+                    &Batch::concat(batches),
+                    &self.sort_by,
+                    self.sizes,
+                    self.mutant,
+                )
+            })
+            .transpose()?;
+        Ok(Merged {
+            table: self.table,
+            parts: self.parts,
+            dropped: self.dropped,
+            file,
+        })
+    }
+}
+
+/// The places of the parts that are to be merged next.
+fn choose(table: &Table, urge: Urge, sizes: Sizes) -> Option<Range<usize>> {
+    let (dropped, is_eager) = (table.deleted(table.versions[0].number), urge != Urge::Usual);
+    let files: Vec<_> = table
+        .parts
+        .iter()
+        .map(|part| part.file().filter(|file| file.damage.is_none()))
+        .collect();
+    for (first, part) in table.parts.iter().enumerate() {
+        let (mut total, mut largest, mut best) = (0, 0, None);
+        for (count, file) in (1..).zip(files[first..].iter().map_while(|file| *file)) {
+            (total, largest) = (total + file.size, largest.max(file.size));
+            if total > sizes.part_bytes {
+                break;
+            }
+            // The largest part must at least grow by half, or it would be written again and again.
+            let pays =
+                largest * 3 <= total * 2 && (count >= sizes.fan || total * 2 > sizes.part_bytes);
+            best = if pays || is_eager && count > 1 {
+                Some(first..first + count)
+            } else {
+                best
+            };
+        }
+        let dead: u64 = dropped
+            .within(part.ids.clone())
+            .map(|range| range.end - range.start)
+            .sum();
+        let is_wasteful = dead > 0
+            && part.file().is_some_and(|file| {
+                (is_eager || dead * 4 >= file.rows)
+                    && (file.damage.is_none() || dead == part.ids.end - part.ids.start)
+            });
+        if best.is_some() || is_wasteful {
+            return best.or(Some(first..first + 1));
+        }
+    }
+    None
+}

@@ -1,0 +1,77 @@
+use crate::{Mutant, Schema, Sizes, file::encode};
+use holdfast_sql::{Batch, Result, sorted_order};
+use std::sync::Arc;
+
+/// Turns the rows of a large insert into sorted files. The node that takes the insert does this once, for all replicas.
+#[derive(Debug)]
+pub struct Packer {
+    schema: Arc<Schema>,
+    sizes: Sizes,
+    mutant: Option<Mutant>,
+    batches: Vec<Batch>,
+    size: usize,
+}
+
+impl Packer {
+    /// Begins to pack rows that have all columns of a table.
+    pub fn new(schema: Arc<Schema>, sizes: Sizes, mutant: Option<Mutant>) -> Packer {
+        Packer {
+            schema,
+            sizes,
+            mutant,
+            batches: Vec::new(),
+            size: 0,
+        }
+    }
+
+    /// The memory of the rows that are in no file yet.
+    pub fn size(&self) -> usize {
+        self.size
+    }
+
+    /// Adds rows. Returns a file when there are enough.
+    pub fn push(&mut self, batch: Batch) -> Result<Option<Vec<u8>>> {
+        self.size += batch.size();
+        self.batches.push(batch);
+        if self.size < self.sizes.part_bytes {
+            Ok(None)
+        } else {
+            self.file()
+        }
+    }
+
+    /// Takes the rows that are in no file yet.
+    pub fn rows(&mut self) -> Option<Batch> {
+        self.size = 0;
+        Some(std::mem::take(&mut self.batches))
+            .filter(|batches| !batches.is_empty())
+            .map(Batch::concat)
+            .filter(|batch| batch.rows > 0)
+    }
+
+    /// Takes them as a file.
+    pub fn file(&mut self) -> Result<Option<Vec<u8>>> {
+        let ids: Vec<u32> = self.schema.columns.iter().map(|column| column.id).collect();
+        self.rows()
+            .map(|batch| sorted_file(&ids, &batch, &self.schema.sort_by, self.sizes, self.mutant))
+            .transpose()
+    }
+}
+
+/// Writes a file whose rows are sorted by the columns with these ids.
+pub(crate) fn sorted_file(
+    ids: &[u32],
+    batch: &Batch,
+    sort_by: &[u32],
+    sizes: Sizes,
+    mutant: Option<Mutant>,
+) -> Result<Vec<u8>> {
+    let keys: Vec<_> = sort_by
+        .iter()
+        .filter_map(|key| Some(batch.columns[ids.iter().position(|id| id == key)?].clone()))
+        .collect();
+    let order = (!keys.is_empty())
+        .then(|| sorted_order(keys, batch.rows))
+        .filter(|order| !order.is_sorted());
+    encode(ids, batch, order.as_deref(), sizes.group_rows, mutant)
+}

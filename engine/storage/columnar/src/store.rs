@@ -1,0 +1,530 @@
+//! The tables of one replica, on its disk.
+
+use crate::{
+    Catalog, Command, DiskFiles, Done, File, Merge, Merged, Mutant, Transaction,
+    file::segment_of,
+    table::{Data, Part},
+};
+use holdfast_host::Disk;
+use holdfast_segments::{Manifest, Options, Segment, Segments, SegmentsError};
+use holdfast_sql::{self as sql, ErrorKind, FileName, Rows, time::HOUR};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    path::PathBuf,
+    sync::{Arc, Weak},
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The note of a manifest, which names the format of its last segment.
+const FORMAT: &[u8] = b"HFCOLUM1";
+/// An upload ends when it has got nothing for so long.
+const UPLOAD_PATIENCE: i64 = 6 * HOUR;
+
+type Result<T> = std::result::Result<T, SegmentsError>;
+
+/// The sizes of files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sizes {
+    /// The memory that the rows of a full file take. They are sorted and merged in memory.
+    pub part_bytes: usize,
+    /// The memory for new rows of all tables, before they are written as files.
+    pub buffer_bytes: usize,
+    /// The most rows of a row group, which is what zone maps can skip.
+    pub group_rows: usize,
+    /// The number of small files that are merged at once.
+    pub fan: usize,
+}
+
+impl Default for Sizes {
+    fn default() -> Sizes {
+        Sizes {
+            part_bytes: 48 << 20,
+            buffer_bytes: 16 << 20,
+            group_rows: 1 << 16,
+            fan: 6,
+        }
+    }
+}
+
+/// The settings of a store.
+#[derive(Clone, Debug)]
+pub struct StoreOptions {
+    /// Its folder.
+    pub directory: PathBuf,
+    /// A number that all replicas of these tables share, and no others.
+    pub identity: u64,
+    /// The sizes of its files.
+    pub sizes: Sizes,
+    /// True if a damaged file is an error at the start. Otherwise only its table fails.
+    pub mends: bool,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Upload {
+    /// The time of its last piece.
+    time: i64,
+    received: u64,
+    unfinished: Vec<u8>,
+    /// With their rows, which a damaged file would not tell.
+    names: Vec<(FileName, u64)>,
+    #[serde(skip)]
+    files: Vec<Arc<File>>,
+}
+
+/// The content of a manifest's last segment.
+#[derive(Default, Serialize, Deserialize)]
+struct Saved {
+    applied: u64,
+    catalog: Catalog,
+    /// For each table.
+    parts: Vec<Vec<(Range<u64>, FileName)>>,
+    uploads: BTreeMap<u128, Upload>,
+}
+
+/// The tables of one replica. The log has the commands that came after the last [`save`](Store::save).
+#[derive(Debug)]
+pub struct Store {
+    options: StoreOptions,
+    segments: Segments,
+    applied: u64,
+    catalog: Catalog,
+    uploads: BTreeMap<u128, Upload>,
+    /// The files that may be in use. One stays on the disk as long as anybody has it.
+    files: BTreeMap<FileName, Weak<File>>,
+    /// The bytes of commands that have brought rows into memory.
+    buffered: usize,
+    is_saved: bool,
+}
+
+impl Store {
+    /// Opens the tables as they were saved last.
+    pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Store> {
+        let segments = Segments::open(
+            disk,
+            Options {
+                directory: options.directory.clone(),
+                identity: options.identity,
+                mutant: None,
+            },
+        )?;
+        let mut store = Store {
+            options,
+            segments,
+            applied: 0,
+            catalog: Catalog::default(),
+            uploads: BTreeMap::new(),
+            files: BTreeMap::new(),
+            buffered: 0,
+            is_saved: true,
+        };
+        store.load(disk, &store.segments.current())?;
+        Ok(store)
+    }
+
+    fn load(&mut self, disk: &mut dyn Disk, manifest: &Manifest) -> Result<()> {
+        let Some(last) = manifest.segments.last() else {
+            return Ok(());
+        };
+        let reader = self.segments.read(disk, *last)?;
+        let bytes = reader.read(disk, 0, last.length as usize);
+        reader.close(disk);
+        let saved = postcard::from_bytes(&bytes?)
+            .ok()
+            .filter(|_| manifest.note == FORMAT);
+        let Saved {
+            applied,
+            mut catalog,
+            parts,
+            mut uploads,
+        } = saved.ok_or_else(|| {
+            std::io::Error::other("the tables were written by a later version: upgrade this node")
+        })?;
+        let mut all = Vec::new();
+        for of_table in parts {
+            all.push(
+                of_table
+                    .into_iter()
+                    .map(|(ids, name)| {
+                        Ok(Part {
+                            data: Data::File(self.file(disk, name, ids.end - ids.start)?),
+                            ids,
+                        })
+                    })
+                    .collect::<Result<_>>()?,
+            );
+        }
+        let mut all = all.into_iter();
+        catalog.each_table(|table| table.parts = all.next().unwrap_or_default());
+        for upload in uploads.values_mut() {
+            upload.files = upload
+                .names
+                .iter()
+                .map(|(name, rows)| self.file(disk, *name, *rows))
+                .collect::<Result<_>>()?;
+        }
+        (self.applied, self.catalog, self.uploads, self.buffered) = (applied, catalog, uploads, 0);
+        Ok(())
+    }
+
+    /// Opens a file, unless it is open. If it is damaged, it is taken to have so many rows.
+    fn file(&mut self, disk: &mut dyn Disk, name: FileName, rows: u64) -> Result<Arc<File>> {
+        if let Some(file) = self.files.get(&name).and_then(Weak::upgrade) {
+            return Ok(file);
+        }
+        let mut files = DiskFiles::new(disk, &self.options.directory);
+        let file = Arc::new(match (File::open(&mut files, name), files.failure) {
+            (Ok(file), _) => file,
+            (Err(error), Some(SegmentsError::Damaged { .. })) if !self.options.mends => {
+                File::damaged(name, rows, error.message)
+            }
+            (Err(error), failure) => {
+                return Err(failure.unwrap_or_else(|| std::io::Error::other(error).into()));
+            }
+        });
+        self.files.insert(name, Arc::downgrade(&file));
+        Ok(file)
+    }
+
+    fn write(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<Segment> {
+        let mut writer = self.segments.create(disk)?;
+        if let Err(error) = writer.write(disk, bytes) {
+            self.segments.abandon(disk, writer);
+            return Err(error.into());
+        }
+        self.segments.finish(disk, writer)
+    }
+
+    fn write_file(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<Arc<File>> {
+        let Segment { hash, length } = self.write(disk, bytes)?;
+        self.file(disk, FileName { hash, length }, 0)
+    }
+
+    /// The index of the last command.
+    pub fn applied(&self) -> u64 {
+        self.applied
+    }
+
+    /// The tables as they are now.
+    pub fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    /// Its segments.
+    pub fn segments(&mut self) -> &mut Segments {
+        &mut self.segments
+    }
+
+    /// The finished files of an upload.
+    pub fn uploaded(&self, upload: u128) -> Vec<Arc<File>> {
+        self.uploads
+            .get(&upload)
+            .map_or(Vec::new(), |upload| upload.files.clone())
+    }
+
+    /// The time at which a [`Command::Tick`] would free space.
+    pub fn next_expiry(&self) -> Option<i64> {
+        self.catalog
+            .tables
+            .values()
+            .filter_map(|table| table.next_expiry())
+            .chain(
+                self.uploads
+                    .values()
+                    .map(|upload| upload.time + UPLOAD_PATIENCE),
+            )
+            .min()
+    }
+
+    /// The bytes of the files that the next [`save`](Store::save) would remove.
+    pub fn obsolete_bytes(&self) -> u64 {
+        self.files
+            .iter()
+            .filter(|(_, file)| file.strong_count() == 0)
+            .map(|(name, _)| name.length)
+            .sum()
+    }
+
+    /// True if files that no table has any more are still being read.
+    pub fn has_readers_of_old_files(&self) -> bool {
+        let own = self
+            .catalog
+            .tables
+            .values()
+            .flat_map(|table| &table.parts)
+            .filter_map(Part::file)
+            .chain(self.uploads.values().flat_map(|upload| &upload.files));
+        let own: std::collections::BTreeSet<FileName> = own.map(|file| file.name).collect();
+        self.files
+            .iter()
+            .any(|(name, file)| file.strong_count() > 0 && !own.contains(name))
+    }
+
+    /// Carries out the command with this index and time. The outer error is one of the disk, and the inner one a refusal.
+    pub fn apply(
+        &mut self,
+        disk: &mut dyn Disk,
+        index: u64,
+        now: i64,
+        payload: &[u8],
+    ) -> Result<sql::Result<Done>> {
+        // To skip it would make this replica differ from the others.
+        let command = postcard::from_bytes(payload).map_err(|_| {
+            std::io::Error::other(format!(
+                "entry {index} is a command of a later version: upgrade this node"
+            ))
+        })?;
+        (self.applied, self.is_saved) = (index, false);
+        self.uploads
+            .retain(|_, upload| upload.time + UPLOAD_PATIENCE > now);
+        let lost = || ErrorKind::Conflict.because("an upload has waited too long; try again");
+        let done = match command {
+            Command::Commit(transaction) => self.commit(&transaction, payload.len(), now),
+            Command::CommitUploaded(upload) => {
+                let bytes = self.uploads.remove(&upload).unwrap_or_default().unfinished;
+                postcard::from_bytes(&bytes)
+                    .map_err(|_| lost())
+                    .and_then(|transaction| self.commit(&transaction, bytes.len(), now))
+            }
+            Command::Upload {
+                upload: id,
+                offset,
+                bytes,
+                ends_file,
+            } => {
+                let mut upload = self.uploads.remove(&id).unwrap_or_default();
+                if offset > upload.received {
+                    return Ok(Err(lost()));
+                }
+                if offset == upload.received || Mutant::PieceTakenTwice.is_in(self.options.mutant) {
+                    (upload.time, upload.received) = (now, offset + bytes.len() as u64);
+                    upload.unfinished.extend(bytes);
+                    if ends_file {
+                        let file =
+                            self.write_file(disk, &std::mem::take(&mut upload.unfinished))?;
+                        upload.names.push((file.name, file.rows));
+                        upload.files.push(file);
+                    }
+                }
+                self.uploads.insert(id, upload);
+                Ok(Done::default())
+            }
+            Command::Abandon(uploads) => {
+                self.uploads.retain(|id, _| !uploads.contains(id));
+                Ok(Done::default())
+            }
+            Command::Tick => {
+                self.catalog.each_table(|table| table.expire(now));
+                Ok(Done::default())
+            }
+        };
+        if self.buffered > self.options.sizes.buffer_bytes / 2 {
+            self.flush(disk)?;
+        }
+        Ok(done)
+    }
+
+    fn commit(&mut self, transaction: &Transaction, bytes: usize, now: i64) -> sql::Result<Done> {
+        self.buffered += bytes;
+        let files: Vec<Arc<File>> = transaction
+            .uploads
+            .iter()
+            .filter_map(|upload| self.uploads.remove(upload))
+            .flat_map(|upload| upload.files)
+            .collect();
+        self.catalog.commit(
+            transaction,
+            now,
+            &|name| files.iter().find(|file| file.name == name).cloned(),
+            self.options.mutant,
+        )
+    }
+
+    /// Writes the rows in memory as files.
+    pub fn flush(&mut self, disk: &mut dyn Disk) -> Result<()> {
+        let mut merges = Vec::new();
+        for table in self.catalog.tables.values() {
+            let places: Vec<usize> = table
+                .parts
+                .iter()
+                .enumerate()
+                .filter(|(_, part)| part.file().is_none())
+                .map(|(place, _)| place)
+                .collect();
+            let runs = places.chunk_by(|one, next| one + 1 == *next);
+            merges.extend(runs.map(|run| {
+                Merge::of(
+                    table,
+                    run[0]..run[0] + run.len(),
+                    self.options.sizes,
+                    self.options.mutant,
+                )
+            }));
+        }
+        for merge in merges {
+            let merged = merge
+                .run(&mut DiskFiles::new(disk, &self.options.directory))
+                .map_err(std::io::Error::other)?;
+            self.finish_merge(disk, merged)?;
+        }
+        self.buffered = 0;
+        Ok(())
+    }
+
+    /// Puts the result of a merge in the place of its parts, unless they are gone.
+    pub fn finish_merge(&mut self, disk: &mut dyn Disk, merged: Merged) -> Result<()> {
+        let Some((name, table)) = self
+            .catalog
+            .tables()
+            .find(|(_, table)| table.id == merged.table)
+        else {
+            return Ok(());
+        };
+        let is_same = |one: &Part, other: &Part| {
+            one.ids == other.ids
+                && one.file().map(|file| file.name) == other.file().map(|file| file.name)
+        };
+        let (name, mut table, count) = (name.clone(), table.clone(), merged.parts.len());
+        let first = table
+            .parts
+            .iter()
+            .position(|part| is_same(part, &merged.parts[0]));
+        let Some(first) = first.filter(|first| {
+            table
+                .parts
+                .iter()
+                .skip(*first)
+                .zip(&merged.parts)
+                .filter(|(one, other)| is_same(one, other))
+                .count()
+                == count
+        }) else {
+            return Ok(());
+        };
+        let (ids, after) = (
+            merged.parts[0].ids.start..merged.parts[count - 1].ids.end,
+            table.parts.skip(first + count),
+        );
+        table.parts.truncate(first);
+        if let Some(bytes) = merged.file {
+            table.parts.push_back(Part {
+                ids: ids.clone(),
+                data: Data::File(self.write_file(disk, &bytes)?),
+            });
+        }
+        table.parts.append(after);
+        table.bury();
+        let gone = if Mutant::DeleteLostInMerge.is_in(self.options.mutant) {
+            Arc::new([ids].into_iter().collect())
+        } else {
+            merged.dropped
+        };
+        table.buried = Arc::new(table.buried.without(&gone));
+        self.catalog.tables.insert(name, table);
+        self.is_saved = false;
+        Ok(())
+    }
+
+    /// Makes everything durable, and removes the files that nobody has.
+    pub fn save(&mut self, disk: &mut dyn Disk) -> Result<()> {
+        if self.is_saved && self.obsolete_bytes() == 0 {
+            return Ok(());
+        }
+        if !Mutant::BufferNotSaved.is_in(self.options.mutant) {
+            self.flush(disk)?;
+        }
+        self.catalog.each_table(|table| table.bury());
+        let parts = self
+            .catalog
+            .tables
+            .values()
+            .map(|table| {
+                table
+                    .parts
+                    .iter()
+                    .filter_map(|part| Some((part.ids.clone(), part.file()?.name)))
+                    .collect()
+            })
+            .collect();
+        let mut saved = Saved {
+            applied: self.applied,
+            catalog: self.catalog.clone(),
+            parts,
+            uploads: self.uploads.clone(),
+        };
+        if Mutant::KeysNotSaved.is_in(self.options.mutant) {
+            saved.catalog.keys.clear();
+            saved.catalog.key_times.clear();
+        }
+        let last = self.write(disk, &postcard::to_stdvec(&saved).expect("tables encode"))?;
+        let is_own = |name: &FileName| {
+            saved.parts.iter().flatten().any(|(_, own)| own == name)
+                || saved
+                    .uploads
+                    .values()
+                    .flat_map(|upload| &upload.names)
+                    .any(|(own, _)| own == name)
+        };
+        let ignores_readers = Mutant::ReadersIgnored.is_in(self.options.mutant);
+        for (name, _) in self.files.extract_if(.., |name, file| {
+            file.strong_count() == 0 || ignores_readers && !is_own(name)
+        }) {
+            self.segments.forget(segment_of(name));
+        }
+        self.publish(disk, last)
+    }
+
+    /// Commits the files in use, and the segment that says what they are.
+    fn publish(&mut self, disk: &mut dyn Disk, last: Segment) -> Result<()> {
+        let mut manifest = Manifest {
+            segments: self.files.keys().copied().map(segment_of).collect(),
+            ..Manifest::default()
+        };
+        let lost = self.segments.lacks(&manifest);
+        manifest.segments.retain(|segment| !lost.contains(segment));
+        manifest.segments.push(last);
+        self.segments
+            .commit(disk, manifest.segments, FORMAT.to_vec())?;
+        self.is_saved = true;
+        Ok(())
+    }
+
+    /// Gives up everything for another replica's version, whose segments were copied here.
+    pub fn replace(&mut self, disk: &mut dyn Disk, manifest: &Manifest) -> Result<()> {
+        self.load(disk, manifest)?;
+        manifest
+            .segments
+            .iter()
+            .for_each(|segment| self.segments.forget(*segment));
+        self.is_saved = false;
+        self.save(disk)
+    }
+
+    /// A hash of all tables. Replicas that have applied the same commands have the same, whatever their files are.
+    pub fn digest(&self, files: &mut DiskFiles<'_>) -> sql::Result<u64> {
+        fn hash(value: &impl Serialize) -> u64 {
+            xxh3_64(&postcard::to_stdvec(value).expect("values encode"))
+        }
+        let mut digest = hash(&self.catalog.keys);
+        for (name, table) in self.catalog.tables() {
+            let (view, mut rows) = (table.view_at(None)?, 0u64);
+            for piece in 0..view.pieces() {
+                let batch = view.batch(files, piece)?;
+                rows =
+                    (0..batch.rows).fold(rows, |sum, row| sum.wrapping_add(hash(&batch.row(row))));
+            }
+            digest = hash(&(
+                digest,
+                name,
+                table.id,
+                &table.versions,
+                &table.schemas,
+                rows,
+            ));
+        }
+        Ok(digest)
+    }
+}

@@ -1,0 +1,454 @@
+//! A table: its versions, which all replicas share, and the parts in which this one keeps its rows.
+
+use crate::{File, Ids, Mutant, file::zone_of};
+use holdfast_sql::{
+    Array, Batch, Bitmap, ErrorKind, Field, Files, Moment, Result, Type, Value, Zone, quote,
+    statement::{find_name, suggestion},
+    time::DAY,
+};
+use imbl::Vector;
+use serde::{Deserialize, Serialize};
+use std::{ops::Range, sync::Arc};
+
+/// The most versions of a table that are kept, however young they are.
+const MAX_VERSIONS: usize = 100_000;
+/// The most columns of a table.
+const MAX_COLUMNS: usize = 1600;
+/// The most rows of a part in memory.
+const MAX_BUFFERED_ROWS: usize = 1 << 16;
+/// The id of the column with the numbers of rows.
+pub(crate) const ROW: u32 = 0;
+
+/// A column of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Column {
+    /// Names it in files, so that it can be renamed.
+    pub id: u32,
+    /// Its name and type.
+    pub field: Field,
+    /// The SQL for its value in new rows that give none.
+    pub default: Option<String>,
+    /// Its value in the rows that are older than the column.
+    pub missing: Value,
+}
+
+/// The definition of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schema {
+    /// The columns.
+    pub columns: Vec<Column>,
+    /// The ids of the columns by which each file is sorted.
+    pub sort_by: Vec<u32>,
+    /// The microseconds for which a version is kept after the next one was made.
+    pub history: i64,
+    last_id: u32,
+}
+
+impl Default for Schema {
+    fn default() -> Schema {
+        Schema {
+            columns: Vec::new(),
+            sort_by: Vec::new(),
+            history: DAY,
+            last_id: ROW,
+        }
+    }
+}
+
+impl Schema {
+    /// The name of the hidden column that numbers rows.
+    pub const ROW_NAME: &str = "_row";
+
+    /// The place of a column.
+    pub fn find(&self, name: &str) -> Result<usize> {
+        let names = || self.columns.iter().map(|column| column.field.name.as_str());
+        find_name(names(), name).ok_or_else(|| {
+            ErrorKind::NoColumn.because(format!(
+                "column {} does not exist{}",
+                quote(name),
+                suggestion(names(), name)
+            ))
+        })
+    }
+
+    /// Refuses a name that a new column cannot have.
+    pub fn check_name(&self, name: &str) -> Result<()> {
+        match name == Self::ROW_NAME || self.columns.iter().any(|column| column.field.name == name)
+        {
+            true => Err(ErrorKind::Exists
+                .because(format!("the table has a column {} already", quote(name)))),
+            false if name.is_empty() || name.len() > 255 || name.contains('\0') => {
+                Err(ErrorKind::Invalid
+                    .because("the name of a column must have 1 to 255 bytes, none of them 0"))
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Adds a column.
+    pub fn add(
+        &mut self,
+        field: Field,
+        default: Option<String>,
+        missing: Value,
+        mutant: Option<Mutant>,
+    ) -> Result<()> {
+        self.check_name(&field.name)?;
+        if self.columns.len() == MAX_COLUMNS {
+            return Err(
+                ErrorKind::Limit.because(format!("a table may have at most {MAX_COLUMNS} columns"))
+            );
+        }
+        if Mutant::ColumnIdReused.is_in(mutant) {
+            self.last_id = self
+                .columns
+                .iter()
+                .map(|column| column.id)
+                .max()
+                .unwrap_or(ROW);
+        }
+        self.last_id += 1;
+        self.columns.push(Column {
+            id: self.last_id,
+            field,
+            default,
+            missing,
+        });
+        Ok(())
+    }
+
+    /// The names of the columns by which files are sorted.
+    pub fn sorting_key(&self) -> Vec<String> {
+        let columns = self
+            .sort_by
+            .iter()
+            .filter_map(|id| self.columns.iter().find(|column| column.id == *id));
+        columns.map(|column| column.field.name.clone()).collect()
+    }
+
+    /// The names and types of the columns.
+    pub fn fields(&self) -> Vec<Field> {
+        self.columns
+            .iter()
+            .map(|column| column.field.clone())
+            .collect()
+    }
+}
+
+/// A state of a table. Each transaction that changes the table makes one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Version {
+    /// Its number, from 0.
+    pub number: u64,
+    /// The time of its transaction, in microseconds since 1970.
+    pub time: i64,
+    /// The number of rows that it has.
+    pub rows: u64,
+    /// All its rows have lower numbers.
+    pub next_row: u64,
+}
+
+/// A table.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Table {
+    /// A number that no other table has had.
+    pub id: u64,
+    /// The versions that are kept, the newest last.
+    pub(crate) versions: Vector<Version>,
+    /// Their schemas, each with the first version that has it.
+    pub(crate) schemas: Vec<(u64, Arc<Schema>)>,
+    /// The rows that versions have deleted.
+    pub(crate) deletions: Vector<(u64, Arc<Ids>)>,
+    /// Rows that no version has, and that the files of this replica still hold.
+    pub(crate) buried: Arc<Ids>,
+    /// In the order of their rows.
+    #[serde(skip)]
+    pub(crate) parts: Vector<Part>,
+}
+
+/// Some rows with neighbouring numbers.
+#[derive(Clone, Debug)]
+pub(crate) struct Part {
+    /// Unless the data have their numbers, the rows have all of these in their order.
+    pub ids: Range<u64>,
+    pub data: Data,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Data {
+    File(Arc<File>),
+    /// Only the log has them on the disk.
+    Memory(Arc<Buffered>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Buffered {
+    columns: Vec<u32>,
+    pub batch: Batch,
+    zones: Vec<Zone>,
+}
+
+impl Table {
+    pub(crate) fn new(id: u64, schema: Schema, time: i64) -> Table {
+        let versions = Vector::unit(Version {
+            time,
+            ..Version::default()
+        });
+        Table {
+            id,
+            versions,
+            schemas: vec![(0, Arc::new(schema))],
+            deletions: Vector::new(),
+            buried: Arc::default(),
+            parts: Vector::new(),
+        }
+    }
+
+    /// The newest version.
+    pub fn version(&self) -> Version {
+        *self.versions.back().expect("a table has a version")
+    }
+
+    /// The versions that are kept, the newest last.
+    pub fn versions(&self) -> impl Iterator<Item = Version> + '_ {
+        self.versions.iter().copied()
+    }
+
+    /// The definition in the newest version.
+    pub fn schema(&self) -> &Arc<Schema> {
+        self.schema_at(u64::MAX)
+    }
+
+    pub(crate) fn schema_at(&self, version: u64) -> &Arc<Schema> {
+        &self.schemas[self.schemas.partition_point(|(since, _)| *since <= version) - 1].1
+    }
+
+    /// The number of its files on this replica, and their bytes.
+    pub fn files(&self) -> (usize, u64) {
+        let files = || self.parts.iter().filter_map(Part::file);
+        (files().count(), files().map(|file| file.name.length).sum())
+    }
+
+    pub(crate) fn find(&self, moment: Moment) -> Result<Version> {
+        let (oldest, newest) = (self.versions[0], self.version());
+        let place = match moment {
+            Moment::Version(number) => number
+                .checked_sub(oldest.number)
+                .map(|place| place as usize),
+            Moment::Time(time) => self
+                .versions
+                .binary_search_by(|version| version.time.cmp(&time).then(std::cmp::Ordering::Less))
+                .unwrap_or_else(|place| place)
+                .checked_sub(1),
+        };
+        place
+            .and_then(|place| self.versions.get(place).copied())
+            .ok_or_else(|| {
+                let since = Type::TimestampTz.show(&oldest.time.into());
+                ErrorKind::Version.because(format!(
+                    "there is no such version: those from {} (made at {since}) to {} are kept",
+                    oldest.number, newest.number
+                ))
+            })
+    }
+
+    /// Forgets the versions whose history is over.
+    pub(crate) fn expire(&mut self, now: i64) {
+        while self.versions.len() > MAX_VERSIONS
+            || self
+                .versions
+                .get(1)
+                .is_some_and(|next| next.time.saturating_add(self.schema().history) <= now)
+        {
+            self.versions.pop_front();
+        }
+        let oldest = self.versions[0].number;
+        self.schemas
+            .drain(..self.schemas.partition_point(|(since, _)| *since <= oldest) - 1);
+    }
+
+    /// The time after which more rows can be dropped from files.
+    pub(crate) fn next_expiry(&self) -> Option<i64> {
+        let place = self.deletions.iter().find_map(|(version, _)| {
+            version
+                .checked_sub(self.versions[0].number)
+                .filter(|place| *place > 0)
+        })?;
+        Some(
+            self.versions[place as usize]
+                .time
+                .saturating_add(self.schema().history),
+        )
+    }
+
+    /// The rows that are deleted in a version, and perhaps still in files.
+    pub(crate) fn deleted(&self, version: u64) -> Arc<Ids> {
+        let mut since = self
+            .deletions
+            .iter()
+            .take_while(|(deleted, _)| *deleted <= version)
+            .peekable();
+        match since.peek() {
+            None => self.buried.clone(),
+            Some(_) => Arc::new(
+                self.buried
+                    .ranges()
+                    .chain(since.flat_map(|(_, ids)| ids.ranges()))
+                    .collect(),
+            ),
+        }
+    }
+
+    /// Gathers the deletions that hold for all versions.
+    pub(crate) fn bury(&mut self) {
+        let oldest = self.versions[0].number;
+        self.buried = self.deleted(oldest);
+        self.deletions = self.deletions.skip(
+            self.deletions
+                .iter()
+                .take_while(|(version, _)| *version <= oldest)
+                .count(),
+        );
+    }
+
+    /// Adds rows to the newest version. Small batches in memory are joined whenever two are equally large, so that there are few.
+    pub(crate) fn buffer(&mut self, mut batch: Batch, mutant: Option<Mutant>) {
+        let (columns, mut ids): (Vec<u32>, _) = (
+            self.schema()
+                .columns
+                .iter()
+                .map(|column| column.id)
+                .collect(),
+            self.take_ids(batch.rows as u64),
+        );
+        while let Some(Part {
+            ids: before,
+            data: Data::Memory(last),
+        }) = self.parts.back()
+            && last.columns == columns
+            && last.batch.rows <= batch.rows
+            && last.batch.rows + batch.rows <= MAX_BUFFERED_ROWS
+        {
+            (ids.start, batch) = (before.start, Batch::concat(vec![last.batch.clone(), batch]));
+            batch.columns = batch.columns.into_iter().map(Array::repacked).collect();
+            self.parts.pop_back();
+        }
+        let zones = batch
+            .columns
+            .iter()
+            .map(|column| zone_of(column, mutant))
+            .collect();
+        self.parts.push_back(Part {
+            ids,
+            data: Data::Memory(Arc::new(Buffered {
+                columns,
+                batch,
+                zones,
+            })),
+        });
+    }
+
+    /// Numbers new rows of the newest version.
+    pub(crate) fn take_ids(&mut self, count: u64) -> Range<u64> {
+        let version = self.versions.back_mut().expect("a table has a version");
+        (version.next_row, version.rows) = (version.next_row + count, version.rows + count);
+        version.next_row - count..version.next_row
+    }
+}
+
+impl Part {
+    pub fn file(&self) -> Option<&Arc<File>> {
+        match &self.data {
+            Data::File(file) => Some(file),
+            Data::Memory(_) => None,
+        }
+    }
+
+    /// The memory that all its rows take.
+    pub fn size(&self) -> usize {
+        match &self.data {
+            Data::File(file) => file.size,
+            Data::Memory(buffered) => buffered.batch.size(),
+        }
+    }
+
+    pub fn groups(&self) -> usize {
+        self.file().map_or(1, |file| file.groups.len())
+    }
+
+    /// The places of a group's rows within the part.
+    pub fn rows(&self, group: usize) -> Range<usize> {
+        match &self.data {
+            Data::File(file) => file.groups[group].rows.clone(),
+            Data::Memory(buffered) => 0..buffered.batch.rows,
+        }
+    }
+
+    pub fn zone(&self, group: usize, column: &Column) -> Zone {
+        let stored = match &self.data {
+            Data::File(file) => file
+                .place(column.id)
+                .map(|place| &file.groups[group].chunks[place].zone),
+            Data::Memory(buffered) => buffered
+                .columns
+                .iter()
+                .position(|id| *id == column.id)
+                .map(|place| &buffered.zones[place]),
+        };
+        let id = |place: usize| Value::Int(i128::from(self.ids.start) + place as i128);
+        stored.cloned().unwrap_or_else(|| match column.id {
+            ROW => Zone {
+                least: id(self.rows(group).start),
+                most: id(self.rows(group).end - 1),
+                has_nulls: false,
+            },
+            _ => Zone {
+                least: column.missing.clone(),
+                most: column.missing.clone(),
+                has_nulls: column.missing.is_null(),
+            },
+        })
+    }
+
+    pub fn read(
+        &self,
+        files: &mut dyn Files,
+        group: usize,
+        column: &Column,
+        mask: Option<&Bitmap>,
+    ) -> Result<Array> {
+        let rows = self.rows(group);
+        let all = match &self.data {
+            Data::File(file) if let Some(place) = file.place(column.id) => {
+                return file.read(files, group, place, mask);
+            }
+            Data::Memory(buffered)
+                if let Some(place) = buffered.columns.iter().position(|id| *id == column.id) =>
+            {
+                buffered.batch.columns[place].clone()
+            }
+            _ if column.id == ROW => Array::ints(
+                rows.map(|place| (self.ids.start + place as u64) as i64)
+                    .collect(),
+            ),
+            _ => Array::repeat(column.field.ty, &column.missing, rows.len()),
+        };
+        Ok(mask.map_or_else(|| all.clone(), |mask| all.filter(mask)))
+    }
+}
+
+impl Column {
+    /// The hidden column that numbers rows.
+    pub(crate) fn row() -> Column {
+        Column {
+            id: ROW,
+            field: Field {
+                name: Schema::ROW_NAME.into(),
+                ty: Type::Int64,
+                nullable: false,
+            },
+            default: None,
+            missing: Value::Null,
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! One version of a table, as queries read it.
+
+use crate::{Column, Ids, Table, table::Part};
+use holdfast_sql::{
+    self as sql, Array, Bitmap, ErrorKind, Files, Moment, Name, Result, Rows, Zone, bits,
+};
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub(crate) struct View {
+    /// The last one numbers the rows.
+    columns: Vec<Column>,
+    /// A piece is a row group of a part.
+    pieces: Vec<(Part, usize)>,
+    next_row: u64,
+    deleted: Arc<Ids>,
+}
+
+impl View {
+    /// The rows of some parts that are below `next_row` and not deleted.
+    pub fn new<'a>(
+        mut columns: Vec<Column>,
+        parts: impl IntoIterator<Item = &'a Part>,
+        next_row: u64,
+        deleted: Arc<Ids>,
+    ) -> Result<View> {
+        columns.push(Column::row());
+        let mut pieces = Vec::new();
+        for part in parts
+            .into_iter()
+            .take_while(|part| part.ids.start < next_row)
+        {
+            if deleted.within(part.ids.clone()).next() == Some(part.ids.clone()) {
+                continue;
+            }
+            if let Some(damage) = part.file().and_then(|file| file.damage.as_ref()) {
+                return Err(ErrorKind::Storage.because(damage));
+            }
+            pieces.extend((0..part.groups()).map(|group| (part.clone(), group)));
+        }
+        Ok(View {
+            columns,
+            pieces,
+            next_row,
+            deleted,
+        })
+    }
+
+    /// Reads all columns of a piece.
+    pub fn batch(&self, files: &mut dyn Files, piece: usize) -> Result<sql::Batch> {
+        let mask = self.visible(files, piece)?;
+        let columns: Vec<Array> = (0..self.columns.len())
+            .map(|column| self.read(files, piece, column, mask.as_ref()))
+            .collect::<Result<_>>()?;
+        Ok(sql::Batch {
+            rows: columns[0].len(),
+            columns,
+        })
+    }
+}
+
+impl Rows for View {
+    fn pieces(&self) -> usize {
+        self.pieces.len()
+    }
+
+    fn rows(&self, piece: usize) -> usize {
+        let (part, group) = &self.pieces[piece];
+        part.rows(*group).len()
+    }
+
+    fn zone(&self, piece: usize, column: usize) -> Option<Zone> {
+        let (part, group) = &self.pieces[piece];
+        Some(part.zone(*group, &self.columns[column]))
+    }
+
+    fn visible(&self, files: &mut dyn Files, piece: usize) -> Result<Option<Bitmap>> {
+        let ((part, group), numbers) = (&self.pieces[piece], &self.columns[self.columns.len() - 1]);
+        let zone = part.zone(*group, numbers);
+        let ids = zone.least.int() as u64..zone.most.int() as u64 + 1;
+        let deleted: Ids = self.deleted.within(ids.clone()).collect();
+        if ids.end <= self.next_row && deleted.is_empty() {
+            return Ok(None);
+        }
+        let Array::Int(ids) = part.read(files, *group, numbers, None)? else {
+            unreachable!("rows have whole numbers");
+        };
+        Ok(Some(bits(ids.values(), |id| {
+            (*id as u64) < self.next_row && !deleted.contains(*id as u64)
+        })))
+    }
+
+    fn read(
+        &self,
+        files: &mut dyn Files,
+        piece: usize,
+        column: usize,
+        mask: Option<&Bitmap>,
+    ) -> Result<Array> {
+        let (part, group) = &self.pieces[piece];
+        part.read(files, *group, &self.columns[column], mask)
+    }
+}
+
+impl Table {
+    pub(crate) fn view_at(&self, moment: Option<Moment>) -> Result<View> {
+        let version = moment.map_or(Ok(self.version()), |moment| self.find(moment))?;
+        View::new(
+            self.schema_at(version.number).columns.clone(),
+            &self.parts,
+            version.next_row,
+            self.deleted(version.number),
+        )
+    }
+
+    /// Returns the table for a query: as it is, or as it was.
+    pub fn view(&self, name: &Name, moment: Option<Moment>) -> Result<sql::Table> {
+        let view = self
+            .view_at(moment)
+            .map_err(|error| error.at(format!("table {name}")))?;
+        Ok(sql::Table {
+            name: name.to_string(),
+            fields: view
+                .columns
+                .iter()
+                .map(|column| column.field.clone())
+                .collect(),
+            hidden: 1,
+            rows: Arc::new(view),
+        })
+    }
+}
