@@ -40,8 +40,8 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
     config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
     config.node.insecure = true;
-    // So that a seed is the same run in builds with and without search.
-    config.search.enabled = false;
+    // So that a seed is the same run in builds with and without the heavy services.
+    (config.search.enabled, config.columns.enabled) = (false, false);
     config.cluster.peers = (0..nodes)
         .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
         .collect();

@@ -19,7 +19,16 @@ pub const ENGINE: [&str; 5] = [
 /// The tools, as `cargo xtask` itself was built.
 pub const TOOLS: [&str; 2] = ["--package", "xtask"];
 /// The reports with all features: alone, since together the tools would be built once more, with polars.
-pub const REPORTS: [&str; 2] = ["--package", "holdfast-reports"];
+/// They have little to compute, so the parts of polars that are optimised for the engine are not for them.
+pub const REPORTS: [&str; 7] = [
+    "--package",
+    "holdfast-reports",
+    "--config=profile.dev.package.polars-arrow.opt-level=0",
+    "--config=profile.dev.package.polars-buffer.opt-level=0",
+    "--config=profile.dev.package.polars-compute.opt-level=0",
+    "--config=profile.dev.package.polars-parquet.opt-level=0",
+    "--config=profile.dev.package.polars-utils.opt-level=0",
+];
 
 /// A `cargo` command in the workspace at `root`.
 ///
@@ -61,7 +70,7 @@ pub fn build(
 }
 
 /// The scenarios that need heavy crates, each with such a crate.
-pub const HEAVY: [(&str, &str); 1] = [("search", "tantivy")];
+pub const HEAVY: [(&str, &str); 2] = [("search", "tantivy"), ("columns", "sqlparser")];
 
 /// True if the heavy crates have been compiled here. To leave them out would then only cost another build.
 pub fn has_heavy() -> bool {

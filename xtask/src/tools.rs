@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// Every such program.
-pub const TOOLS: [Tool; 5] = [
+pub const TOOLS: [Tool; 7] = [
     Tool {
         program: "curl",
         package: "curl",
@@ -41,6 +41,16 @@ pub const TOOLS: [Tool; 5] = [
         program: "/usr/share/maven-repo/org/apache/lucene/lucene-core/8.x/lucene-core-8.x.jar",
         package: "liblucene8-java",
         needed_for: "queries and scores, compared with Lucene's",
+    },
+    Tool {
+        program: "psql",
+        package: "postgresql-client",
+        needed_for: "the column store, used by PostgreSQL's own client",
+    },
+    Tool {
+        program: "/usr/share/java/postgresql.jar",
+        package: "libpostgresql-jdbc-java",
+        needed_for: "the column store, used through JDBC",
     },
 ];
 

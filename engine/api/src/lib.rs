@@ -21,6 +21,7 @@ pub mod events;
 pub mod grpc;
 pub mod idempotency;
 mod key;
+mod late_group;
 mod listeners;
 mod members;
 pub mod metrics;
@@ -54,6 +55,7 @@ pub use disk_group::DiskGroup;
 pub use dispatcher::Dispatcher;
 pub use holdfast_http::rt::{HostExecutor, HostIo, HostTimer};
 pub use key::{ApiKey, KeyHash, KeyId, MalformedHash, MalformedId, MalformedKey};
+pub use late_group::{Founder, LateGroup};
 pub use listeners::{Listener, Listeners};
 pub use origin::Origins;
 

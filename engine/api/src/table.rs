@@ -263,6 +263,8 @@ pub enum BodyLimit {
     Body,
     /// Of a stream, which its operation bounds.
     Blob,
+    /// The same, where this key of the configuration sets the bound.
+    Stream(&'static str),
 }
 
 impl BodyLimit {
@@ -270,7 +272,7 @@ impl BodyLimit {
     pub fn of(self, limits: &Limits) -> u64 {
         match self {
             BodyLimit::Value => limits.value_bytes,
-            BodyLimit::Body | BodyLimit::Blob => limits.body_bytes,
+            BodyLimit::Body | BodyLimit::Blob | BodyLimit::Stream(_) => limits.body_bytes,
         }
     }
 
@@ -280,6 +282,7 @@ impl BodyLimit {
             BodyLimit::Value => "limits.value_bytes",
             BodyLimit::Body => "limits.body_bytes",
             BodyLimit::Blob => "blobs.blob_bytes",
+            BodyLimit::Stream(key) => key,
         }
     }
 }

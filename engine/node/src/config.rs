@@ -7,7 +7,7 @@ mod http;
 mod set;
 
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
-pub use crate::search::SearchSection;
+pub use crate::{columns::ColumnsSection, search::SearchSection};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, TlsSection, parse_grant};
 pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
@@ -60,6 +60,8 @@ pub struct NodeConfig {
     pub ledger: LedgerSection,
     /// `[search]`: full-text search.
     pub search: SearchSection,
+    /// `[columns]`: the column store.
+    pub columns: ColumnsSection,
     /// `[tls]`: how clients' connections are kept secret.
     pub tls: TlsSection,
 }
@@ -366,6 +368,7 @@ impl NodeConfig {
             .or_else(|| self.blobs.fault(self.tls.is_on()))
             .or_else(|| self.discovery.fault(&self.dht, &self.node))
             .or_else(|| self.ledger.fault(self.node.insecure))
+            .or_else(|| self.columns.fault(self.node.insecure || self.auth.is_on()))
             .or_else(|| self.tls.fault())
             .or_else(|| self.fault_of_times())
             .or_else(|| self.fault_of_sizes())

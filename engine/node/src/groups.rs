@@ -42,7 +42,7 @@ pub(crate) struct Groups {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Want {
     Always,
-    #[cfg_attr(not(feature = "search"), expect(dead_code))]
+    #[cfg_attr(not(any(feature = "columns", feature = "search")), expect(dead_code))]
     OnceFounded,
 }
 

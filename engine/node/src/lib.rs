@@ -66,11 +66,14 @@ pub mod auth {
 }
 pub mod blobs;
 pub mod client;
+mod columns;
 pub mod config;
 pub mod discovery;
 mod disk_group;
 mod embedded;
 pub mod folder;
+#[cfg(any(feature = "columns", feature = "search"))]
+mod founding;
 mod groups;
 mod known_peers;
 mod ledger;

@@ -46,6 +46,14 @@ fn main() -> ExitCode {
         cli::Command::Search(search) => {
             production::run(|host| cli::search::run(host, search, connection))
         }
+        #[cfg(feature = "columns")]
+        cli::Command::Sql(sql) => {
+            production::run(|host| cli::columns::sql::run(host, sql, connection))
+        }
+        #[cfg(feature = "columns")]
+        cli::Command::Columns(columns) => {
+            production::run(|host| cli::columns::run(host, columns, connection))
+        }
         cli::Command::Kv(kv) => production::run(|host| cli::kv::run(host, kv, connection)),
     }
 }

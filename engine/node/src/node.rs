@@ -69,6 +69,7 @@ pub struct Node {
     blobs: Option<NodeBlobs>,
     api: Arc<Api>,
     server: Server,
+    columns_drain: Option<crate::columns::Drain>,
     starter: Starter,
     /// The tasks that start and tend other groups.
     group_tasks: Vec<TaskHandle>,
@@ -95,6 +96,16 @@ pub enum NodeError {
     /// The address of the ledger cannot be listened on.
     #[error("ledger.listen: cannot listen on {address}: {error}")]
     Ledger {
+        /// The address.
+        address: SocketAddr,
+        /// Why.
+        error: io::Error,
+    },
+    /// An address for the clients of another system cannot be listened on.
+    #[error("{key}: cannot listen on {address}: {error}")]
+    Door {
+        /// The key of the configuration that has it.
+        key: &'static str,
         /// The address.
         address: SocketAddr,
         /// Why.
@@ -284,6 +295,7 @@ impl Node {
                 blobs,
                 api,
                 server,
+                columns_drain,
                 starter,
                 group_tasks,
             }) => Ok(Node {
@@ -298,6 +310,7 @@ impl Node {
                 blobs,
                 api,
                 server,
+                columns_drain,
                 starter,
                 group_tasks,
                 lame_duck: config.node.lame_duck,
@@ -388,7 +401,12 @@ impl Node {
     async fn stop(self, drain: Duration) {
         self.api.begin_drain();
         self.host.sleep(self.lame_duck.min(drain)).await;
-        self.server.shutdown(drain).await;
+        let columns = async {
+            if let Some(close) = self.columns_drain {
+                close(drain).await;
+            }
+        };
+        holdfast_host::race::both(self.server.shutdown(drain), columns).await;
         if let Some(dht) = &self.dht {
             dht.shutdown().await;
         }
@@ -434,6 +452,8 @@ async fn serve(
     let secret = secret.map_err(Box::new)?;
     let listener = listen(host, config.node.listen).await?;
     let address = listener.local_addr();
+    #[cfg(feature = "columns")]
+    let doors = crate::columns::Doors::open(host, config, acceptor.clone()).await?;
     let replica = replica_config(config, folder, &rig);
     let groups = Groups::default();
     let (segment_bytes, settings) = (replica.segment_bytes, replica.settings.clone());
@@ -554,18 +574,19 @@ async fn serve(
     let (api, search) = crate::search::start(api, config, &starter, &rig.planted);
     #[cfg(not(feature = "search"))]
     let search = None;
+    #[cfg(feature = "columns")]
+    let (api, columns, columns_drain) =
+        crate::columns::start(api, config, &starter, doors, &rig.planted).await;
+    #[cfg(not(feature = "columns"))]
+    let (columns, columns_drain) = (None, None);
     let group_tasks = ledger
         .map(|ledger| ledger.task)
         .into_iter()
         .chain(search)
+        .chain(columns)
         .collect();
     let api = Arc::new(api);
-    let limits = HttpLimits {
-        max_connections: config.limits.connections,
-        max_head_bytes: config.limits.head_bytes as usize,
-        head_timeout: config.limits.head_timeout,
-        write_timeout: config.limits.write_timeout,
-    };
+    let limits = http_limits(config);
     let server = Server::start(host, listener, acceptor, limits, stats, api.clone());
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
         tracing::warn!("API keys travel in the clear, unless something before this node ends TLS");
@@ -588,9 +609,19 @@ async fn serve(
         blobs,
         api,
         server,
+        columns_drain,
         starter,
         group_tasks,
     })
+}
+
+pub(crate) fn http_limits(config: &NodeConfig) -> HttpLimits {
+    HttpLimits {
+        max_connections: config.limits.connections,
+        max_head_bytes: config.limits.head_bytes as usize,
+        head_timeout: config.limits.head_timeout,
+        write_timeout: config.limits.write_timeout,
+    }
 }
 
 /// Asks the other members of the cluster for their data versions.
@@ -614,6 +645,7 @@ struct Parts {
     blobs: Option<NodeBlobs>,
     api: Arc<Api>,
     server: Server,
+    columns_drain: Option<crate::columns::Drain>,
     starter: Starter,
     /// The tasks that start and tend other groups.
     group_tasks: Vec<TaskHandle>,

@@ -1,7 +1,8 @@
 //! The one place that knows it runs on an operating system: runtime, logs, signals.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
-#[cfg(feature = "search")]
+#[cfg(any(feature = "columns", feature = "search"))]
+#[cfg_attr(not(all(feature = "columns", feature = "search")), expect(dead_code))]
 pub mod files;
 
 use crate::cli::LogFormat;
@@ -24,6 +25,9 @@ use tokio::{
 };
 use tracing_subscriber::EnvFilter;
 
+/// The stack of a thread, which deeply nested SQL needs. Only the pages that are used take memory.
+const STACK_BYTES: usize = 32 << 20;
+
 /// Runs `program` on a fresh runtime, with a host whose relative paths begin at the working directory.
 pub fn run<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
     run_on(tokio_host::host, program)
@@ -38,7 +42,11 @@ fn run_on<F: Future<Output = ExitCode>>(
     host: fn(PathBuf, Handle) -> Host,
     program: impl FnOnce(Host) -> F,
 ) -> ExitCode {
-    let runtime = match Builder::new_multi_thread().enable_all().build() {
+    let runtime = match Builder::new_multi_thread()
+        .thread_stack_size(STACK_BYTES)
+        .enable_all()
+        .build()
+    {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("error: the runtime does not start: {error}");
@@ -228,11 +236,15 @@ pub fn start_logs(filter: &str, format: LogFormat) {
     }
 }
 
-/// Makes a panic on any thread the end of the process: an invariant is broken, and down is better than wrong.
+/// Makes a panic on any thread the end of the process: an invariant is broken, and down is better than wrong. Work that is
+/// [contained](holdfast_host::contained) only fails.
 pub fn stop_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         report(panic);
+        if holdfast_host::is_contained() {
+            return;
+        }
         tracing::error!(%panic, "a broken invariant; the node stops");
         std::process::abort();
     }));

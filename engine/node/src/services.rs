@@ -18,6 +18,8 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_documents::api::SERVICE,
     &holdfast_ledger_service::api::SERVICE,
     &holdfast_flags_service::api::SERVICE,
+    #[cfg(feature = "columns")]
+    &holdfast_columns::api::SERVICE,
     #[cfg(feature = "search")]
     &holdfast_search::api::SERVICE,
     &records::SERVICE,

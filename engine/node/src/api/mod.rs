@@ -150,6 +150,32 @@ fn state<'a>(call: &Call<'a>) -> &'a State {
     call.parts.get().expect("the node brings its state")
 }
 
+/// Makes the dispatcher of a port, with the node's keys, origins and rate limit.
+pub(crate) fn dispatcher(
+    config: &NodeConfig,
+    backend: Arc<Backend>,
+    services: &[&'static crate::http::table::Service],
+    parts: Parts,
+) -> Dispatcher {
+    let (host, limits) = (&backend.host, &config.limits);
+    Dispatcher {
+        parts,
+        router: Router::new(services),
+        grpc: GrpcServices::default(),
+        origins: Origins {
+            scheme: match config.tls.is_on() {
+                true => "https://",
+                false => "http://",
+            },
+            allowed: config.http.origins.clone(),
+        },
+        rate: RateLimiter::new(host, limits.requests_per_second, limits.burst),
+        audit: None,
+        request_ids: RequestIds::new(host),
+        backend,
+    }
+}
+
 impl Api {
     /// The interface of the node that `config` describes and `replica` runs, with its `tables` and further `groups`. `planted` are a
     /// simulator's bugs.
@@ -223,21 +249,21 @@ impl Api {
             readiness,
         });
         Api(Dispatcher {
-            backend,
-            parts,
-            router: Router::new(services::OFFERED),
             grpc,
-            origins: Origins {
-                scheme: match config.tls.is_on() {
-                    true => "https://",
-                    false => "http://",
-                },
-                allowed: config.http.origins.clone(),
-            },
-            rate: RateLimiter::new(host, limits.requests_per_second, limits.burst),
-            audit: None,
-            request_ids: RequestIds::new(host),
+            ..dispatcher(config, backend, services::OFFERED, parts)
         })
+    }
+
+    /// The parts of the node that all operations use.
+    #[cfg(feature = "columns")]
+    pub(crate) fn backend(&self) -> Arc<Backend> {
+        self.0.backend.clone()
+    }
+
+    /// The state that a service has added.
+    #[cfg(feature = "columns")]
+    pub(crate) fn part<T: std::any::Any>(&self) -> Option<&T> {
+        self.0.parts.get()
     }
 
     /// Tells `audit` of changes, beside the log.

@@ -1,6 +1,8 @@
 //! The command line.
 
 pub mod cluster;
+#[cfg(feature = "columns")]
+pub mod columns;
 pub mod dht;
 pub mod keys;
 pub mod kv;
@@ -73,6 +75,13 @@ pub enum Command {
     #[cfg(feature = "search")]
     #[command(subcommand)]
     Search(search::Search),
+    /// Run SQL on the tables of the column store
+    #[cfg(feature = "columns")]
+    Sql(columns::sql::Sql),
+    /// Import, list and publish the tables of the column store
+    #[cfg(feature = "columns")]
+    #[command(subcommand)]
+    Columns(columns::Columns),
 }
 
 /// A command line that was read.

@@ -54,3 +54,52 @@ pub fn create_output(name: &str) -> io::Result<impl Write + Send + use<>> {
 pub fn real_path(path: &Path) -> Option<PathBuf> {
     path.canonicalize().ok().filter(|path| path.is_file())
 }
+
+/// Returns the one path of a file and its length, unless it is a pipe or a device.
+pub fn regular_file(path: &Path) -> Option<(PathBuf, u64)> {
+    let path = real_path(path)?;
+    let length = File::open(&path)
+        .and_then(|file| file.metadata())
+        .ok()?
+        .len();
+    Some((path, length))
+}
+
+/// Makes a folder and those above it.
+pub fn create_folder(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path)
+}
+
+/// True for a folder with files that are not hidden.
+pub fn has_files(folder: &Path) -> bool {
+    files_within(folder).is_ok_and(|files| !files.is_empty())
+}
+
+/// A file that is on the platter once it is flushed.
+pub struct Durable(File);
+
+impl Write for Durable {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.sync_all()
+    }
+}
+
+/// Creates a file that does not exist yet.
+pub fn create_durably(path: &Path) -> io::Result<Durable> {
+    File::create_new(path).map(Durable)
+}
+
+/// Makes a file appear whole, unless there is one of that name. `unique` is a number that no other writer has.
+pub fn link_new(path: &Path, unique: u128, content: &[u8]) -> io::Result<()> {
+    let unfinished = path.with_file_name(format!(".{unique:032x}.tmp"));
+    let mut file = create_durably(&unfinished)?;
+    let linked = file
+        .write_all(content)
+        .and_then(|()| file.flush())
+        .and_then(|()| fs::hard_link(&unfinished, path));
+    fs::remove_file(&unfinished).and(linked)
+}

@@ -410,6 +410,19 @@ fn answers_are_as_described() {
     see_keys(&node, &mut judge);
     see_dht(&node, &mut judge);
     see_blobs(&node, &mut judge);
+    let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
+    judge.see(
+        "columnsImport",
+        &node.request("POST", rows, &csv, b"n\n1\n"),
+    );
+    for sql in ["delete from t where n = 2", "select * from t", "select"] {
+        let body = format!(r#"{{"sql": "{sql}"}}"#);
+        judge.see("columnsSql", &node.post("/v1/columns/sql", &body));
+    }
+    judge.see(
+        "columnsQuery",
+        &node.get("/v1/columns/query?sql=select+n+from+t"),
+    );
     judge.see("status", &node.get("/v1/status"));
     judge.see("status", &node.get("/v1/status?digest"));
     judge.see(

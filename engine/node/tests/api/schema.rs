@@ -19,6 +19,10 @@ impl<'a> Schemas<'a> {
 
     /// What is wrong with `value`, and where, when it is not as `schema` says.
     pub fn check(&self, schema: &Value, value: &Value) -> Result<(), String> {
+        // The schema of any value.
+        if *schema == true {
+            return Ok(());
+        }
         let keywords = object(schema)?;
         for (keyword, said) in keywords {
             self.keyword(keywords, keyword, said, value)

@@ -1,14 +1,15 @@
 //! The way from a request to the indexes of its node.
 
-use crate::machine::{encode, with_store};
-use holdfast_api::{Backend, Consistency, DiskGroup, Parts, Problem, ProblemKind, backend::unread};
+use crate::machine::{encode, in_store};
+use holdfast_api::{
+    Backend, Consistency, DiskGroup, Founder, LateGroup, Parts, Problem, ProblemKind,
+};
 use holdfast_fulltext::{
     Absent, Action, Command, Done, Error, ErrorKind, IndexInfo, Mutant, Store, View, Write,
     Written, reading, while_wanted,
 };
-use holdfast_host::{BoxFuture, Disk};
-use holdfast_replica::{DiskHandle, Rejection, RequestError};
-use std::{sync::Arc, time::Duration};
+use holdfast_host::Disk;
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// The bytes of documents that go into one command, unless a single one has more.
@@ -17,17 +18,6 @@ const BATCH_BYTES: usize = 1 << 20;
 const WRITE_OVERHEAD: usize = 64;
 /// The most searches that run at once. Others wait.
 const SEARCHES: usize = 16;
-/// A request that was certainly not carried out is made again so often, with this pause.
-const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
-
-/// Gives a cluster the group for its indexes when the first one is needed.
-pub trait Founder: Send + Sync {
-    /// Tells whether the cluster has the group.
-    fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
-
-    /// Founds the group, unless the cluster has it.
-    fn found(&self) -> BoxFuture<'_, Result<(), Problem>>;
-}
 
 /// Bounds on requests.
 #[derive(Clone, Copy, Debug)]
@@ -41,8 +31,7 @@ pub struct SearchLimits {
 /// Reaches the indexes of a node.
 #[derive(Clone)]
 pub struct SearchHandle {
-    group: DiskGroup,
-    founder: Arc<dyn Founder>,
+    group: LateGroup,
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
     mutant: Option<Mutant>,
@@ -57,8 +46,7 @@ impl SearchHandle {
         mutant: Option<Mutant>,
     ) -> SearchHandle {
         SearchHandle {
-            group,
-            founder,
+            group: LateGroup { group, founder },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
             mutant,
@@ -125,35 +113,16 @@ impl<'a> Reach<'a> {
             )
         };
         let handle = parts.get::<SearchHandle>().ok_or_else(off)?;
-        match handle.group.fault() {
-            Some(fault) => Err(Problem::new(ProblemKind::Unavailable, fault)),
-            None => Ok(Reach {
-                handle,
-                backend,
-                consistency: Consistency::Linearizable,
-            }),
-        }
+        handle.group.check()?;
+        Ok(Reach {
+            handle,
+            backend,
+            consistency: Consistency::Linearizable,
+        })
     }
 
     pub fn now(self) -> i64 {
         crate::upkeep::now(&self.backend.host)
-    }
-
-    async fn replica(self) -> Result<DiskHandle, Problem> {
-        match self
-            .handle
-            .group
-            .begun()
-            .filter(|_| self.consistency == Consistency::Stale)
-        {
-            Some(replica) => Ok(replica),
-            None => self
-                .handle
-                .group
-                .replica(&self.backend.host)
-                .await
-                .map_err(unread),
-        }
     }
 
     /// Looks at the store, which holds up commands. `None`: the cluster has never had an index.
@@ -161,20 +130,14 @@ impl<'a> Reach<'a> {
         self,
         look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<Option<T>, Refusal> {
-        if !self.handle.founder.is_founded().await? {
-            return Ok(None);
-        }
         let consistency = if Mutant::StaleRead.is_in(self.handle.mutant) {
             Consistency::Stale
         } else {
             self.consistency
         };
-        let replica = self.replica().await?;
-        Ok(Some(
-            self.patiently(move || with_store(replica.clone(), consistency.into(), look.clone()))
-                .await
-                .map_err(unread)??,
-        ))
+        let (group, host) = (&self.handle.group, &self.backend.host);
+        let found = group.call(host, consistency, |access| in_store(access, look));
+        Ok(found.await?.transpose()?)
     }
 
     pub async fn describe(self, names: &str, absent: Absent) -> Result<Vec<IndexInfo>, Refusal> {
@@ -228,32 +191,10 @@ impl<'a> Reach<'a> {
     }
 
     pub async fn propose(self, command: Command) -> Result<Done, Refusal> {
-        self.backend.begin_proposal()?;
-        self.handle.founder.found().await?;
-        let (replica, payload) = (self.replica().await?, encode(&command));
-        let (_, outcome) = self
-            .patiently(|| replica.propose(payload.clone()))
-            .await
-            .map_err(|error| self.backend.not_proposed(error))?;
+        let proposed = self.handle.group.propose(self.backend, encode(&command));
+        let outcome = proposed.await?;
         Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)
             .expect("this node has encoded it")?)
-    }
-
-    /// Asks again for as long as an election takes, since Elasticsearch's clients retry without a pause.
-    async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
-        self,
-        mut ask: impl FnMut() -> F,
-    ) -> Result<T, RequestError> {
-        for _ in 0..RETRIES.0 {
-            match ask().await {
-                Err(RequestError::Rejected(
-                    Rejection::NoLeader | Rejection::LeaderChanged | Rejection::Overloaded,
-                )) => {}
-                answer => return answer,
-            }
-            self.backend.host.sleep(RETRIES.1).await;
-        }
-        ask().await
     }
 
     /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.

@@ -13,7 +13,8 @@ pub mod import;
 mod machine;
 mod upkeep;
 
-pub use handle::{Founder, SearchHandle, SearchLimits};
+pub use handle::{SearchHandle, SearchLimits};
+pub use holdfast_api::Founder;
 pub use holdfast_fulltext as fulltext;
 pub use machine::{Indexes, IndexesOptions};
 pub use upkeep::{Due, keep_up};

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use holdfast_fulltext::{Command, Error, ErrorKind, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{
-    Consistency, DiskCommand, DiskHandle, DiskMachine, DiskMachineError, HeldFile, RequestError,
-    SegmentFiles, SharedFiles,
+    Consistency, DiskAccess, DiskCommand, DiskHandle, DiskMachine, DiskMachineError, HeldFile,
+    RequestError, SegmentFiles, SharedFiles,
 };
 use holdfast_segments::{SegmentsError, Version, noted_damage};
 use std::{any::Any, path::Path, sync::Arc};
@@ -42,14 +42,19 @@ pub(crate) async fn with_store<T: Send + 'static>(
     consistency: Consistency,
     work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Send + 'static,
 ) -> Result<Result<T, Error>, RequestError> {
-    let done = replica.call(consistency, |access| {
-        let machine: &mut dyn Any = access.machine;
-        machine
-            .downcast_mut::<Indexes>()
-            .expect("the group keeps indexes")
-            .work(access.disk, work)
-    });
+    let done = replica.call(consistency, |access| in_store(access, work));
     done.await
+}
+
+pub(crate) fn in_store<T>(
+    access: DiskAccess<'_>,
+    work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let machine: &mut dyn Any = access.machine;
+    machine
+        .downcast_mut::<Indexes>()
+        .expect("the group keeps indexes")
+        .work(access.disk, work)
 }
 
 impl Indexes {

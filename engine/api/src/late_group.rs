@@ -1,0 +1,83 @@
+//! Groups that the first write founds, so that their services cost nothing until they are used.
+
+use crate::{Backend, Consistency, DiskGroup, Problem, ProblemKind, backend::unread};
+use bytes::Bytes;
+use holdfast_host::{BoxFuture, Host};
+use holdfast_replica::{DiskAccess, DiskHandle, Rejection, RequestError};
+use std::{sync::Arc, time::Duration};
+
+/// A request that was certainly not carried out is made again so often, with this pause.
+const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
+
+/// Gives a cluster a group when it is first needed.
+pub trait Founder: Send + Sync {
+    /// Tells whether the cluster has the group.
+    fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
+
+    /// Founds the group, unless the cluster has it.
+    fn found(&self) -> BoxFuture<'_, Result<(), Problem>>;
+}
+
+/// Reaches a group that may not be founded yet. Clones reach the same one.
+#[derive(Clone)]
+pub struct LateGroup {
+    /// The node's replica, once there is one.
+    pub group: DiskGroup,
+    /// Founds the group.
+    pub founder: Arc<dyn Founder>,
+}
+
+impl LateGroup {
+    /// Refuses if the node's replica cannot be used.
+    pub fn check(&self) -> Result<(), Problem> {
+        let refusal = |fault| Err(Problem::new(ProblemKind::Unavailable, fault));
+        self.group.fault().map_or(Ok(()), refusal)
+    }
+
+    /// Calls into the machine, which holds up commands. `None`: the group is not founded.
+    pub async fn call<T: Send + 'static>(
+        &self,
+        host: &Host,
+        consistency: Consistency,
+        call: impl FnOnce(DiskAccess<'_>) -> T + Clone + Send + 'static,
+    ) -> Result<Option<T>, Problem> {
+        if !self.founder.is_founded().await? {
+            return Ok(None);
+        }
+        let replica = match self.group.begun() {
+            Some(replica) if consistency == Consistency::Stale => replica,
+            _ => self.group.replica(host).await.map_err(unread)?,
+        };
+        let ask = move || {
+            let (replica, call): (DiskHandle, _) = (replica.clone(), call.clone());
+            async move { replica.call(consistency.into(), call).await }
+        };
+        patiently(host, ask).await.map(Some).map_err(unread)
+    }
+
+    /// Replicates a command, and returns its outcome. Founds the group if need be.
+    pub async fn propose(&self, backend: &Backend, payload: Bytes) -> Result<Bytes, Problem> {
+        backend.begin_proposal()?;
+        self.founder.found().await?;
+        let replica = self.group.replica(&backend.host).await.map_err(unread)?;
+        let proposed = patiently(&backend.host, || replica.propose(payload.clone())).await;
+        Ok(proposed.map_err(|error| backend.not_proposed(error))?.1)
+    }
+}
+
+/// Asks again for as long as an election takes, since the clients of other systems retry without a pause, or not at all.
+async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
+    host: &Host,
+    mut ask: impl FnMut() -> F,
+) -> Result<T, RequestError> {
+    for _ in 0..RETRIES.0 {
+        match ask().await {
+            Err(RequestError::Rejected(
+                Rejection::NoLeader | Rejection::LeaderChanged | Rejection::Overloaded,
+            )) => {}
+            answer => return answer,
+        }
+        host.sleep(RETRIES.1).await;
+    }
+    ask().await
+}

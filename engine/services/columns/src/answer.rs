@@ -1,0 +1,132 @@
+//! The rows of a query on their way to a client. They are computed as fast as the client reads them.
+
+use crate::{Columns, job::Patience, output::Encode};
+use bytes::Bytes;
+use holdfast_api::{BrokenOff, ReplyBody};
+use holdfast_columnar::sql::{Batch, Cursor, ErrorKind, Field, Reservation, Result};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+/// The bytes that are encoded in one go. An error within the first ones can still be told by the status of HTTP.
+const PIECE_BYTES: usize = 1 << 20;
+
+pub(crate) struct Answer {
+    pub fields: Vec<Field>,
+    /// The number of rows that were encoded.
+    pub rows: u64,
+    columns: Columns,
+    patience: Patience,
+    /// `None` after the end, or an error.
+    running: Option<Running>,
+    /// The tables of other services that it reads.
+    _memory: Arc<Reservation>,
+}
+
+struct Running {
+    cursor: Cursor,
+    /// Rows that were computed and not yet asked for.
+    left: Option<Batch>,
+    encoder: Option<Box<dyn Encode>>,
+}
+
+impl Answer {
+    pub fn new(
+        columns: &Columns,
+        patience: Patience,
+        fields: Vec<Field>,
+        cursor: Cursor,
+        memory: Arc<Reservation>,
+    ) -> Answer {
+        Answer {
+            fields,
+            rows: 0,
+            columns: columns.clone(),
+            patience,
+            running: Some(Running {
+                cursor,
+                left: None,
+                encoder: None,
+            }),
+            _memory: memory,
+        }
+    }
+
+    /// Chooses the format, before the first piece.
+    pub fn encode_with(&mut self, encoder: Box<dyn Encode>) {
+        self.running
+            .iter_mut()
+            .zip([encoder])
+            .for_each(|(running, encoder)| running.encoder = Some(encoder));
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.running.is_none()
+    }
+
+    /// Computes and encodes some more rows, at most so many.
+    pub async fn piece(&mut self, most: usize) -> Result<Vec<u8>> {
+        let Some(mut running) = self.running.take() else {
+            return Ok(Vec::new());
+        };
+        let (bytes, rows, running) = self
+            .columns
+            .job(self.patience.clone(), move |job| {
+                let (mut bytes, mut rows) = (Vec::new(), 0);
+                let encoder = running
+                    .encoder
+                    .as_mut()
+                    .ok_or_else(|| ErrorKind::Internal.because("an answer has no format"))?;
+                while bytes.len() < PIECE_BYTES && rows < most {
+                    let Some(batch) = running
+                        .left
+                        .take()
+                        .map_or_else(|| job.next(&mut running.cursor), |left| Ok(Some(left)))?
+                    else {
+                        encoder.end(&mut bytes)?;
+                        return Ok((bytes, rows, None));
+                    };
+                    // Long rows are encoded a few at a time.
+                    let now = batch.slice(
+                        0,
+                        (most - rows).min(batch.rows * PIECE_BYTES / batch.size().max(1) + 1),
+                    );
+                    running.left =
+                        (now.rows < batch.rows).then(|| batch.slice(now.rows, usize::MAX));
+                    encoder.rows(&now, &mut bytes)?;
+                    rows += now.rows;
+                }
+                Ok((bytes, rows, Some(running)))
+            })
+            .await?;
+        (self.rows, self.running) = (self.rows + rows as u64, running);
+        Ok(bytes)
+    }
+
+    /// Returns all of it as the body of a response. A later error breaks the connection off, so that nobody takes a part for the whole.
+    pub async fn into_body(mut self, encoder: Box<dyn Encode>) -> Result<ReplyBody> {
+        self.encode_with(encoder);
+        let first = self.piece(usize::MAX).await?;
+        if self.is_over() {
+            return Ok(ReplyBody::full(first));
+        }
+        let (sender, pieces) = mpsc::channel(1);
+        self.columns.host().clone().spawn("columns-answer", async move {
+            let mut piece = Ok(first);
+            loop {
+                let is_last = piece.is_err() || self.is_over();
+                let sent = piece.map(Bytes::from).map_err(|error| {
+                    tracing::warn!(%error, "a query failed after the beginning of its answer was sent");
+                    BrokenOff
+                });
+                if sender.send(sent).await.is_err() || is_last {
+                    return;
+                }
+                piece = match holdfast_host::race::first(self.piece(usize::MAX), sender.closed()).await {
+                    holdfast_host::race::First::One(piece) => piece,
+                    holdfast_host::race::First::Other(()) => return,
+                };
+            }
+        });
+        Ok(ReplyBody::Fallible(pieces))
+    }
+}

@@ -1,0 +1,240 @@
+//! Imports a file.
+
+use super::{ColumnReply, IDEMPOTENCY, OF_CHANGES, key, problem, session, table_name};
+use crate::{
+    handle::WRITES,
+    input::{Import, Input, OnError},
+    session::Request,
+    spool::Spool,
+};
+use holdfast_api::{
+    Problem, Query, ReplyBody,
+    call::{json_reply, note_replay},
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Reply,
+        RequestBody,
+    },
+};
+use holdfast_columnar::sql::{
+    Statement, parse_type,
+    statement::{CopyOptions, Target},
+};
+use http::{Method, Response};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The path of imports.
+pub const IMPORT_PATH: &str = "/v1/columns/tables/{table}/rows";
+
+/// The result of an import.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TableImport")]
+pub struct ImportReply {
+    /// The number of rows that the table has got.
+    pub rows: u64,
+    /// The version of the table that has them, unless nothing was changed.
+    pub version: Option<u64>,
+    /// The columns, if the import has made the table.
+    pub created: Vec<ColumnReply>,
+    /// The number of rows that were left out.
+    pub skipped: u64,
+    /// The number of values that became null.
+    pub nulled: u64,
+    /// The first of the rows that did not fit, and what was guessed.
+    pub notes: Vec<String>,
+    /// True if an earlier request with this idempotency key has imported the rows.
+    pub replayed: bool,
+}
+
+pub(super) const IMPORT: Operation = Operation {
+    method: Method::POST,
+    head: Head::No,
+    id: "columnsImport",
+    summary: "Add the rows of a file to a table, which is made if there is none",
+    access: Access::Scope(WRITES),
+    effect: Effect::Change,
+    parameters: &[
+        Parameter::query(
+            "format",
+            Kind::Choice(&["csv", "jsonl", "parquet", "arrow"]),
+            "The format, where the content does not tell it.",
+        ),
+        Parameter::query(
+            "on_error",
+            Kind::Choice(&["refuse", "skip", "null"]),
+            "A row that does not fit refuses the whole file (the default), is left out, or gets a null.",
+        ),
+        Parameter::query(
+            "dates",
+            Kind::Choice(&["dmy", "mdy"]),
+            "Tells whether 1/2/2027 is in February or in January, where no date proves it.",
+        ),
+        Parameter::query(
+            "header",
+            Kind::Choice(&["true", "false"]),
+            "Tells whether the first line has the names of the columns, where it is guessed wrongly.",
+        ),
+        Parameter::query(
+            "delimiter",
+            Kind::Text,
+            "The character between two values, where it is guessed wrongly.",
+        ),
+        Parameter::query(
+            "types",
+            Kind::Text,
+            "The types of some columns of a new table, such as `zip=text;price=numeric(10,2)`.",
+        ),
+        Parameter::query(
+            "order_by",
+            Kind::Text,
+            "The columns by which a new table is sorted, with commas between them.",
+        ),
+        Parameter::query(
+            "replace",
+            Kind::Switch,
+            "Drops the table and makes it anew, in one transaction.",
+        ),
+        IDEMPOTENCY,
+    ],
+    types: None,
+    request: Some(RequestBody {
+        content: Content::Bytes,
+        limit: BodyLimit::Stream("columns.upload_bytes"),
+        about: "CSV, JSON objects, Parquet or Arrow, also within gzip, zstd or LZ4.",
+    }),
+    reply: Reply::json::<ImportReply>("All rows are in the table."),
+    refusals: OF_CHANGES,
+    run: |call| Box::pin(import(call)),
+};
+
+fn choice<T: Copy>(
+    query: &mut Query,
+    name: &'static str,
+    choices: &[(&str, T)],
+) -> Result<Option<T>, Problem> {
+    let unknown = |given| {
+        Problem::bad_request(format!(
+            "query parameter `{name}` must be one of {}, not `{given}`",
+            choices
+                .iter()
+                .map(|(word, _)| *word)
+                .collect::<Vec<_>>()
+                .join(", ")
+        ))
+    };
+    query
+        .text(name)?
+        .map(|given| {
+            choices
+                .iter()
+                .find(|(word, _)| *word == given)
+                .map(|(_, chosen)| *chosen)
+                .ok_or_else(|| unknown(given))
+        })
+        .transpose()
+}
+
+fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
+    let typed = |pair: &str| {
+        let (name, ty) = pair.rsplit_once('=').ok_or_else(|| {
+            Problem::bad_request(format!("a type is given as name=type, not as `{pair}`"))
+        })?;
+        Ok((
+            name.trim().to_owned(),
+            parse_type(ty)
+                .map_err(|error| Problem::bad_request(format!("the type of {name}: {error}")))?,
+        ))
+    };
+    let import = Import {
+        replaces: query.switch("replace")?,
+        sort_by: query
+            .text("order_by")?
+            .unwrap_or_default()
+            .split(',')
+            .map(|name| name.trim().to_owned())
+            .filter(|name| !name.is_empty())
+            .collect(),
+        on_error: choice(
+            &mut query,
+            "on_error",
+            &[
+                ("refuse", OnError::Refuse),
+                ("skip", OnError::Skip),
+                ("null", OnError::Null),
+            ],
+        )?
+        .unwrap_or_default(),
+        is_day_first: choice(&mut query, "dates", &[("dmy", true), ("mdy", false)])?,
+        has_header: choice(&mut query, "header", &[("true", true), ("false", false)])?,
+        types: query
+            .text("types")?
+            .unwrap_or_default()
+            .split(';')
+            .filter(|pair| !pair.is_empty())
+            .map(typed)
+            .collect::<Result<_, Problem>>()?,
+    };
+    let delimiter = match query.text("delimiter")?.as_deref().map(str::as_bytes) {
+        None => None,
+        Some(b"\\t" | b"tab") => Some(b'\t'),
+        Some([only]) => Some(*only),
+        Some(_) => {
+            return Err(Problem::bad_request(
+                "the delimiter must be one ASCII character",
+            ));
+        }
+    };
+    let options = CopyOptions {
+        format: query.text("format")?.unwrap_or_default(),
+        delimiter,
+        ..CopyOptions::default()
+    };
+    query.finish().map(|()| (options, import))
+}
+
+async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let ((options, import), mut session) = (
+        wishes(Query::parse(call.head.uri.query())?)?,
+        session(&mut call)?,
+    );
+    let target = Target {
+        table: table_name(&String::from_utf8_lossy(&call.path.get("table"))),
+        columns: Vec::new(),
+    };
+    let spool = Spool::of_body(&session.columns, &mut call)
+        .await
+        .map_err(problem)?;
+    session.key = key(&call, spool.fingerprint())?;
+    let input = Some(Arc::new(Input {
+        spool,
+        start: 0,
+        options: options.clone(),
+        is_clickhouse: false,
+        import: Some(import),
+    }));
+    session
+        .execute_last(&Request {
+            input,
+            ..Statement::CopyIn(target, options).into()
+        })
+        .await
+        .map_err(problem)?;
+    let (done, report) = (session.done.unwrap_or_default(), session.report);
+    let created = report
+        .created
+        .iter()
+        .map(|field| ColumnReply::of(field, None))
+        .collect();
+    let mut response = json_reply(&ImportReply {
+        rows: done.rows,
+        version: session.done.map(|done| done.version),
+        created,
+        skipped: report.skipped,
+        nulled: report.nulled,
+        notes: report.notes,
+        replayed: done.is_replayed,
+    });
+    note_replay(&mut response, done.is_replayed);
+    Ok(response)
+}

@@ -1,0 +1,147 @@
+//! The REST operations of the column store.
+
+mod import;
+mod sql;
+mod tables;
+
+pub use crate::input::OnError;
+use crate::{Columns, session::Session};
+use holdfast_api::{
+    Parts, Problem, ProblemKind as P, Typed,
+    backend::READ,
+    idempotency::IdempotencyKey,
+    table::{Call, Kind, Parameter, Path, Place, Service},
+};
+use holdfast_columnar::{
+    Key,
+    sql::{Dialect, Error, ErrorKind, Name, parse_name},
+};
+pub use import::{IMPORT_PATH, ImportReply};
+pub use sql::{ChangeReply, QUERY_PATH, SQL_PATH, SqlRequest};
+pub use tables::{
+    ColumnReply, List, ListReply, ListRequest, Show, TableReply, TableRequest, TableSummary,
+};
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "columns",
+    about: "Tables that are stored by column and asked in SQL. The clients of PostgreSQL and ClickHouse use them on ports of their own.",
+    paths: &[
+        Path {
+            template: QUERY_PATH,
+            label: "columns",
+            parameters: &[],
+            operations: &[sql::QUERY],
+        },
+        Path {
+            template: SQL_PATH,
+            label: "columns",
+            parameters: &[],
+            operations: &[sql::SQL],
+        },
+        Path {
+            template: List::PATH,
+            label: "columns",
+            parameters: &[],
+            operations: &[List::OPERATION],
+        },
+        Path {
+            template: Show::PATH,
+            label: "columns",
+            parameters: &[],
+            operations: &[Show::OPERATION],
+        },
+        Path {
+            template: IMPORT_PATH,
+            label: "columns",
+            parameters: &[Parameter {
+                name: "table",
+                place: Place::Path,
+                kind: Kind::Text,
+                about: "The table, as SQL names it.",
+            }],
+            operations: &[import::IMPORT],
+        },
+    ],
+    ..Service::BARE
+};
+
+const IDEMPOTENCY: Parameter = Parameter::header(
+    "Idempotency-Key",
+    "A name for this request. Sent again with the same name, it changes nothing, and the answer says so. The last 100,000 are remembered for a day.",
+);
+const OF_READS: &[&[P]] = &[
+    &[
+        P::NotFound,
+        P::Compacted,
+        P::QuotaReached,
+        P::InsufficientScope,
+    ],
+    READ,
+];
+const OF_CHANGES: &[&[P]] = &[
+    &[
+        P::NotFound,
+        P::Compacted,
+        P::QuotaReached,
+        P::WrongStatus,
+        P::IdempotencyKeyReused,
+        P::OutcomeUnknown,
+    ],
+    READ,
+];
+
+fn columns(parts: &Parts) -> Result<&Columns, Problem> {
+    parts.get().ok_or_else(|| {
+        Problem::new(
+            P::NotFound,
+            "this node has no column store: its configuration says `columns.enabled = false`",
+        )
+    })
+}
+
+fn session(call: &mut Call<'_>) -> Result<Session, Problem> {
+    Ok(Session::new(
+        columns(call.parts)?,
+        call.identity.take().expect("the route asks for a scope"),
+        Dialect::Postgres,
+    ))
+}
+
+/// The idempotency key of a request whose body has this hash.
+fn key(call: &Call<'_>, body: u128) -> Result<Option<Key>, Problem> {
+    let target = call
+        .head
+        .uri
+        .path_and_query()
+        .map_or("", |target| target.as_str());
+    let fingerprint = body ^ xxhash_rust::xxh3::xxh3_128(target.as_bytes());
+    Ok(IdempotencyKey::of(&call.head.headers)?.map(|key| Key {
+        name: key.as_str().to_owned(),
+        fingerprint,
+    }))
+}
+
+/// Reads the name of a table. One that SQL could not have without quotes is taken as it is.
+fn table_name(text: &str) -> Name {
+    parse_name(text).unwrap_or_else(|_| Name::new("", text))
+}
+
+fn problem(error: Error) -> Problem {
+    use ErrorKind::*;
+    let kind = match error.kind {
+        Syntax | Unsupported | NoColumn | NoFunction | Invalid | Type | Value | Range
+        | Division | Cardinality | NotNull | Cancelled | Aborted => P::BadRequest,
+        NoTable => P::NotFound,
+        Exists | Conflict => P::WrongStatus,
+        Memory => P::QuotaReached,
+        Limit => P::TooLarge,
+        Version => P::Compacted,
+        KeyReused => P::IdempotencyKeyReused,
+        Denied => P::InsufficientScope,
+        Internal => P::Internal,
+        Storage | Unavailable => P::Unavailable,
+        Unknown => P::OutcomeUnknown,
+    };
+    Problem::new(kind, error.message).with("sqlstate", error.kind.sqlstate())
+}

@@ -1,0 +1,301 @@
+//! Statements over REST. Those of one request are one transaction.
+
+use super::{IDEMPOTENCY, OF_CHANGES, OF_READS, key, problem, session};
+use crate::{
+    handle::{READS, WRITES},
+    output::encoder,
+    session::{Reply, Request, Session},
+};
+use holdfast_api::{
+    Problem, Query, ReplyBody,
+    call::{consistency, decode, json_reply, note_replay},
+    table::{
+        self, Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter,
+        RequestBody, schema_of,
+    },
+};
+use holdfast_columnar::sql::{Dialect, ErrorKind, Statement, Type, Value, statement::Control};
+use http::{HeaderValue, Method, Response, header};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// The path of queries.
+pub const QUERY_PATH: &str = "/v1/columns/query";
+/// The path of all statements.
+pub const SQL_PATH: &str = "/v1/columns/sql";
+
+/// The formats of answers, with their media types.
+const FORMATS: [&str; 7] = ["json", "jsonl", "csv", "tsv", "arrow", "parquet", "table"];
+const MEDIA_TYPES: [&str; 7] = [
+    "application/json",
+    "application/x-ndjson",
+    "text/csv",
+    "text/tab-separated-values",
+    "application/vnd.apache.arrow.stream",
+    "application/vnd.apache.parquet",
+    "text/plain",
+];
+const FORMAT: Parameter = Parameter::query(
+    "format",
+    Kind::Choice(&FORMATS),
+    "The format of the rows. Without it, `Accept` decides, and otherwise it is JSON.",
+);
+
+/// Statements with the values of their parameters.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SqlRequest {
+    /// Statements with semicolons between them.
+    pub sql: String,
+    /// The values of `$1`, `$2` and so on. A text takes the type that its place asks for.
+    #[serde(default)]
+    #[schemars(with = "Vec<serde_json::Value>")]
+    pub parameters: Vec<Box<RawValue>>,
+}
+
+/// The answer to statements whose last one has no rows.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SqlChange")]
+pub struct ChangeReply {
+    /// The kind of the last statement, such as `INSERT`.
+    pub command: String,
+    /// The number of rows that all statements have inserted, updated or deleted.
+    pub changed: u64,
+    /// The new version of the table that was changed last, unless none was.
+    pub version: Option<u64>,
+    /// True if an earlier request with this idempotency key has made the changes.
+    pub replayed: bool,
+    /// Things that the caller should know.
+    pub notices: Vec<String>,
+}
+
+/// The answer to a statement.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(
+    dead_code,
+    reason = "it only describes the answer, which is written as its rows come"
+)]
+enum SqlAnswer {
+    Rows {
+        /// Each has a `name` and a `type`.
+        columns: Vec<std::collections::BTreeMap<String, String>>,
+        /// Each has a value for each column.
+        rows: Vec<Vec<serde_json::Value>>,
+    },
+    Change(ChangeReply),
+}
+
+const ANSWER: table::Reply = table::Reply {
+    status: 200,
+    content: Content::Formats {
+        json: schema_of::<SqlAnswer>(),
+        others: MEDIA_TYPES.split_at(1).1,
+    },
+    ..table::Reply::nothing(
+        "The rows of the last statement, or else what was changed. An error after the first megabyte breaks the connection off.",
+    )
+};
+
+pub(super) const QUERY: Operation = Operation {
+    method: Method::GET,
+    head: Head::AsGet,
+    id: "columnsQuery",
+    summary: "Ask a query in SQL",
+    access: Access::Scope(READS),
+    effect: Effect::Read,
+    parameters: &[
+        Parameter::query("sql", Kind::Text, "The query."),
+        FORMAT,
+        Parameter::CONSISTENCY,
+    ],
+    types: None,
+    request: None,
+    reply: ANSWER,
+    refusals: OF_READS,
+    run: |call| Box::pin(query(call)),
+};
+
+pub(super) const SQL: Operation = Operation {
+    method: Method::POST,
+    head: Head::No,
+    id: "columnsSql",
+    summary: "Run statements of SQL as one transaction",
+    access: Access::Scope(WRITES),
+    effect: Effect::Change,
+    parameters: &[FORMAT, IDEMPOTENCY],
+    request: Some(RequestBody {
+        content: Content::Formats {
+            json: schema_of::<SqlRequest>(),
+            others: &["application/sql"],
+        },
+        limit: BodyLimit::Body,
+        about: "The statements, as they are or within JSON.",
+    }),
+    refusals: OF_CHANGES,
+    types: None,
+    reply: ANSWER,
+    run: |call| Box::pin(statements(call)),
+};
+
+fn format(call: &Call<'_>, query: &mut Query) -> Result<&'static str, Problem> {
+    let accepted = call
+        .head
+        .headers
+        .get(header::ACCEPT)
+        .and_then(|accepted| accepted.to_str().ok())
+        .unwrap_or_default();
+    let first = FORMATS
+        .into_iter()
+        .zip(MEDIA_TYPES)
+        .filter_map(|(format, media_type)| Some((accepted.find(media_type)?, format)))
+        .min();
+    match query.text("format")? {
+        Some(named) => FORMATS
+            .into_iter()
+            .find(|format| *format == named)
+            .ok_or_else(|| {
+                Problem::bad_request(format!(
+                    "there is no format `{named}`; there are {}",
+                    FORMATS.join(", ")
+                ))
+            }),
+        None => Ok(first.map_or(FORMATS[0], |(_, format)| format)),
+    }
+}
+
+async fn query(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let (mut query, mut session) = (Query::parse(call.head.uri.query())?, session(&mut call)?);
+    let (sql, format) = (
+        query.text("sql")?.unwrap_or_default(),
+        format(&call, &mut query)?,
+    );
+    session.consistency = consistency(&mut query)?;
+    query.finish()?;
+    session.read_only();
+    run(
+        session,
+        SqlRequest {
+            sql,
+            parameters: Vec::new(),
+        },
+        format,
+    )
+    .await
+    .map_err(|error| match error.kind {
+        ErrorKind::Denied if error.message.contains("read-only") => Problem::bad_request(format!(
+            "this statement changes tables: send it to POST {SQL_PATH}"
+        )),
+        _ => problem(error),
+    })
+}
+
+async fn statements(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let (mut query, mut session) = (Query::parse(call.head.uri.query())?, session(&mut call)?);
+    let format = format(&call, &mut query)?;
+    query.finish()?;
+    let body = call.read_body().await?;
+    session.key = key(&call, xxhash_rust::xxh3::xxh3_128(&body))?;
+    let request =
+        match str::from_utf8(&body).map(|text| text.trim_start_matches('\u{feff}').trim_start()) {
+            Ok(text) if text.starts_with('{') => decode(&body)?,
+            Ok(text) => SqlRequest {
+                sql: text.to_owned(),
+                parameters: Vec::new(),
+            },
+            Err(_) => return Err(Problem::bad_request("SQL must be in UTF-8")),
+        };
+    run(session, request, format).await.map_err(problem)
+}
+
+fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Value>)> {
+    let (ty, value) = match json.get().as_bytes()[0] {
+        b'n' => (Type::Text, Value::Null),
+        b't' | b'f' => (Type::Bool, Type::Bool.read(json.get())?),
+        b'"' => (
+            Type::Text,
+            serde_json::from_str::<String>(json.get())
+                .map_err(|error| ErrorKind::Value.because(error.to_string()))?
+                .into(),
+        ),
+        b'{' | b'[' => (Type::Json, json.get().into()),
+        _ => Type::read_number(json.get())?,
+    };
+    Ok((ty, Some(value)))
+}
+
+async fn run(
+    mut session: Session,
+    request: SqlRequest,
+    format: &str,
+) -> holdfast_columnar::sql::Result<Response<ReplyBody>> {
+    let parameters: Vec<_> = request
+        .parameters
+        .iter()
+        .map(|json| parameter(json))
+        .collect::<Result<_, _>>()?;
+    let mut statements = session.parse(request.sql).await?;
+    if statements.iter().any(|(_, format)| format.is_some()) {
+        return Err(ErrorKind::Unsupported
+            .because("FORMAT is ClickHouse's; here the parameter format chooses it"));
+    }
+    if let [
+        (Statement::Control(Control::Begin(_)), _),
+        ..,
+        (Statement::Control(Control::Commit), _),
+    ] = statements[..]
+    {
+        statements.pop();
+        statements.remove(0);
+    }
+    if statements.iter().any(|(statement, _)| {
+        matches!(
+            statement,
+            Statement::Control(Control::Begin(_) | Control::Commit | Control::Rollback)
+        )
+    }) {
+        return Err(ErrorKind::Unsupported.because("the statements of one request are one transaction, so BEGIN and COMMIT can stand only around all of them"));
+    }
+    let mut requests: Vec<Request> = statements
+        .into_iter()
+        .map(|(statement, _)| Request {
+            parameters: parameters.clone(),
+            ..statement.into()
+        })
+        .collect();
+    let last = requests
+        .pop()
+        .ok_or_else(|| ErrorKind::Syntax.because("there is no statement"))?;
+    for request in &requests {
+        session.execute(request).await?;
+    }
+    let mut response = match session.execute_last(&last).await? {
+        Reply::Rows(answer) => {
+            let (encoder, media_type) = encoder(format, Dialect::Postgres, &answer.fields)?;
+            let mut response = Response::new(answer.into_body(encoder).await?);
+            response
+                .headers_mut()
+                .insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
+            response
+        }
+        Reply::Done(tag, _) => {
+            let (done, notices) = (
+                session.done.unwrap_or_default(),
+                std::mem::take(&mut session.notices),
+            );
+            json_reply(&ChangeReply {
+                command: tag.trim_end_matches(" 0").to_owned(),
+                changed: done.rows,
+                version: session.done.map(|done| done.version),
+                replayed: done.is_replayed,
+                notices,
+            })
+        }
+    };
+    note_replay(
+        &mut response,
+        session.done.is_some_and(|done| done.is_replayed),
+    );
+    Ok(response)
+}

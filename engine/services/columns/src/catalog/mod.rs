@@ -1,0 +1,275 @@
+//! The tables that a statement sees: those of users, of other services, and those that describe them.
+
+mod system;
+
+use crate::{Columns, handle::error_of};
+use holdfast_api::auth::Identity;
+use holdfast_columnar::{
+    self as columnar,
+    sql::{
+        self, Batch, Dialect, Environment, ErrorKind, Field, Moment, Name, Planner, Reservation,
+        Result, Statement, Table, Type, Value,
+    },
+};
+use std::{cell::Cell, collections::BTreeMap};
+
+/// The schema with the data of other services.
+const OWN: &str = "holdfast";
+/// The number in PostgreSQL's catalogue below those of users' tables.
+const FIRST_OID: i64 = 16_384;
+
+/// True for the schemas in which nobody can make tables.
+pub(crate) fn is_system(schema: &str) -> bool {
+    [OWN, "pg_catalog", "information_schema", "system"].contains(&schema.to_lowercase().as_str())
+}
+
+pub(crate) struct Scene {
+    pub columns: Columns,
+    pub catalog: columnar::Catalog,
+    pub environment: Environment,
+    /// The tables of other services that were read, by their places in the node's list.
+    own: BTreeMap<usize, Table>,
+    /// One that the statement has named, and that is not read yet.
+    wanted: Cell<Option<usize>>,
+}
+
+impl Scene {
+    pub fn new(columns: &Columns, catalog: columnar::Catalog, environment: Environment) -> Scene {
+        Scene {
+            columns: columns.clone(),
+            catalog,
+            environment,
+            own: BTreeMap::new(),
+            wanted: Cell::new(None),
+        }
+    }
+
+    /// Finds a table of a user.
+    pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+        let name = name.within(&self.environment.schema);
+        match is_system(&name.schema) {
+            true => Err(ErrorKind::Invalid.because(format!(
+                "the tables of the schema {} can only be read as they are now",
+                name.schema
+            ))),
+            false => self.catalog.find(&name),
+        }
+    }
+
+    /// Computes the default of a column.
+    pub fn constant(&self, default: &str, field: &Field) -> Result<Value> {
+        Planner::constant(self, &self.environment, default, field)
+    }
+
+    pub fn take_wanted(&mut self) -> Option<usize> {
+        self.wanted.take()
+    }
+
+    /// Reads a table of another service.
+    pub async fn load(
+        &mut self,
+        wanted: usize,
+        identity: &Identity,
+        memory: &mut Reservation,
+    ) -> Result<()> {
+        let columns = self.columns.clone();
+        let (own, mut batches, mut last) = (&columns.own[wanted], Vec::new(), None);
+        identity.check(own.scope).map_err(error_of)?;
+        loop {
+            let mut rows = (own.page)(last).await.map_err(error_of)?;
+            let batch = Batch::of(own.fields.iter().map(|field| field.ty), &rows);
+            memory.grow(&columns.budget, batch.size())?;
+            batches.push(batch);
+            last = rows.pop();
+            if last.is_none() {
+                self.own.insert(
+                    wanted,
+                    Table::in_memory(format!("{OWN}.{}", own.name), own.fields.clone(), batches),
+                );
+                return Ok(());
+            }
+        }
+    }
+
+    /// The answer to `SHOW`, `DESCRIBE` or `EXISTS`.
+    pub fn show(&self, statement: &Statement) -> Result<Table> {
+        let texts = |names: &[&str], rows: Vec<Vec<Value>>| {
+            Table::of(
+                "",
+                names
+                    .iter()
+                    .map(|name| Field {
+                        nullable: false,
+                        ..Field::new(*name, Type::Text)
+                    })
+                    .collect(),
+                &rows,
+            )
+        };
+        Ok(match statement {
+            Statement::ShowTables(schema) => {
+                let schema = Name::new(schema.as_deref().unwrap_or_default(), "")
+                    .within(&self.environment.schema)
+                    .schema;
+                let own = self
+                    .columns
+                    .own
+                    .iter()
+                    .map(|own| own.name)
+                    .chain(["tables", "versions"])
+                    .filter(|_| schema == OWN);
+                let stored = self
+                    .catalog
+                    .tables()
+                    .filter(|(name, _)| name.schema == schema)
+                    .map(|(name, _)| name.table.as_str());
+                texts(
+                    &["name"],
+                    stored.chain(own).map(|name| vec![name.into()]).collect(),
+                )
+            }
+            Statement::Show(name) if name == "databases" || name == "schemas" => texts(
+                &["name"],
+                self.schemas()
+                    .into_iter()
+                    .map(|schema| vec![self.spelt(schema).into()])
+                    .collect(),
+            ),
+            Statement::Show(name) => {
+                let value = self.environment.settings.get(name).ok_or_else(|| {
+                    ErrorKind::Invalid.because(format!("there is no setting {name}"))
+                })?;
+                texts(&[name], vec![vec![value.as_str().into()]])
+            }
+            Statement::Exists(name) => Table::of(
+                "",
+                vec![Field {
+                    nullable: false,
+                    ..Field::new("result", Type::Int16)
+                }],
+                &[vec![i64::from(self.stored(name).is_ok()).into()]],
+            ),
+            Statement::Describe(name) => {
+                let columns: Vec<(Field, Option<String>)> = match self.stored(name) {
+                    Ok((_, table)) => table
+                        .schema()
+                        .columns
+                        .iter()
+                        .map(|column| (column.field.clone(), column.default.clone()))
+                        .collect(),
+                    Err(_) => sql::Catalog::table(self, name, None)?
+                        .fields
+                        .into_iter()
+                        .map(|field| (field, None))
+                        .collect(),
+                };
+                let row = |(field, default): (Field, Option<String>)| match self.environment.dialect
+                {
+                    Dialect::Postgres => [
+                        field.name,
+                        field.ty.to_string(),
+                        if field.nullable { "" } else { "not null" }.into(),
+                        default.unwrap_or_default(),
+                    ]
+                    .map(Value::from)
+                    .to_vec(),
+                    Dialect::ClickHouse => [
+                        &*field.name,
+                        &crate::clickhouse::type_name(&field),
+                        default.as_ref().map_or("", |_| "DEFAULT"),
+                        &default.unwrap_or_default(),
+                        "",
+                        "",
+                        "",
+                    ]
+                    .map(Value::from)
+                    .to_vec(),
+                };
+                let names: &[&str] = match self.environment.dialect {
+                    Dialect::Postgres => &["name", "type", "nulls", "default"],
+                    Dialect::ClickHouse => &[
+                        "name",
+                        "type",
+                        "default_type",
+                        "default_expression",
+                        "comment",
+                        "codec_expression",
+                        "ttl_expression",
+                    ],
+                };
+                texts(names, columns.into_iter().map(row).collect())
+            }
+            _ => unreachable!("other statements have queries, or no answer"),
+        })
+    }
+
+    /// The schemas that have tables, and the usual one.
+    fn schemas(&self) -> Vec<&str> {
+        let all: std::collections::BTreeSet<&str> = self
+            .catalog
+            .tables()
+            .map(|(name, _)| name.schema.as_str())
+            .chain([Name::PUBLIC])
+            .collect();
+        all.into_iter().collect()
+    }
+
+    /// The name of a schema in the statement's dialect.
+    fn spelt<'a>(&self, schema: &'a str) -> &'a str {
+        if schema == Name::PUBLIC && self.environment.dialect == Dialect::ClickHouse {
+            "default"
+        } else {
+            schema
+        }
+    }
+
+    /// The full name of a table of the engine, unless the name is that of a user's table.
+    fn system_name(&self, name: &Name) -> Option<String> {
+        match name.schema.as_str() {
+            "" if name.table.starts_with("pg_") && self.stored(name).is_err() => {
+                Some(format!("pg_catalog.{}", name.table))
+            }
+            _ => Some(name.within(&self.environment.schema))
+                .filter(|name| is_system(&name.schema))
+                .map(|name| format!("{}.{}", name.schema, name.table).to_lowercase()),
+        }
+    }
+}
+
+impl sql::Catalog for Scene {
+    fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
+        let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
+            return self
+                .stored(name)
+                .and_then(|(name, table)| table.view(name, moment));
+        };
+        match self
+            .columns
+            .own
+            .iter()
+            .position(|own| format!("{OWN}.{}", own.name) == full)
+        {
+            Some(at) => self.own.get(&at).cloned().ok_or_else(|| {
+                self.wanted.set(Some(at));
+                ErrorKind::Unavailable.because(format!("{full} is not read yet"))
+            }),
+            None => system::table(self, &full)
+                .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
+        }
+    }
+
+    fn listed(&self) -> Vec<(Name, i64, u64)> {
+        self.catalog
+            .tables()
+            .map(|(name, table)| (name.clone(), FIRST_OID + table.id as i64, table.files().1))
+            .collect()
+    }
+
+    fn is_always_empty(&self, name: &Name) -> bool {
+        self.system_name(name).is_some_and(|full| {
+            system::ALWAYS_EMPTY
+                .split_whitespace()
+                .any(|empty| full.rsplit('.').next() == Some(empty))
+        })
+    }
+}

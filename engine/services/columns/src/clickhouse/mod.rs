@@ -1,0 +1,343 @@
+//! ClickHouse's protocol over HTTP.
+
+pub(crate) mod native;
+mod text;
+
+use crate::{
+    Columns,
+    handle::{READS, error_of},
+    input::{Input, unpacked},
+    job::Patience,
+    output::encoder,
+    session::{Reply, Request as Asked, Session},
+    spool::Spool,
+};
+use holdfast_api::{
+    Dispatcher, Handler, Query, ReplyBody, percent_decode,
+    table::{self, Access, Call, Effect, Head, Operation, Path, Service},
+};
+use holdfast_columnar::{
+    Key,
+    sql::{Dialect, Error, ErrorKind, Field, Result, Statement, Type},
+};
+use holdfast_host::BoxFuture;
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
+use hyper::body::Incoming;
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+
+/// The most bytes of SQL in a body. The data of an insert come after them.
+const MAX_SQL_BYTES: usize = 16 << 20;
+
+const fn operation(method: Method, id: &'static str, access: Access, run: table::Run) -> Operation {
+    // The session checks the scope of changes, and writes them into the audit log.
+    Operation {
+        method,
+        head: Head::No,
+        id,
+        summary: "",
+        access,
+        effect: Effect::Read,
+        parameters: &[],
+        types: None,
+        request: None,
+        reply: table::Reply::nothing(""),
+        refusals: &[],
+        run,
+    }
+}
+
+const PING: Operation = operation(Method::GET, "clickhousePing", Access::Probe, |_| {
+    Box::pin(async { Ok(Response::new(ReplyBody::full("Ok.\n"))) })
+});
+const ANSWER: table::Run =
+    |call| Box::pin(async { Ok(answer(call).await.unwrap_or_else(refusal)) });
+const GET: Operation = operation(Method::GET, "clickhouseRead", Access::Scope(READS), ANSWER);
+const POST: Operation = operation(
+    Method::POST,
+    "clickhouseQuery",
+    Access::Scope(READS),
+    ANSWER,
+);
+
+/// The routes of the port. Its dispatcher needs the node's [`Columns`] among its parts.
+pub static SERVICE: Service = Service {
+    name: "clickhouse",
+    foreign: &[
+        Path {
+            template: "/",
+            label: "clickhouse",
+            parameters: &[],
+            operations: &[GET, POST],
+        },
+        Path {
+            template: "/ping",
+            label: "clickhouse",
+            parameters: &[],
+            operations: &[PING],
+        },
+    ],
+    ..Service::BARE
+};
+
+/// Answers on the port, with a dispatcher for [`SERVICE`].
+pub struct Door(pub Dispatcher);
+
+/// The address of a request's client.
+#[derive(Clone, Copy)]
+struct Remote(SocketAddr);
+
+impl Handler for Door {
+    fn handle(
+        &self,
+        mut request: Request<Incoming>,
+        remote: SocketAddr,
+    ) -> BoxFuture<'_, Response<ReplyBody>> {
+        // ClickHouse has two more places for a password.
+        let in_query = request
+            .uri()
+            .query()
+            .unwrap_or_default()
+            .split('&')
+            .find_map(|part| percent_decode(part.strip_prefix("password=")?).ok());
+        let key = request
+            .headers_mut()
+            .remove("x-clickhouse-key")
+            .or_else(|| HeaderValue::from_maybe_shared(in_query?).ok());
+        if let Some(key) = key.filter(|key| !key.is_empty()) {
+            request.headers_mut().insert(header::AUTHORIZATION, key);
+        }
+        if request.method() == Method::GET && request.uri() == "/" {
+            *request.uri_mut() = http::Uri::from_static("/ping");
+        }
+        request.extensions_mut().insert(Remote(remote));
+        self.0.handle(request, remote)
+    }
+}
+
+/// The name that ClickHouse has for a column's type.
+pub(crate) fn type_name(field: &Field) -> String {
+    let name = match field.ty {
+        Type::Decimal(precision, scale) => format!("Decimal({precision}, {scale})"),
+        Type::Text | Type::Bytes | Type::Json | Type::Time | Type::Interval => "String".into(),
+        Type::Uuid => "UUID".into(),
+        Type::Date => "Date32".into(),
+        Type::Timestamp => "DateTime64(6)".into(),
+        Type::TimestampTz => "DateTime64(6, 'UTC')".into(),
+        same => format!("{same:?}"),
+    };
+    if field.nullable {
+        format!("Nullable({name})")
+    } else {
+        name
+    }
+}
+
+fn refusal(error: Error) -> Response<ReplyBody> {
+    use ErrorKind::*;
+    let (code, name, status) = match error.kind {
+        Syntax => (62, "SYNTAX_ERROR", 400),
+        Unsupported => (48, "NOT_IMPLEMENTED", 501),
+        NoTable => (60, "UNKNOWN_TABLE", 404),
+        NoColumn => (47, "UNKNOWN_IDENTIFIER", 404),
+        NoFunction => (46, "UNKNOWN_FUNCTION", 404),
+        Exists => (57, "TABLE_ALREADY_EXISTS", 400),
+        Type => (53, "TYPE_MISMATCH", 400),
+        Value | Range => (6, "CANNOT_PARSE_TEXT", 400),
+        Division => (153, "ILLEGAL_DIVISION", 400),
+        NotNull => (349, "CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN", 400),
+        Invalid | Cardinality | Limit | Version | KeyReused | Aborted => (36, "BAD_ARGUMENTS", 400),
+        Memory => (241, "MEMORY_LIMIT_EXCEEDED", 500),
+        Cancelled => (159, "TIMEOUT_EXCEEDED", 408),
+        Denied => (497, "ACCESS_DENIED", 403),
+        Unavailable | Conflict => (242, "TABLE_IS_READ_ONLY", 503),
+        // Not 503, after which clients send an insert again.
+        Unknown => (319, "UNKNOWN_STATUS_OF_INSERT", 500),
+        Storage | Internal => (1001, "STD_EXCEPTION", 500),
+    };
+    let mut response = Response::new(ReplyBody::full(format!(
+        "Code: {code}. DB::Exception: {error}. ({name})\n"
+    )));
+    *response.status_mut() = StatusCode::from_u16(status).expect("it is a status");
+    response
+        .headers_mut()
+        .insert("x-clickhouse-exception-code", code.into());
+    response
+}
+
+/// Returns the SQL of a request, its body, and the place in it at which the data of an insert begin.
+async fn read(
+    columns: &Columns,
+    call: &mut Call<'_>,
+    query: String,
+) -> Result<(String, Spool, u64)> {
+    let (body, encoding) = (
+        Spool::of_body(columns, call).await?,
+        call.head
+            .headers
+            .get(header::CONTENT_ENCODING)
+            .filter(|encoding| *encoding != "identity")
+            .cloned(),
+    );
+    columns
+        .job(Patience::default(), move |job| {
+            let body = match encoding.filter(|_| body.len() > 0) {
+                Some(encoding) => unpacked(job, &body)?.ok_or_else(|| {
+                    Error::unsupported(format!(
+                        "a body in {encoding:?} that is not gzip, zstd or lz4"
+                    ))
+                })?,
+                None => body,
+            };
+            if text::end_of_insert(query.as_bytes()).is_some_and(|(_, data)| data == query.len()) {
+                return Ok((query, body, 0));
+            }
+            if text::end_of_insert(query.as_bytes()).is_some() {
+                return Err(ErrorKind::Unsupported.because(
+                    "the data of an insert must be in the body, not in the parameter query",
+                ));
+            }
+            let begin = body.read(*job.disk.borrow_mut(), 0, MAX_SQL_BYTES + 1)?;
+            let (end, data) = text::end_of_insert(&begin)
+                .filter(|_| query.is_empty())
+                .unwrap_or((begin.len(), begin.len()));
+            let rest = str::from_utf8(&begin[..end]).map_err(|_| {
+                ErrorKind::Syntax.because(format!(
+                    "SQL must be UTF-8, and have at most {MAX_SQL_BYTES} bytes"
+                ))
+            })?;
+            Ok((
+                if query.is_empty() {
+                    rest.to_owned()
+                } else {
+                    format!("{query}\n{rest}")
+                },
+                body,
+                data as u64,
+            ))
+        })
+        .await
+}
+
+async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
+    let columns = call
+        .parts
+        .get::<Columns>()
+        .expect("the door has the column store")
+        .clone();
+    let parameters = Query::parse(call.head.uri.query())
+        .map_err(error_of)?
+        .into_parameters();
+    let mut parameters: BTreeMap<String, String> = parameters
+        .map(|(name, value)| (name, String::from_utf8_lossy(&value).into_owned()))
+        .collect();
+    for (header, name) in [
+        ("x-clickhouse-database", "database"),
+        ("x-clickhouse-format", "default_format"),
+    ] {
+        parameters.extend(call.head.headers.get(header).map(|value| {
+            (
+                name.to_owned(),
+                String::from_utf8_lossy(value.as_bytes()).into_owned(),
+            )
+        }));
+    }
+    let given = |name: &str| {
+        parameters
+            .get(name)
+            .map(String::as_str)
+            .filter(|value| !value.is_empty())
+    };
+    if given("compress") == Some("1") || given("decompress") == Some("1") {
+        return Err(ErrorKind::Unsupported
+            .because("ClickHouse's own compression is not supported; use Content-Encoding"));
+    }
+    let (sql, body, start) = read(
+        &columns,
+        &mut call,
+        given("query").unwrap_or_default().to_owned(),
+    )
+    .await?;
+    let mut session = Session::new(
+        &columns,
+        call.identity.take().expect("the route asks for a scope"),
+        Dialect::ClickHouse,
+    );
+    session.audited = call.head.extensions.get::<Remote>().map(|remote| remote.0);
+    session.settings.set("search_path", given("database"))?;
+    session.settings.set(
+        "statement_timeout",
+        given("max_execution_time")
+            .map(|seconds| format!("{seconds} s"))
+            .as_deref(),
+    )?;
+    if call.head.method == Method::GET || given("readonly").is_some_and(|level| level != "0") {
+        session.read_only();
+    }
+    let mut statements = session
+        .parse(text::with_parameters(&sql, &parameters)?)
+        .await?;
+    let (Some((statement, format)), true) = (statements.pop(), statements.is_empty()) else {
+        return Err(ErrorKind::Syntax.because("a request must have exactly one statement"));
+    };
+    if let (Statement::CopyIn(target, _) | Statement::Insert(target, _), Some(token)) =
+        (&statement, given("insert_deduplication_token"))
+    {
+        // As in ClickHouse, the token alone tells that the table has had this insert.
+        let named = format!(
+            "{}\0{token}",
+            target.table.within(&session.settings.schema())
+        );
+        session.key = Some(Key {
+            name: format!("{:032x}", xxhash_rust::xxh3::xxh3_128(named.as_bytes())),
+            fingerprint: 0,
+        });
+    }
+    let input = match &statement {
+        Statement::CopyIn(_, options) => Some(Arc::new(Input {
+            spool: body,
+            start,
+            options: options.clone(),
+            is_clickhouse: true,
+            import: None,
+        })),
+        Statement::Control(_) => {
+            return Err(ErrorKind::Unsupported
+                .because("there are no sessions over HTTP: each request stands alone"));
+        }
+        _ => None,
+    };
+    let (mut response, written) = match session
+        .execute_last(&Asked {
+            input,
+            ..statement.into()
+        })
+        .await?
+    {
+        Reply::Done(_, rows) => (Response::new(ReplyBody::Full(None)), rows.unwrap_or(0)),
+        Reply::Rows(answer) => {
+            let format = format
+                .as_deref()
+                .or(given("default_format"))
+                .unwrap_or("TabSeparated");
+            let (encoder, media_type) = encoder(format, Dialect::ClickHouse, &answer.fields)?;
+            let mut response = Response::new(answer.into_body(encoder).await?);
+            response
+                .headers_mut()
+                .insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
+            response.headers_mut().extend(
+                HeaderValue::from_str(format)
+                    .map(|format| (http::HeaderName::from_static("x-clickhouse-format"), format)),
+            );
+            (response, 0)
+        }
+    };
+    let summary = format!("{{\"written_rows\":\"{written}\"}}");
+    response.headers_mut().insert(
+        "x-clickhouse-summary",
+        HeaderValue::from_str(&summary).expect("it is ASCII"),
+    );
+    response
+        .headers_mut()
+        .insert("x-clickhouse-timezone", HeaderValue::from_static("UTC"));
+    Ok(response)
+}

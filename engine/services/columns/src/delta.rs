@@ -1,0 +1,194 @@
+//! Publishes versions of a table as Delta Lake: Parquet files, and a log that says which of them make up the table.
+//!
+//! This module reads and writes the log, and says which queries give the files. Whoever publishes does the I/O.
+
+use crate::api::TableReply;
+use holdfast_columnar::sql::{Type, parse_type, quote};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, ops::Range};
+
+/// The folder of the log.
+pub const LOG: &str = "_delta_log";
+/// The row numbers that one file covers.
+const FILE_ROWS: u64 = 4 << 20;
+
+/// The name of the log's entry with this number.
+pub fn entry_name(number: usize) -> String {
+    format!("{number:020}.json")
+}
+
+/// The state of a table that an entry has published.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mark {
+    /// The table's id.
+    pub id: u64,
+    /// Its version.
+    pub version: u64,
+    /// The number of its rows.
+    pub rows: u64,
+    /// Their `_row` is below this.
+    pub next_row: u64,
+}
+
+/// The things that a log says.
+#[derive(Clone, Debug, Default)]
+pub struct Published {
+    /// The number of its entries.
+    pub entries: usize,
+    files: BTreeSet<String>,
+    /// The action `metaData`.
+    metadata: Value,
+    mark: Option<Mark>,
+}
+
+/// Returns the type in Delta Lake, and the SQL for a column that has it. A timestamp without a zone would need a newer protocol than
+/// many readers know, so it is taken as UTC.
+fn published_as(name: &str, ty: &str) -> (String, String) {
+    let name = quote(name);
+    let (published, cast) = match parse_type(ty).unwrap_or(Type::Text) {
+        Type::Bool => ("boolean".into(), None),
+        Type::Int16 => ("short".into(), None),
+        Type::Int32 => ("integer".into(), None),
+        Type::Int64 => ("long".into(), None),
+        Type::Float32 => ("float".into(), None),
+        Type::Float64 => ("double".into(), None),
+        Type::Decimal(precision, scale) => (format!("decimal({precision},{scale})"), None),
+        Type::Bytes => ("binary".into(), None),
+        Type::Date => ("date".into(), None),
+        Type::Timestamp | Type::TimestampTz => ("timestamp".into(), Some("timestamptz")),
+        Type::Text | Type::Uuid | Type::Json | Type::Time | Type::Interval => {
+            ("string".into(), Some("text"))
+        }
+    };
+    (
+        published,
+        cast.map_or(name.clone(), |cast| {
+            format!("CAST({name} AS {cast}) AS {name}")
+        }),
+    )
+}
+
+fn schema_string(table: &TableReply) -> String {
+    let fields = table.columns.iter().map(|column| json!({"name": column.name, "type": published_as(&column.name, &column.ty).0, "nullable": true, "metadata": {}}));
+    json!({"type": "struct", "fields": fields.collect::<Vec<_>>()}).to_string()
+}
+
+fn from(table: &TableReply) -> String {
+    format!(
+        "FROM {} VERSION AS OF {}",
+        table.summary.name, table.summary.version
+    )
+}
+
+/// The queries for the files with the rows from this number on.
+pub fn file_queries(table: &TableReply, first_row: u64) -> Vec<String> {
+    let columns: Vec<String> = table
+        .columns
+        .iter()
+        .map(|column| published_as(&column.name, &column.ty).1)
+        .collect();
+    let query = |rows: Range<u64>| {
+        format!(
+            "SELECT {} {} WHERE _row >= {} AND _row < {}",
+            columns.join(", "),
+            from(table),
+            rows.start,
+            rows.end
+        )
+    };
+    (first_row..table.next_row)
+        .step_by(FILE_ROWS as usize)
+        .map(|first| query(first..first + FILE_ROWS))
+        .collect()
+}
+
+impl Published {
+    /// Takes in the next entry of the log.
+    pub fn read(&mut self, entry: &str) -> Result<(), String> {
+        self.mark = None;
+        for line in entry.lines().filter(|line| !line.trim().is_empty()) {
+            let action: Value = serde_json::from_str(line).map_err(|error| {
+                format!("{LOG}/{} is damaged: {error}", entry_name(self.entries))
+            })?;
+            self.files
+                .extend(action["add"]["path"].as_str().map(str::to_owned));
+            action["remove"]["path"]
+                .as_str()
+                .map(|path| self.files.remove(path));
+            self.mark = self
+                .mark
+                .take()
+                .or_else(|| Mark::deserialize(&action["commitInfo"]["holdfast"]).ok());
+            if action["metaData"].is_object() {
+                self.metadata = action["metaData"].clone();
+            }
+        }
+        self.entries += 1;
+        self.mark.as_ref().map(drop).ok_or_else(|| {
+            "another program has written to this Delta table; publish into an empty folder"
+                .to_owned()
+        })
+    }
+
+    /// The state that was published last, if it is one of this table with these columns.
+    pub fn mark_of(&self, table: &TableReply) -> Option<&Mark> {
+        self.mark.as_ref().filter(|mark| {
+            mark.id == table.id
+                && mark.version <= table.summary.version
+                && self.metadata["schemaString"] == schema_string(table)
+        })
+    }
+
+    /// A query for the number of published rows that the table still has. If these are all, only new rows need files.
+    pub fn kept_query(table: &TableReply, mark: &Mark) -> String {
+        format!(
+            "SELECT count(*) {} WHERE _row < {}",
+            from(table),
+            mark.next_row
+        )
+    }
+
+    /// Returns the next entry of the log. It adds these files, with their sizes, and replaces all others unless it begins after row 0.
+    /// `id` is a random number, and `now` is in milliseconds since 1970.
+    pub fn entry(
+        &self,
+        table: &TableReply,
+        first_row: u64,
+        files: &[(String, u64)],
+        id: u128,
+        now: u64,
+    ) -> String {
+        let mark = Mark {
+            id: table.id,
+            version: table.summary.version,
+            rows: table.summary.rows,
+            next_row: table.next_row,
+        };
+        let mode = if first_row > 0 { "Append" } else { "Overwrite" };
+        let mut actions = vec![
+            json!({"commitInfo": {"timestamp": now, "operation": "WRITE", "operationParameters": {"mode": mode}, "engineInfo": "Holdfast", "holdfast": mark}}),
+        ];
+        actions.extend(
+            (self.entries == 0)
+                .then(|| json!({"protocol": {"minReaderVersion": 1, "minWriterVersion": 2}})),
+        );
+        if self.metadata["schemaString"] != schema_string(table) {
+            let id = self.metadata["id"].as_str().map_or_else(
+                || {
+                    holdfast_columnar::sql::Value::uuid(id.to_be_bytes())
+                        .text()
+                        .into_owned()
+                },
+                str::to_owned,
+            );
+            let format = json!({"provider": "parquet", "options": {}});
+            actions.push(json!({"metaData": {"id": id, "format": format, "schemaString": schema_string(table), "partitionColumns": [], "configuration": {}, "createdTime": now}}));
+        }
+        actions.extend(self.files.iter().filter(|_| first_row == 0).map(
+            |path| json!({"remove": {"path": path, "deletionTimestamp": now, "dataChange": true}}),
+        ));
+        actions.extend(files.iter().map(|(path, size)| json!({"add": {"path": path, "partitionValues": {}, "size": size, "modificationTime": now, "dataChange": true}})));
+        actions.iter().map(|action| format!("{action}\n")).collect()
+    }
+}

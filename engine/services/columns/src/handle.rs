@@ -1,0 +1,312 @@
+//! The way from a session to the tables of its node.
+
+use crate::{
+    Tables,
+    spool::{Chore, Spool},
+};
+use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind, Scope};
+use holdfast_columnar::{
+    Catalog, Command, Done, File, Mutant, Sizes, Store, Transaction,
+    sql::{Budget, Error, ErrorKind, Field, Result, Value},
+};
+use holdfast_host::{BoxFuture, Disk, Host};
+use holdfast_segments::SegmentsError;
+use rand::{Rng, SeedableRng, rngs::StdRng};
+use std::{
+    any::Any,
+    ops::Deref,
+    path::PathBuf,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::{Semaphore, mpsc};
+
+pub(crate) const READS: Scope = Scope::new("columns:read");
+pub(crate) const WRITES: Scope = Scope::new("columns:write");
+/// The most bytes of an upload in one command.
+const PIECE_BYTES: usize = 1 << 20;
+/// More than a command takes beside the bytes of an upload.
+const PIECE_OVERHEAD: usize = 64;
+/// The most jobs that compute at once. Others wait.
+const JOBS: usize = 16;
+/// More than there can be sessions.
+const SHARES: u32 = 1 << 24;
+
+/// The settings of the column store on a node.
+#[derive(Clone, Debug)]
+pub struct ColumnsOptions {
+    /// The folder of the tables.
+    pub directory: PathBuf,
+    /// The folder for what clients are sending.
+    pub scratch: PathBuf,
+    /// The sizes of files.
+    pub sizes: Sizes,
+    /// The memory that all queries share.
+    pub query_bytes: usize,
+    /// The most bytes that one statement may be sent, or write.
+    pub upload_bytes: u64,
+    /// The largest command of the log.
+    pub command_bytes: usize,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// Some rows of an [`OwnTable`].
+pub type Page = BoxFuture<'static, std::result::Result<Vec<Vec<Value>>, Problem>>;
+
+/// Data of another service, as a table of the schema `holdfast`. A query reads all of it into memory.
+pub struct OwnTable {
+    /// Its name.
+    pub name: &'static str,
+    /// The scope that a reader needs.
+    pub scope: Scope,
+    /// Its columns.
+    pub fields: Vec<Field>,
+    /// Reads the rows after this one. There are none after the last.
+    pub page: Box<dyn Fn(Option<Vec<Value>>) -> Page + Send + Sync>,
+}
+
+/// The column store of a node. Clones reach the same one.
+#[derive(Clone)]
+pub struct Columns(Arc<Shared>);
+
+/// See [`Columns`].
+pub struct Shared {
+    pub(crate) backend: Arc<Backend>,
+    pub(crate) group: LateGroup,
+    pub(crate) options: ColumnsOptions,
+    pub(crate) own: Vec<OwnTable>,
+    pub(crate) budget: Budget,
+    pub(crate) jobs: Arc<Semaphore>,
+    /// Held while files are merged.
+    pub(crate) merging: Semaphore,
+    /// Each session of PostgreSQL's protocol has a share while it is in a statement or a transaction.
+    pub(crate) busy: Semaphore,
+    pub(crate) is_closing: AtomicBool,
+    pub(crate) chores: mpsc::UnboundedSender<Chore>,
+    pub(crate) open_chores: Mutex<Option<mpsc::UnboundedReceiver<Chore>>>,
+    rng: Mutex<StdRng>,
+}
+
+impl Deref for Columns {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.0
+    }
+}
+
+/// Puts a refusal of the node into the words of SQL.
+pub(crate) fn error_of(problem: Problem) -> Error {
+    let kind = match problem.kind {
+        ProblemKind::OutcomeUnknown => {
+            return ErrorKind::Unknown.because(format!(
+                "the change may or may not have been made: {}",
+                problem.detail
+            ));
+        }
+        ProblemKind::Unauthenticated | ProblemKind::InsufficientScope => ErrorKind::Denied,
+        ProblemKind::TooLarge => ErrorKind::Limit,
+        ProblemKind::BadRequest | ProblemKind::RequestTimeout => ErrorKind::Invalid,
+        _ => ErrorKind::Unavailable,
+    };
+    kind.because(problem.detail)
+}
+
+impl Columns {
+    /// Makes the column store of a node, whose group starts when it is founded.
+    pub fn new(
+        backend: Arc<Backend>,
+        group: LateGroup,
+        options: ColumnsOptions,
+        own: Vec<OwnTable>,
+    ) -> Columns {
+        let ((chores, open), rng) = (
+            mpsc::unbounded_channel(),
+            Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns"))),
+        );
+        let (budget, jobs, merging) = (
+            Budget::new(options.query_bytes),
+            Arc::new(Semaphore::new(JOBS)),
+            Semaphore::new(1),
+        );
+        Columns(Arc::new(Shared {
+            backend,
+            group,
+            options,
+            own,
+            budget,
+            jobs,
+            merging,
+            busy: Semaphore::new(SHARES as usize),
+            is_closing: AtomicBool::default(),
+            chores,
+            open_chores: Mutex::new(Some(open)),
+            rng,
+        }))
+    }
+
+    /// Lets PostgreSQL's clients begin no further transaction, and waits for those under way.
+    pub fn drain(&self, patience: Duration) -> BoxFuture<'_, ()> {
+        self.is_closing.store(true, Ordering::Relaxed);
+        Box::pin(async move {
+            if self
+                .host()
+                .timeout(patience, self.busy.acquire_many(SHARES))
+                .await
+                .is_err()
+            {
+                tracing::warn!("cutting the SQL transactions that did not finish in time");
+            }
+        })
+    }
+
+    pub(crate) fn host(&self) -> &Host {
+        &self.backend.host
+    }
+
+    /// The wall clock, in microseconds since 1970.
+    pub(crate) fn now(&self) -> i64 {
+        (self.host().unix_time().as_nanos() / 1000) as i64
+    }
+
+    pub(crate) fn draw(&self) -> u128 {
+        self.rng.lock().expect("no panic under this lock").random()
+    }
+
+    /// Works with the store between two commands. `None`: the cluster has never had a table.
+    pub(crate) async fn with_store<T: Send + 'static>(
+        &self,
+        consistency: Consistency,
+        work: impl FnOnce(&mut Store, &mut dyn Disk) -> std::result::Result<T, SegmentsError>
+        + Send
+        + 'static,
+    ) -> Result<Option<T>> {
+        self.group.check().map_err(error_of)?;
+        // A call that is refused has not run, and is made again.
+        let work = Arc::new(Mutex::new(Some(work)));
+        let done = self.group.call(self.host(), consistency, move |access| {
+            let (machine, work): (&mut dyn Any, _) = (
+                access.machine,
+                work.lock().expect("no panic under this lock").take(),
+            );
+            machine
+                .downcast_mut::<Tables>()
+                .expect("the group keeps tables")
+                .work(access.disk, work.expect("it runs once"))
+        });
+        done.await
+            .map_err(error_of)?
+            .transpose()
+            .map_err(|error| ErrorKind::Storage.because(error.0))
+    }
+
+    /// The tables with every transaction that was acknowledged before, unless the read is stale.
+    pub(crate) async fn snapshot(&self, consistency: Consistency) -> Result<Catalog> {
+        let consistency = if Mutant::StaleRead.is_in(self.options.mutant) {
+            Consistency::Stale
+        } else {
+            consistency
+        };
+        Ok(self
+            .with_store(consistency, |store, _| Ok(store.catalog().clone()))
+            .await?
+            .unwrap_or_default())
+    }
+
+    pub(crate) async fn propose(&self, command: &Command) -> Result<Done> {
+        self.group.check().map_err(error_of)?;
+        let outcome = self
+            .group
+            .propose(
+                &self.backend,
+                postcard::to_stdvec(command)
+                    .expect("commands encode")
+                    .into(),
+            )
+            .await;
+        postcard::from_bytes(&outcome.map_err(error_of)?).expect("this node has encoded it")
+    }
+
+    fn piece_bytes(&self) -> usize {
+        PIECE_BYTES.min(self.options.command_bytes - PIECE_OVERHEAD)
+    }
+
+    /// Sends a piece of an upload. It does no harm to send one again, and none is seen before its transaction.
+    async fn send(&self, piece: &Command) -> Result<()> {
+        let mut sent = self.propose(piece).await;
+        for _ in 0..3 {
+            if sent
+                .as_ref()
+                .is_err_and(|error| error.kind == ErrorKind::Unknown)
+            {
+                sent = self.propose(piece).await;
+            }
+        }
+        sent.map(drop).map_err(|error| match error.kind {
+            ErrorKind::Unknown => ErrorKind::Unavailable
+                .because("the cluster does not confirm that it has the rows; nothing was changed"),
+            _ => error,
+        })
+    }
+
+    /// Gives all replicas the files that follow each other in a spool and end at these places.
+    pub(crate) async fn upload(
+        &self,
+        upload: u128,
+        spool: Spool,
+        ends: &[u64],
+    ) -> Result<Vec<Arc<File>>> {
+        let (spool, mut offset) = (Arc::new(spool), 0);
+        for end in ends {
+            while offset < *end {
+                let (spool, length) =
+                    (spool.clone(), (end - offset).min(self.piece_bytes() as u64));
+                let bytes = self
+                    .host()
+                    .blocking(move |disk| spool.read(disk, offset, length as usize))
+                    .await?;
+                self.send(&Command::Upload {
+                    upload,
+                    offset,
+                    bytes,
+                    ends_file: offset + length == *end,
+                })
+                .await?;
+                offset += length;
+            }
+        }
+        let files = self
+            .with_store(Consistency::Stale, move |store, _| {
+                Ok(store.uploaded(upload))
+            })
+            .await?;
+        files
+            .filter(|files| files.len() == ends.len())
+            .ok_or_else(|| {
+                ErrorKind::Unavailable
+                    .because("the rows that were sent to the cluster are gone; try again")
+            })
+    }
+
+    pub(crate) async fn commit(&self, transaction: Transaction) -> Result<Done> {
+        let bytes = postcard::to_stdvec(&transaction).expect("transactions encode");
+        if bytes.len() <= self.piece_bytes() {
+            return self.propose(&Command::Commit(transaction)).await;
+        }
+        let upload = self.draw();
+        for (number, piece) in bytes.chunks(self.piece_bytes()).enumerate() {
+            self.send(&Command::Upload {
+                upload,
+                offset: (number * self.piece_bytes()) as u64,
+                bytes: piece.to_vec(),
+                ends_file: false,
+            })
+            .await?;
+        }
+        self.propose(&Command::CommitUploaded(upload)).await
+    }
+}

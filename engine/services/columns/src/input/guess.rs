@@ -1,0 +1,312 @@
+//! Finds the type of a column, and the way in which it is written: the first one that fits all its cells.
+
+use super::{
+    Import, OnError,
+    cells::{CURRENCIES, Reading, is_blank, moment, number},
+    records::{Cell, Record},
+};
+use holdfast_columnar::sql::{
+    Type, excerpt,
+    time::{DAY, read_time},
+};
+
+/// The most digits after the point of a number that is taken for an exact one, such as an amount of money.
+const EXACT_SCALE: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    Bool,
+    /// With this mark before the fraction.
+    Number(u8),
+    /// With the day before the month, or after it.
+    Date(bool),
+    Time,
+    Json,
+}
+
+/// A way, and the things that were seen while cells were read so.
+#[derive(Clone, Debug)]
+struct Candidate {
+    way: Way,
+    misfits: u64,
+    first_misfit: Option<(u64, String)>,
+    /// True once so many cells did not fit that it is no longer tried.
+    is_out: bool,
+    whole: usize,
+    scale: usize,
+    has_exponent: bool,
+    has_time: bool,
+    has_zone: bool,
+    currency: Option<char>,
+}
+
+pub(super) struct Guess {
+    /// The type, if the table or the user has said it.
+    known: Option<Type>,
+    values: u64,
+    candidates: Vec<Candidate>,
+    /// True if some cell has two meanings.
+    is_ambiguous: bool,
+    delimiter: u8,
+}
+
+impl Candidate {
+    fn fits(&mut self, text: &str, cell: &Cell, is_known: bool) -> bool {
+        match (self.way, cell) {
+            (Way::Json, cell) => matches!(cell, Cell::Nested(_)),
+            (Way::Bool | Way::Number(_), Cell::String(_)) if !is_known => false,
+            (Way::Bool, _) => ["true", "false", "yes", "no"]
+                .iter()
+                .any(|word| word.eq_ignore_ascii_case(text)),
+            (Way::Time, _) => read_time(text).is_some(),
+            (Way::Date(is_day_first), _) => moment(text, Some(is_day_first))
+                .inspect(|written| {
+                    self.has_time |= written.local % DAY != 0 || text.contains(':');
+                    self.has_zone |= written.offset.is_some();
+                })
+                .is_some(),
+            (Way::Number(mark), _) => number(text, mark).is_some_and(|number| {
+                let unsigned = number.trim_start_matches('-');
+                let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+                // 007 and +4930123 are codes, and 12e45 is likelier one than a number. So is 10.100.200.123.
+                let is_code = text.parse::<std::net::Ipv4Addr>().is_ok()
+                    || whole.len() > 1 && whole.starts_with('0')
+                    || fraction.is_empty()
+                        && (text.starts_with('+')
+                            || whole.len() > usize::from(Type::MAX_DIGITS)
+                            || whole.len() > 5
+                                && whole.contains('e')
+                                && !text[1..].contains(['+', '-']));
+                if !is_code {
+                    (self.whole, self.scale, self.has_exponent) = (
+                        self.whole.max(whole.len()),
+                        self.scale.max(fraction.len()),
+                        self.has_exponent || unsigned.contains('e'),
+                    );
+                }
+                let has_other_currency = text
+                    .chars()
+                    .find(|sign| CURRENCIES.contains(sign))
+                    .is_some_and(|sign| *self.currency.get_or_insert(sign) != sign);
+                is_known || !is_code && !has_other_currency
+            }),
+        }
+    }
+
+    fn ty(&self) -> Type {
+        match self.way {
+            Way::Bool => Type::Bool,
+            Way::Time => Type::Time,
+            Way::Json => Type::Json,
+            Way::Date(_) if self.has_zone => Type::TimestampTz,
+            Way::Date(_) => {
+                if self.has_time {
+                    Type::Timestamp
+                } else {
+                    Type::Date
+                }
+            }
+            Way::Number(_)
+                if self.has_exponent
+                    || self.scale > EXACT_SCALE
+                    || self.whole + self.scale > Type::MAX_DIGITS.into() =>
+            {
+                Type::Float64
+            }
+            Way::Number(_) if self.scale == 0 && self.whole <= Type::NARROW_DIGITS.into() => {
+                Type::Int64
+            }
+            Way::Number(_) => {
+                let scale = if self.scale == 0 {
+                    0
+                } else {
+                    self.scale.max(2)
+                };
+                Type::Decimal(
+                    if self.whole + scale <= Type::NARROW_DIGITS.into() {
+                        Type::NARROW_DIGITS
+                    } else {
+                        Type::MAX_DIGITS
+                    },
+                    scale as u8,
+                )
+            }
+        }
+    }
+}
+
+impl Guess {
+    pub fn new(known: Option<Type>, delimiter: u8, import: &Import) -> Guess {
+        let marks = if delimiter == b';' { *b",." } else { *b".," };
+        let ways = [
+            Way::Bool,
+            Way::Number(marks[0]),
+            Way::Number(marks[1]),
+            Way::Date(true),
+            Way::Date(false),
+            Way::Time,
+            Way::Json,
+        ];
+        let is_possible = |way: &Way| match (way, known) {
+            (Way::Date(order), _) if import.is_day_first == Some(!order) => false,
+            (_, None) => true,
+            (Way::Number(_), Some(ty)) => ty.is_number(),
+            (Way::Date(_), Some(ty)) => ty == Type::Date || ty.is_timestamp(),
+            _ => false,
+        };
+        let candidate = |way| Candidate {
+            way,
+            misfits: 0,
+            first_misfit: None,
+            is_out: false,
+            whole: 0,
+            scale: 0,
+            has_exponent: false,
+            has_time: false,
+            has_zone: false,
+            currency: None,
+        };
+        Guess {
+            known,
+            values: 0,
+            candidates: ways
+                .into_iter()
+                .filter(is_possible)
+                .map(candidate)
+                .collect(),
+            is_ambiguous: false,
+            delimiter,
+        }
+    }
+
+    /// True if a header could not have this cell.
+    pub fn is_data(text: &str) -> bool {
+        [b'.', b',']
+            .into_iter()
+            .any(|mark| number(text, mark).is_some())
+            || [true, false]
+                .into_iter()
+                .any(|order| moment(text, Some(order)).is_some())
+    }
+
+    pub fn see(&mut self, record: &Record, at: usize) {
+        let Some(text) = record.get(at).map(str::trim).filter(|text| !is_blank(text)) else {
+            return;
+        };
+        self.values += 1;
+        for candidate in self
+            .candidates
+            .iter_mut()
+            .filter(|candidate| !candidate.is_out)
+        {
+            if !candidate.fits(text, &record.cells[at], self.known.is_some()) {
+                candidate.misfits += 1;
+                candidate
+                    .first_misfit
+                    .get_or_insert_with(|| (record.line, excerpt(text)));
+                candidate.is_out = candidate.misfits > 100 && candidate.misfits * 2 > self.values;
+            }
+        }
+        if !self.is_ambiguous
+            && text.contains(['.', ',', '/', '-'])
+            && let [Some(one), Some(other)] = self.best()
+        {
+            self.is_ambiguous = match (one.way, other.way) {
+                (Way::Number(one), Way::Number(other)) => {
+                    text.contains(['.', ',']) && number(text, one) != number(text, other)
+                }
+                // Dates with dots begin with the day everywhere.
+                (Way::Date(_), Way::Date(_)) => {
+                    !text
+                        .split(' ')
+                        .next()
+                        .is_some_and(|date| date.contains('.'))
+                        && moment(text, None).is_none()
+                }
+                _ => false,
+            };
+        }
+    }
+
+    /// The two first among the candidates that fit most cells.
+    fn best(&self) -> [Option<&Candidate>; 2] {
+        let fewest = self
+            .candidates
+            .iter()
+            .filter(|candidate| !candidate.is_out)
+            .map(|candidate| candidate.misfits)
+            .min();
+        let mut best = self.candidates.iter().filter(|candidate| {
+            !candidate.is_out
+                && Some(candidate.misfits) == fewest
+                && candidate.misfits < self.values
+        });
+        [best.next(), best.next()]
+    }
+
+    /// True if no cell had a value.
+    pub fn is_empty(&self) -> bool {
+        self.values == 0
+    }
+
+    /// True if further cells could change the result.
+    pub fn is_open(&self) -> bool {
+        self.known.is_none()
+            || !self.candidates.is_empty() && self.values == 0
+            || self.is_ambiguous && self.best()[1].is_some()
+    }
+
+    /// Returns the type, the way to read it, and perhaps a note for the user.
+    pub fn decide(&self, import: &Import) -> (Type, Reading, Option<String>) {
+        let (best, lenient) = (self.best(), |mark, is_day_first| Reading::Lenient {
+            mark,
+            is_day_first,
+        });
+        let Some(first) = best[0] else {
+            return (
+                self.known.unwrap_or(Type::Text),
+                lenient(b'.', import.is_day_first),
+                None,
+            );
+        };
+        let is_ambiguous = self.is_ambiguous && best[1].is_some();
+        let (reading, doubt) = match first.way {
+            Way::Number(mark) => (
+                lenient(mark, None),
+                (is_ambiguous && self.delimiter != b',').then(|| {
+                    format!(
+                        "1{0}250 is read as 1250 and 1{1}250 as 1.25, though no number proves it; if that is wrong, import the column as text",
+                        if mark == b',' { '.' } else { ',' }, char::from(mark)
+                    )
+                }),
+            ),
+            Way::Date(order) => (lenient(b'.', (!is_ambiguous).then_some(order)), None),
+            _ => (lenient(b'.', None), None),
+        };
+        // A user who expects bad rows gets the type of the good ones.
+        let is_tolerated = first.misfits * 2 < self.values && import.on_error != OnError::Refuse;
+        match (self.known, &first.first_misfit) {
+            (Some(ty), _) => (ty, reading, doubt),
+            (None, Some((line, text))) if !is_tolerated => {
+                let note = format!(
+                    "\"{text}\" in line {line} is no {} like most values, so the column is text; give its type, or say what happens to bad rows",
+                    first.ty()
+                );
+                (
+                    Type::Text,
+                    reading,
+                    (first.misfits * 2 < self.values).then_some(note),
+                )
+            }
+            (None, _) if is_ambiguous && matches!(first.way, Way::Date(_)) => (
+                Type::Text,
+                reading,
+                Some(
+                    "no date tells days from months, so they stay text; say dates=dmy or dates=mdy"
+                        .into(),
+                ),
+            ),
+            (None, _) => (first.ty(), reading, doubt),
+        }
+    }
+}

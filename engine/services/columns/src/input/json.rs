@@ -1,0 +1,153 @@
+//! Objects of JSON: one in each line, over many lines, or in one list.
+
+use super::{
+    records::{Cell, MAX_ROW_BYTES, Record, Records},
+    separated::decoded,
+};
+use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
+use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+use std::{collections::BTreeMap, fmt, io::BufRead};
+
+/// The most different names of members.
+const MAX_NAMES: usize = 1600;
+
+pub(super) struct Objects<'a> {
+    input: Box<dyn BufRead + 'a>,
+    line: u64,
+    bytes: Vec<u8>,
+    names: Vec<String>,
+    places: BTreeMap<String, usize>,
+    /// True once an object has stood in one line. A broken one then ends with its line, so that the next can be read.
+    has_lines: bool,
+}
+
+/// The members of an object, in their order.
+struct Members;
+
+impl<'de> Visitor<'de> for Members {
+    type Value = Vec<(String, &'de RawValue)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(
+        self,
+        mut map: A,
+    ) -> std::result::Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| map.next_entry().transpose()).collect()
+    }
+}
+
+impl<'a> Objects<'a> {
+    /// These names get the first cells.
+    pub fn new(input: Box<dyn BufRead + 'a>, names: Vec<String>) -> Objects<'a> {
+        Objects {
+            input,
+            line: 1,
+            bytes: Vec::new(),
+            places: names.iter().cloned().zip(0..).collect(),
+            names,
+            has_lines: false,
+        }
+    }
+
+    /// Reads the bytes of the next object, or of a line that is none. Returns the line in which they begin.
+    fn scan(&mut self) -> Result<Option<u64>> {
+        self.bytes.clear();
+        let (mut began, mut depth, mut is_in_string, mut is_escaped) = (None, 0, false, false);
+        loop {
+            let buffer = self.input.fill_buf()?;
+            let (mut used, mut is_over) = (0, buffer.is_empty());
+            while let Some(&byte) = buffer.get(used).filter(|_| !is_over) {
+                used += 1;
+                if began.is_some() || !b" \t\r\n,[]\xef\xbb\xbf\x1a".contains(&byte) {
+                    began = began.or(Some(self.line));
+                    let ends_line = byte == b'\n'
+                        && (depth == 0
+                            || is_in_string
+                            || self.has_lines && buffer.get(used) == Some(&b'{'));
+                    match byte {
+                        _ if std::mem::take(&mut is_escaped) => {}
+                        b'\\' => is_escaped = is_in_string,
+                        b'"' => is_in_string = !is_in_string,
+                        b'{' if !is_in_string => depth += 1,
+                        b'}' if !is_in_string => depth -= 1,
+                        _ => {}
+                    }
+                    is_over = ends_line || byte == b'}' && !is_in_string && depth <= 0;
+                    self.bytes.push(byte);
+                    // Python writes a missing number so.
+                    if byte == b'N' && !is_in_string && self.bytes.ends_with(b"NaN") {
+                        self.bytes.splice(self.bytes.len() - 3.., *b"null");
+                    }
+                }
+                self.line += u64::from(byte == b'\n');
+            }
+            self.input.consume(used);
+            if self.bytes.len() > MAX_ROW_BYTES {
+                return Err(ErrorKind::Limit.because(format!(
+                    "line {}: the object has more than {MAX_ROW_BYTES} bytes",
+                    began.unwrap_or(0)
+                )));
+            }
+            if is_over {
+                self.has_lines |= began == Some(self.line);
+                return Ok(began);
+            }
+        }
+    }
+}
+
+impl Records for Objects<'_> {
+    fn next(&mut self, record: &mut Record) -> Result<bool> {
+        let Some(line) = self.scan()? else {
+            return Ok(false);
+        };
+        record.clear(line);
+        let text = decoded(&self.bytes);
+        let members = serde_json::Deserializer::from_str(&text)
+            .deserialize_map(Members)
+            .unwrap_or_else(|error| {
+                let why = error.to_string();
+                record.fault = Some(format!(
+                    "{} is no object of JSON: {}",
+                    excerpt(text.trim()),
+                    why.split(" at line").next().unwrap_or_default()
+                ));
+                Vec::new()
+            });
+        for (name, json) in members {
+            if self.names.len() > MAX_NAMES {
+                return Err(ErrorKind::Limit.because(format!(
+                    "line {line}: the objects have more than {MAX_NAMES} different members"
+                )));
+            }
+            let place = *self.places.entry(name).or_insert_with_key(|name| {
+                self.names.push(name.clone());
+                self.names.len() - 1
+            });
+            record
+                .cells
+                .resize(record.cells.len().max(place + 1), Cell::Absent);
+            record.cells[place] = match json.get().as_bytes()[0] {
+                b'n' => Cell::Null,
+                b'{' | b'[' => Cell::Nested(record.add(json.get())),
+                b'"' => match serde_json::from_str::<String>(json.get()) {
+                    Ok(text) => Cell::String(record.add(&text)),
+                    Err(_) => {
+                        record.fault = Some(format!("{} is no valid text", excerpt(json.get())));
+                        Cell::Null
+                    }
+                },
+                _ => Cell::Plain(record.add(json.get())),
+            };
+        }
+        Ok(true)
+    }
+
+    fn names(&self) -> &[String] {
+        &self.names
+    }
+}

@@ -1,0 +1,284 @@
+//! Reads the rows that clients send: strictly for `COPY` and ClickHouse's inserts, and as people save them for imports.
+
+mod cells;
+mod guess;
+mod json;
+mod layout;
+mod packing;
+mod records;
+mod separated;
+
+use crate::{clickhouse::native, job::Job, postgres::binary, spool::Spool};
+use holdfast_columnar::{
+    self as columnar, Batches, Exchange,
+    sql::{
+        Array, Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, cast, quote,
+        statement::CopyOptions,
+    },
+};
+pub(crate) use packing::unpacked;
+use records::{Converter, Records};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::io::BufReader;
+
+/// The bytes that are read from a spool at once.
+const READ_BYTES: usize = 256 << 10;
+/// The most notes of an import.
+const MAX_NOTES: usize = 20;
+
+/// Says what an import does with a row that does not fit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum OnError {
+    /// Nothing of the file is imported.
+    #[default]
+    Refuse,
+    /// The row is left out.
+    Skip,
+    /// The value becomes null. A row that cannot be mended so is left out.
+    Null,
+}
+
+/// The rows for one statement.
+pub(crate) struct Input {
+    pub spool: Spool,
+    /// The place at which they begin.
+    pub start: u64,
+    /// An import may leave the format empty.
+    pub options: CopyOptions,
+    /// True for an insert of ClickHouse's, in which a null becomes the default of a column that cannot have it.
+    pub is_clickhouse: bool,
+    pub import: Option<Import>,
+}
+
+/// The wishes of an import.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Import {
+    /// True if the file replaces the table.
+    pub replaces: bool,
+    pub sort_by: Vec<String>,
+    pub on_error: OnError,
+    /// Tells whether 1/2/2027 is in February.
+    pub is_day_first: Option<bool>,
+    pub has_header: Option<bool>,
+    /// The types of some columns of a new table.
+    pub types: Vec<(String, Type)>,
+}
+
+/// The things that an import has to tell.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Report {
+    /// The columns, if it has made the table.
+    pub created: Vec<Field>,
+    pub skipped: u64,
+    pub nulled: u64,
+    pub notes: Vec<String>,
+}
+
+impl Report {
+    fn note(&mut self, note: String) {
+        match self.notes.len() {
+            ..MAX_NOTES => self.notes.push(note),
+            MAX_NOTES => self.notes.push("further notes are left out".into()),
+            _ => {}
+        }
+    }
+}
+
+/// The columns of a table that rows may have, with their defaults.
+pub(crate) type Targets = Vec<(Field, Value)>;
+
+/// Rows with the names and types of a table's columns.
+pub(crate) struct Source<'a> {
+    pub fields: Vec<Field>,
+    rows: Rows<'a>,
+}
+
+enum Rows<'a> {
+    /// With the types that they have.
+    Typed(Vec<Type>, Batches<'a>),
+    Texts(Converter<'a>),
+}
+
+impl Source<'_> {
+    pub fn next(&mut self, report: &mut Report) -> Result<Option<Batch>> {
+        match &mut self.rows {
+            Rows::Texts(converter) => converter.next(report),
+            Rows::Typed(types, batches) => batches
+                .next()
+                .transpose()?
+                .map(|batch| {
+                    let column = |((array, from), field): ((&Array, &Type), &Field)| {
+                        convert(array, *from, field.ty)
+                            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
+                    };
+                    Ok(Batch {
+                        rows: batch.rows,
+                        columns: batch
+                            .columns
+                            .iter()
+                            .zip(&*types)
+                            .zip(&self.fields)
+                            .map(column)
+                            .collect::<Result<_>>()?,
+                    })
+                })
+                .transpose(),
+        }
+    }
+}
+
+/// Converts as `CAST` does, except that bytes are read as the text that they hold.
+fn convert(array: &Array, from: Type, to: Type) -> Result<Array> {
+    if from != Type::Bytes || to == Type::Bytes {
+        return cast(array, from, to);
+    }
+    let mut converted = Builder::new(to);
+    for value in array.values() {
+        converted.push(&match (
+            str::from_utf8(value.bytes()),
+            <[u8; 16]>::try_from(value.bytes()),
+        ) {
+            _ if value.is_null() => Value::Null,
+            (_, Ok(bytes)) if to == Type::Uuid => Value::uuid(bytes),
+            (Ok(text), _) => to.read(text)?,
+            (Err(_), _) => {
+                return Err(ErrorKind::Value
+                    .because("a text is not UTF-8; a column of the type bytea takes any bytes"));
+            }
+        });
+    }
+    Ok(converted.finish())
+}
+
+/// Makes a name that needs no quotes of one that a file has, such as `order_date` of `Order Date`.
+fn plain_name(name: &str) -> String {
+    let words: Vec<String> = name
+        .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .filter(|word| !word.is_empty())
+        .map(str::to_lowercase)
+        .collect();
+    words.join("_").chars().take(60).collect()
+}
+
+/// Finds the column of a table that a file means by a name.
+fn find_target(targets: &Targets, name: &str) -> Option<usize> {
+    let bare = |name: &str| plain_name(name).replace('_', "");
+    let names = || targets.iter().map(|(field, _)| field.name.as_str());
+    names()
+        .position(|own| own == name)
+        .or_else(|| names().position(|own| plain_name(own) == plain_name(name)))
+        .or_else(|| names().position(|own| bare(own) == bare(name)))
+}
+
+fn no_target(targets: &Targets, name: &str) -> Error {
+    let names: Vec<&str> = targets
+        .iter()
+        .map(|(field, _)| field.name.as_str())
+        .collect();
+    ErrorKind::NoColumn.because(format!(
+        "the file has a column \"{}\", which the table lacks; the table has {}",
+        columnar::sql::excerpt(name),
+        columnar::sql::excerpt(&names.join(", "))
+    ))
+}
+
+impl Import {
+    /// The type that was asked for a column of a new table.
+    fn type_of(&self, name: &str) -> Option<Type> {
+        self.types
+            .iter()
+            .find(|(own, _)| plain_name(own) == plain_name(name))
+            .map(|(_, ty)| *ty)
+    }
+
+    fn check_types(&self, fields: &[Field]) -> Result<()> {
+        let unknown = self.types.iter().find(|(name, _)| {
+            !fields
+                .iter()
+                .any(|field| plain_name(&field.name) == plain_name(name))
+        });
+        unknown.map_or(Ok(()), |(name, _)| {
+            Err(ErrorKind::NoColumn.because(format!(
+                "a type is given for \"{name}\", and the file has no such column"
+            )))
+        })
+    }
+}
+
+impl Input {
+    /// Returns the content of an import, if it is compressed or not in UTF-8's family.
+    pub fn unpack(&self, job: &Job<'_, '_>) -> Result<Option<Spool>> {
+        if self.import.is_none() {
+            return Ok(None);
+        }
+        let plain = unpacked(job, &self.spool)?;
+        Ok(packing::recoded(job, plain.as_ref().unwrap_or(&self.spool))?.or(plain))
+    }
+
+    /// Begins to read. Without targets, the rows are for a new table.
+    pub fn open<'a>(
+        &'a self,
+        job: &'a Job<'_, '_>,
+        unpacked: Option<&'a Spool>,
+        targets: Option<Targets>,
+        report: &mut Report,
+    ) -> Result<Source<'a>> {
+        let spool = unpacked.unwrap_or(&self.spool);
+        let reader = || BufReader::with_capacity(READ_BYTES, spool.reader(job.disk, self.start));
+        let begin = spool.read(*job.disk.borrow_mut(), self.start, READ_BYTES)?;
+        let (format, budget) = (self.options.format.as_str(), &job.columns.budget);
+        let is_exchange = matches!(format, "" | "parquet" | "arrow" | "arrowstream");
+        let (fields, batches) = match (
+            Exchange::of(&begin).filter(|_| is_exchange),
+            format,
+            &targets,
+        ) {
+            (Some(exchange), ..) => columnar::import(exchange, reader(), budget)?,
+            (None, "parquet" | "arrow" | "arrowstream", _) => {
+                return Err(
+                    ErrorKind::Value.because(format!("the file is not in the format {format}"))
+                );
+            }
+            (None, "native", _) => native::read(reader(), budget)?,
+            (None, "binary", Some(targets)) => binary::read_copy(
+                reader(),
+                targets.iter().map(|(field, _)| field.clone()).collect(),
+            )?,
+            _ => {
+                let converter =
+                    layout::open(self, &begin, &|| Box::new(reader()), targets, job, report)?;
+                return Ok(Source {
+                    fields: converter.fields(),
+                    rows: Rows::Texts(converter),
+                });
+            }
+        };
+        let types = fields.iter().map(|field| field.ty).collect();
+        let field = |field: Field| match (&targets, &self.import) {
+            (Some(targets), _) => find_target(targets, &field.name)
+                .map(|at| targets[at].0.clone())
+                .ok_or_else(|| no_target(targets, &field.name)),
+            (None, import) => Ok(Field {
+                ty: import
+                    .as_ref()
+                    .and_then(|import| import.type_of(&field.name))
+                    .unwrap_or(field.ty),
+                ..field
+            }),
+        };
+        let fields: Vec<Field> = fields.into_iter().map(field).collect::<Result<_>>()?;
+        self.import
+            .iter()
+            .try_for_each(|import| import.check_types(&fields))?;
+        Ok(Source {
+            fields,
+            rows: Rows::Typed(types, batches),
+        })
+    }
+}
+
+/// Opens the text again from its beginning.
+type Reopen<'a, 'r> = &'r dyn Fn() -> Box<dyn std::io::BufRead + 'a>;
+type BoxedRecords<'a> = Box<dyn Records + 'a>;

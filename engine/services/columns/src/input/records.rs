@@ -1,0 +1,202 @@
+//! Rows of texts, and their conversion to the types of a table.
+
+use super::{BoxedRecords, OnError, Report, cells::Reading};
+use holdfast_columnar::sql::{Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, quote};
+use std::ops::Range;
+
+/// The most bytes of one row.
+pub(super) const MAX_ROW_BYTES: usize = 32 << 20;
+/// The rows, and the bytes of their texts, at which a batch is full.
+const BATCH: (usize, usize) = (8192, 4 << 20);
+
+/// A value as it was written. Ranges are those of its [`Record`]'s text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Cell {
+    Null,
+    /// The row does not have it, so the column's default counts.
+    Absent,
+    Plain(Range<usize>),
+    /// A string of JSON, which is no number or boolean even if it looks like one.
+    String(Range<usize>),
+    /// An object or array of JSON.
+    Nested(Range<usize>),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Record {
+    /// The line in which it begins.
+    pub line: u64,
+    pub text: String,
+    pub cells: Vec<Cell>,
+    /// The reason why it is no row.
+    pub fault: Option<String>,
+}
+
+impl Record {
+    pub fn clear(&mut self, line: u64) {
+        (self.line, self.fault) = (line, None);
+        self.text.clear();
+        self.cells.clear();
+    }
+
+    pub fn add(&mut self, text: &str) -> Range<usize> {
+        self.text.push_str(text);
+        self.text.len() - text.len()..self.text.len()
+    }
+
+    /// The text of a cell, unless it is null or absent.
+    pub fn get(&self, at: usize) -> Option<&str> {
+        match self.cells.get(at)? {
+            Cell::Null | Cell::Absent => None,
+            Cell::Plain(range) | Cell::String(range) | Cell::Nested(range) => {
+                Some(&self.text[range.clone()])
+            }
+        }
+    }
+
+    /// The cells that are not empty.
+    pub fn filled(&self) -> impl Iterator<Item = &str> {
+        (0..self.cells.len())
+            .filter_map(|at| self.get(at))
+            .filter(|text| !text.is_empty())
+    }
+}
+
+pub(super) trait Records {
+    /// Reads the next record. Returns false at the end.
+    fn next(&mut self, record: &mut Record) -> Result<bool>;
+
+    /// The names of cells so far, if records bring their own.
+    fn names(&self) -> &[String] {
+        &[]
+    }
+}
+
+/// A column that is filled from a cell.
+pub(super) struct Filled {
+    pub cell: usize,
+    pub field: Field,
+    pub default: Value,
+    pub reading: Reading,
+    /// True once a value was rounded, which is told only once.
+    pub has_rounded: bool,
+}
+
+pub(super) struct Converter<'a> {
+    pub records: BoxedRecords<'a>,
+    pub columns: Vec<Filled>,
+    pub on_error: OnError,
+}
+
+impl Filled {
+    /// `None`: the cell's text is the value.
+    fn value(&mut self, record: &Record, report: &mut Report) -> Result<Option<Value>> {
+        let value = match (record.get(self.cell), record.cells.get(self.cell)) {
+            (Some(_), _) if self.field.ty == Type::Text => return Ok(None),
+            (Some(text), Some(Cell::String(_)))
+                if self.field.ty == Type::Json && !text.starts_with(['{', '[']) =>
+            {
+                serde_json::Value::from(text).to_string().into()
+            }
+            (Some(text), _) => {
+                let (value, is_rounded) = self.reading.read(text, self.field.ty)?;
+                if is_rounded && !std::mem::replace(&mut self.has_rounded, true) {
+                    report.note(format!(
+                        "line {}, column {}: {text} is rounded to fit {}, as later ones may be",
+                        record.line,
+                        quote(&self.field.name),
+                        self.field.ty
+                    ));
+                }
+                value
+            }
+            (None, None | Some(Cell::Absent)) => self.default.clone(),
+            (None, _) => Value::Null,
+        };
+        match value {
+            Value::Null
+                if !self.field.nullable
+                    && self.reading == Reading::ClickHouse
+                    && !self.default.is_null() =>
+            {
+                Ok(Some(self.default.clone()))
+            }
+            Value::Null if !self.field.nullable => {
+                Err(ErrorKind::NotNull.because("it has no value, and the column is NOT NULL"))
+            }
+            value => Ok(Some(value)),
+        }
+    }
+}
+
+impl Converter<'_> {
+    pub fn fields(&self) -> Vec<Field> {
+        self.columns
+            .iter()
+            .map(|column| column.field.clone())
+            .collect()
+    }
+
+    fn row(
+        &mut self,
+        record: &Record,
+        values: &mut Vec<Option<Value>>,
+        report: &mut Report,
+    ) -> Result<()> {
+        if let Some(fault) = &record.fault {
+            return Err(ErrorKind::Value.because(format!("line {}: {fault}", record.line)));
+        }
+        values.clear();
+        for column in &mut self.columns {
+            let placed = |error: Error, name: &str| {
+                error.at(format!("line {}, column {}", record.line, quote(name)))
+            };
+            values.push(match column.value(record, report) {
+                Ok(value) => value,
+                Err(error) if self.on_error == OnError::Null && column.field.nullable => {
+                    report.nulled += 1;
+                    report.note(format!(
+                        "{}; it became null",
+                        placed(error, &column.field.name)
+                    ));
+                    Some(Value::Null)
+                }
+                Err(error) => return Err(placed(error, &column.field.name)),
+            });
+        }
+        Ok(())
+    }
+
+    pub fn next(&mut self, report: &mut Report) -> Result<Option<Batch>> {
+        let mut builders: Vec<Builder> = self
+            .columns
+            .iter()
+            .map(|column| Builder::new(column.field.ty))
+            .collect();
+        let (mut record, mut values, mut rows, mut bytes) = (Record::default(), Vec::new(), 0, 0);
+        while rows < BATCH.0 && bytes < BATCH.1 && self.records.next(&mut record)? {
+            match self.row(&record, &mut values, report) {
+                Ok(()) => {}
+                Err(error) if self.on_error == OnError::Refuse => return Err(error),
+                Err(error) => {
+                    report.skipped += 1;
+                    report.note(format!("{error}; the row is left out"));
+                    continue;
+                }
+            }
+            for ((builder, value), column) in builders.iter_mut().zip(&values).zip(&self.columns) {
+                match value {
+                    Some(value) => builder.push(value),
+                    None => {
+                        builder.push_text(record.get(column.cell).unwrap_or_default().as_bytes())
+                    }
+                }
+            }
+            (rows, bytes) = (rows + 1, bytes + record.text.len() + 8 * values.len());
+        }
+        Ok((rows > 0).then(|| Batch {
+            rows,
+            columns: builders.into_iter().map(Builder::finish).collect(),
+        }))
+    }
+}

@@ -1,0 +1,28 @@
+//! A replicated column store that the clients of PostgreSQL and ClickHouse use.
+//!
+//! - [`Tables`] is the disk machine of a Raft group of its own. The log has transactions and the files of large inserts.
+//! - [`Columns`] is what all faces share on a node. Each connection or request has a session, which runs statements on a snapshot and
+//!   commits their changes as one command.
+//! - The faces are [`api`], [`postgres`] and [`clickhouse`]. [`delta`] writes the log of a table that other engines read.
+//!
+//! SQL is in the crate `holdfast-sql`, and the tables are in `holdfast-columnar`.
+
+mod answer;
+pub mod api;
+mod catalog;
+pub mod clickhouse;
+pub mod delta;
+mod handle;
+mod input;
+mod job;
+mod machine;
+mod output;
+pub mod postgres;
+mod session;
+mod spool;
+mod upkeep;
+
+pub use handle::{Columns, ColumnsOptions, OwnTable, Page};
+pub use holdfast_columnar as columnar;
+pub use holdfast_columnar::sql;
+pub use machine::{Due, Tables};

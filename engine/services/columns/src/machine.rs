@@ -1,0 +1,169 @@
+//! The tables as the disk machine of a Raft group.
+
+use bytes::Bytes;
+use holdfast_columnar::{DiskFiles, Store, StoreOptions};
+use holdfast_host::{Disk, UnixTime};
+use holdfast_replica::{
+    DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles,
+};
+use holdfast_segments::{SegmentsError, Version, noted_damage};
+use std::{path::Path, sync::Arc};
+use tokio::sync::watch;
+
+/// Changes whenever the tables do, so that their upkeep looks at them again.
+pub type Due = watch::Receiver<()>;
+
+/// All tables of a node. The log keeps what came after the last [`persist`](DiskMachine::persist).
+pub struct Tables {
+    /// The tables themselves.
+    pub store: Store,
+    files: SegmentFiles,
+    /// The version that another replica is being sent.
+    held: Option<Version>,
+    changed: watch::Sender<()>,
+}
+
+impl Tables {
+    /// Opens the tables as they were persisted last.
+    ///
+    /// # Errors
+    /// If the disk refuses, or if files are damaged that are to be mended, also if that was noted before.
+    pub fn open(disk: &mut dyn Disk, options: StoreOptions) -> Result<Tables, SegmentsError> {
+        let files = SegmentFiles {
+            owner: "columns",
+            directory: options.directory.clone(),
+            identity: options.identity,
+            mends: options.mends,
+            damage: Arc::default(),
+        };
+        let noted = noted_damage(disk, &files.directory)?.filter(|_| files.mends);
+        let mut store = Store::open(disk, options)?;
+        let used = store.segments().current();
+        match noted.filter(|file| {
+            used.segments
+                .iter()
+                .any(|segment| segment.file_name() == *file)
+        }) {
+            Some(file) => Err(SegmentsError::Damaged {
+                file,
+                why: "as was found before",
+            }),
+            None => Ok(Tables {
+                store,
+                files,
+                held: None,
+                changed: watch::Sender::new(()),
+            }),
+        }
+    }
+
+    /// Tells when there may be work for [`Columns::keep_up`](crate::Columns::keep_up).
+    pub fn due(&self) -> Due {
+        self.changed.subscribe()
+    }
+
+    /// Works with the store, and notes damage that the work finds.
+    pub fn work<T>(
+        &mut self,
+        disk: &mut dyn Disk,
+        work: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, SegmentsError>,
+    ) -> Result<T, DiskMachineError> {
+        work(&mut self.store, disk).map_err(|error| self.files.fail(disk, &error))
+    }
+}
+
+impl DiskMachine for Tables {
+    fn applied(&self) -> u64 {
+        self.store.applied()
+    }
+
+    fn apply(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        commands: &[DiskCommand],
+    ) -> Result<Vec<Bytes>, DiskMachineError> {
+        self.changed.send_replace(());
+        let apply = |command: &DiskCommand| {
+            let outcome = self.work(disk, |store, disk| {
+                store.apply(
+                    disk,
+                    command.index,
+                    (command.time / 1000) as i64,
+                    &command.payload,
+                )
+            })?;
+            Ok(postcard::to_stdvec(&outcome)
+                .expect("outcomes encode")
+                .into())
+        };
+        commands.iter().map(apply).collect()
+    }
+
+    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        self.changed.send_replace(());
+        self.work(disk, Store::save)
+    }
+
+    fn hold(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.persist(disk, now)?;
+        Ok(self
+            .files
+            .hold(self.held.insert(self.store.segments().current())))
+    }
+
+    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        self.held = None;
+        self.store.segments().let_go(disk);
+        Ok(())
+    }
+
+    fn replace(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        source: &Path,
+    ) -> Result<(), DiskMachineError> {
+        self.held = None;
+        self.changed.send_replace(());
+        let files = self.files.clone();
+        self.work(disk, |store, disk| {
+            let manifest = files.receive(disk, store.segments(), source)?;
+            store.replace(disk, &manifest)?;
+            Ok(disk.remove(source)?)
+        })
+    }
+
+    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
+        Some(Arc::new(self.files.clone()))
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.files.damage.get().cloned()
+    }
+
+    fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+        let directory = self.files.directory.clone();
+        self.work(disk, |store, disk| {
+            let mut files = DiskFiles::new(disk, &directory);
+            store.digest(&mut files).map_err(|error| {
+                files
+                    .failure
+                    .unwrap_or_else(|| std::io::Error::other(error).into())
+            })
+        })
+    }
+
+    fn close(
+        mut self: Box<Self>,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+    ) -> Result<(), DiskMachineError> {
+        self.persist(disk, now)
+    }
+}

@@ -1,0 +1,99 @@
+//! The formats in which rows are sent.
+
+mod json;
+mod table;
+mod text;
+
+use crate::clickhouse::native::NativeWriter;
+use holdfast_columnar::{
+    Exchange, Exporter,
+    sql::{Batch, Dialect, Error, Field, Result},
+};
+pub(crate) use text::{Separated, Spelling};
+
+/// Writes an answer piece by piece.
+pub(crate) trait Encode: Send {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()>;
+
+    fn end(&mut self, _out: &mut Vec<u8>) -> Result<()> {
+        Ok(())
+    }
+}
+
+impl Encode for Exporter {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        self.write(Some(batch)).map(|bytes| out.extend(bytes))
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.write(None).map(|bytes| out.extend(bytes))
+    }
+}
+
+/// Computes an answer and sends nothing.
+struct Nothing;
+
+impl Encode for Nothing {
+    fn rows(&mut self, _: &Batch, _: &mut Vec<u8>) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// The same columns with names that differ, for formats that find columns by name.
+fn with_unique_names(fields: &[Field]) -> Vec<Field> {
+    let mut unique: Vec<Field> = Vec::new();
+    for field in fields {
+        let mut names = (1..).map(|number| {
+            if number == 1 {
+                field.name.clone()
+            } else {
+                format!("{}_{number}", field.name)
+            }
+        });
+        let name = names
+            .find(|name| !unique.iter().any(|known| known.name == *name))
+            .expect("the names have no end");
+        unique.push(Field {
+            name,
+            ..field.clone()
+        });
+    }
+    unique
+}
+
+/// Returns the writer for a format by its name in our API or in ClickHouse's, and its media type.
+pub(crate) fn encoder(
+    format: &str,
+    dialect: Dialect,
+    fields: &[Field],
+) -> Result<(Box<dyn Encode>, &'static str)> {
+    const TEXT: &str = "text/plain; charset=utf-8";
+    let (lower, is_ours) = (format.to_lowercase(), dialect == Dialect::Postgres);
+    let spelling = if is_ours {
+        Spelling::Usual
+    } else {
+        Spelling::ClickHouse
+    };
+    let (bare, headers) = [("withnamesandtypes", 2), ("withnames", 1)]
+        .into_iter()
+        .find_map(|(suffix, lines)| Some((lower.strip_suffix(suffix)?, lines)))
+        .unwrap_or((&lower, usize::from(is_ours)));
+    let exported = |format| Exporter::new(format, &with_unique_names(fields)).map(Box::new);
+    let json = |shape| Box::new(json::Json::new(shape, spelling, &with_unique_names(fields)));
+    Ok(match bare {
+        "csv" => (Box::new(Separated::csv(fields, spelling, headers)), "text/csv; charset=utf-8"),
+        "tsv" | "tabseparated" => (Box::new(Separated::tsv(fields, spelling, headers)), "text/tab-separated-values; charset=utf-8"),
+        "json" if is_ours => (json(json::Shape::Ours), "application/json"),
+        "json" => (json(json::Shape::Objects), "application/json"),
+        "jsoncompact" => (json(json::Shape::Arrays), "application/json"),
+        "jsonl" | "ndjson" | "jsonlines" | "jsoneachrow" => (json(json::Shape::Lines), "application/x-ndjson"),
+        "parquet" => (exported(Exchange::Parquet)?, "application/vnd.apache.parquet"),
+        "arrow" if !is_ours => (exported(Exchange::ArrowFile)?, "application/vnd.apache.arrow.file"),
+        "arrow" | "arrowstream" => (exported(Exchange::ArrowStream)?, "application/vnd.apache.arrow.stream"),
+        "native" => (Box::new(NativeWriter::new(fields)), "application/octet-stream"),
+        "null" => (Box::new(Nothing), TEXT),
+        _ if bare == "table" || bare.starts_with("pretty") => (Box::new(table::Table::new(fields)), TEXT),
+        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(format!("there is no format {format}; there are table, json, jsonl, csv, tsv, arrow and parquet"))),
+        _ => return Err(Error::unsupported(format!("the format {format}"))),
+    })
+}

@@ -1,0 +1,159 @@
+//! Values as texts, and lines of them.
+
+use super::Encode;
+use crate::clickhouse::type_name;
+use holdfast_columnar::sql::{Array, Batch, Field, Result, Type, Value};
+
+/// The system whose way of writing values is followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spelling {
+    Usual,
+    /// Booleans are `t` and `f`.
+    Postgres,
+    /// Timestamps have no zone, and decimals no zeros at their end.
+    ClickHouse,
+}
+
+impl Spelling {
+    /// Writes a cell. Returns false for null, which writes nothing.
+    pub fn write(self, array: &Array, row: usize, ty: Type, out: &mut Vec<u8>) -> bool {
+        match (array, self, ty) {
+            _ if array.is_null(row) => return false,
+            (Array::Text(texts), Spelling::ClickHouse, _)
+            | (Array::Text(texts), _, Type::Text | Type::Json | Type::Uuid) => {
+                out.extend_from_slice(texts.value(row))
+            }
+            (_, Spelling::Postgres, Type::Bool) => {
+                out.push(if array.get(row) == Value::Bool(true) {
+                    b't'
+                } else {
+                    b'f'
+                })
+            }
+            (_, Spelling::ClickHouse, Type::TimestampTz) => {
+                Type::Timestamp.write(&array.get(row), out)
+            }
+            (_, Spelling::ClickHouse, Type::Decimal(_, 1..)) => out.extend(
+                ty.show(&array.get(row))
+                    .trim_end_matches('0')
+                    .trim_end_matches('.')
+                    .bytes(),
+            ),
+            _ => ty.write(&array.get(row), out),
+        }
+        true
+    }
+}
+
+/// CSV, or values between tabs with backslashes before special characters.
+pub(crate) struct Separated {
+    types: Vec<Type>,
+    spelling: Spelling,
+    pub delimiter: u8,
+    pub null: Vec<u8>,
+    is_csv: bool,
+    /// The lines before the rows, until they are written.
+    headers: Vec<Vec<String>>,
+}
+
+impl Separated {
+    /// The first line of the header has the names, and the second the types.
+    pub fn tsv(fields: &[Field], spelling: Spelling, headers: usize) -> Separated {
+        let headers = [
+            fields.iter().map(|field| field.name.clone()).collect(),
+            fields.iter().map(type_name).collect(),
+        ][..headers]
+            .to_vec();
+        Separated {
+            types: fields.iter().map(|field| field.ty).collect(),
+            spelling,
+            delimiter: b'\t',
+            null: b"\\N".to_vec(),
+            is_csv: false,
+            headers,
+        }
+    }
+
+    pub fn csv(fields: &[Field], spelling: Spelling, headers: usize) -> Separated {
+        let null = if spelling == Spelling::ClickHouse {
+            b"\\N".to_vec()
+        } else {
+            Vec::new()
+        };
+        Separated {
+            delimiter: b',',
+            null,
+            is_csv: true,
+            ..Separated::tsv(fields, spelling, headers)
+        }
+    }
+
+    fn cell(&self, cell: &[u8], out: &mut Vec<u8>) {
+        if !self.is_csv {
+            for byte in cell {
+                match byte {
+                    b'\n' => out.extend(b"\\n"),
+                    b'\r' => out.extend(b"\\r"),
+                    b'\t' => out.extend(b"\\t"),
+                    _ if *byte == b'\\' || *byte == self.delimiter => out.extend([b'\\', *byte]),
+                    _ => out.push(*byte),
+                }
+            }
+        } else if cell == self.null
+            || cell.trim_ascii() != cell
+            || cell
+                .iter()
+                .any(|byte| [b'"', b'\n', b'\r', self.delimiter].contains(byte))
+        {
+            out.push(b'"');
+            cell.iter().for_each(|byte| {
+                out.extend(std::iter::repeat_n(
+                    *byte,
+                    if *byte == b'"' { 2 } else { 1 },
+                ))
+            });
+            out.push(b'"');
+        } else {
+            out.extend_from_slice(cell);
+        }
+    }
+
+    /// The lines of the header, the first time that it is asked for.
+    pub fn header(&mut self) -> Vec<u8> {
+        let mut out = Vec::new();
+        for line in std::mem::take(&mut self.headers) {
+            for (at, cell) in line.iter().enumerate() {
+                out.extend((at > 0).then_some(self.delimiter));
+                self.cell(cell.as_bytes(), &mut out);
+            }
+            out.push(b'\n');
+        }
+        out
+    }
+
+    /// Writes one row. `cell` is room to work in.
+    pub fn line(&self, batch: &Batch, row: usize, cell: &mut Vec<u8>, out: &mut Vec<u8>) {
+        for (at, (array, ty)) in batch.columns.iter().zip(&self.types).enumerate() {
+            out.extend((at > 0).then_some(self.delimiter));
+            cell.clear();
+            match self.spelling.write(array, row, *ty, cell) {
+                true => self.cell(cell, out),
+                false => out.extend(&self.null),
+            }
+        }
+        out.push(b'\n');
+    }
+}
+
+impl Encode for Separated {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        out.extend(self.header());
+        let mut cell = Vec::new();
+        (0..batch.rows).for_each(|row| self.line(batch, row, &mut cell, out));
+        Ok(())
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.rows(&Batch::default(), out)
+    }
+}

@@ -1,0 +1,281 @@
+//! Values in PostgreSQL's binary form.
+
+use super::wire::{Fields, utf8};
+use holdfast_columnar::{
+    Batches,
+    sql::{
+        Batch, Error, ErrorKind, Field, Result, Type, Value, quote,
+        time::{DAY, Interval},
+    },
+};
+use std::io::{BufRead, Read};
+
+/// The beginning of a binary `COPY`: its mark, no flags, and no extension.
+pub(super) const COPY_HEAD: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+/// The days from 1970 to 2000, from which PostgreSQL counts.
+const EPOCH: i64 = 10_957;
+/// The rows and bytes at which a batch of `COPY` is full.
+const BATCH: (usize, usize) = (4096, 4 << 20);
+/// The sign of a negative decimal.
+const NEGATIVE: u16 = 0x4000;
+const JSONB: u32 = 3802;
+
+/// The bytes of a value, or -1 if they vary.
+pub(super) fn size(ty: Type) -> i16 {
+    match ty {
+        Type::Bool => 1,
+        Type::Int16 => 2,
+        Type::Int32 | Type::Float32 | Type::Date => 4,
+        Type::Int64 | Type::Float64 | Type::Time | Type::Timestamp | Type::TimestampTz => 8,
+        Type::Uuid | Type::Interval => 16,
+        Type::Decimal(..) | Type::Text | Type::Bytes | Type::Json => -1,
+    }
+}
+
+fn epoch(ty: Type) -> i128 {
+    match ty {
+        Type::Date => EPOCH.into(),
+        _ if ty.is_timestamp() => (EPOCH * DAY).into(),
+        _ => 0,
+    }
+}
+
+pub(super) fn write(value: &Value, ty: Type, out: &mut Vec<u8>) {
+    match ty {
+        Type::Bool => out.push(u8::from(*value == Value::Bool(true))),
+        Type::Float32 => out.extend((value.float() as f32).to_be_bytes()),
+        Type::Float64 => out.extend(value.float().to_be_bytes()),
+        Type::Uuid => out.extend(value.uuid_bytes()),
+        Type::Text | Type::Bytes | Type::Json => out.extend(value.bytes()),
+        Type::Interval => {
+            let Interval { months, micros } = Interval::unpack(value.int());
+            out.extend(
+                (micros % DAY)
+                    .to_be_bytes()
+                    .into_iter()
+                    .chain(((micros / DAY) as i32).to_be_bytes())
+                    .chain(months.to_be_bytes()),
+            );
+        }
+        Type::Decimal(_, scale) => {
+            // Its digits are of base 10,000, on both sides of the point.
+            let text = ty.show(&Value::Int(value.int().abs()));
+            let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+            let padded = format!(
+                "{whole:0>0$}{fraction:0<1$}",
+                whole.len().next_multiple_of(4),
+                fraction.len().next_multiple_of(4)
+            );
+            let digits: Vec<u16> = padded
+                .as_bytes()
+                .chunks(4)
+                .map(|four| {
+                    four.iter()
+                        .fold(0, |number, digit| number * 10 + u16::from(digit - b'0'))
+                })
+                .collect();
+            let head = [
+                digits.len() as u16,
+                whole.len().div_ceil(4) as u16 - 1,
+                if value.int() < 0 { NEGATIVE } else { 0 },
+                scale.into(),
+            ];
+            out.extend(head.into_iter().chain(digits).flat_map(u16::to_be_bytes));
+        }
+        _ => out.extend(&(value.int() - epoch(ty)).to_be_bytes()[16 - size(ty) as usize..]),
+    }
+}
+
+/// Reads a decimal with the digits that it is written with.
+pub(super) fn decimal(text: &str) -> Result<(Type, Value)> {
+    match Type::read_number(text)? {
+        (ty, value) if let Some((whole, scale)) = ty.digits() => {
+            Ok((Type::decimal(whole, scale), value))
+        }
+        _ => Type::NUMERIC.read(text).map(|value| (Type::NUMERIC, value)),
+    }
+}
+
+fn decimal_text(mut fields: Fields<'_>) -> Result<String> {
+    let (count, weight, sign, scale) = (
+        fields.short()?,
+        i32::from(fields.short()? as i16),
+        fields.short()?,
+        fields.short()?,
+    );
+    let digits = (0..count)
+        .map(|_| fields.short())
+        .collect::<Result<Vec<_>>>()?;
+    if sign & !NEGATIVE != 0 || weight > 10 {
+        return Err(ErrorKind::Range.because("a decimal is too large, or no number"));
+    }
+    let digit = |power: i32| {
+        format!(
+            "{:04}",
+            usize::try_from(weight - power)
+                .ok()
+                .and_then(|at| digits.get(at))
+                .unwrap_or(&0)
+        )
+    };
+    let (whole, fraction): (String, String) = (
+        (0..=weight.max(0)).rev().map(digit).collect(),
+        (1..=10).map(|power| digit(-power)).collect(),
+    );
+    Ok(format!(
+        "{}{whole}.{}",
+        if sign == NEGATIVE { "-" } else { "" },
+        &fraction[..usize::from(scale.min(40))]
+    ))
+}
+
+fn read(bytes: &[u8], ty: Type) -> Result<Value> {
+    let signed = |bytes: &[u8]| {
+        bytes.iter().fold(
+            if bytes.first() >= Some(&0x80) { -1 } else { 0 },
+            |number: i128, byte| number << 8 | i128::from(*byte),
+        )
+    };
+    let value = match ty {
+        _ if size(ty) > 0 && size(ty) as usize != bytes.len() => {
+            return Err(
+                ErrorKind::Value.because(format!("{} bytes are no binary {ty}", bytes.len()))
+            );
+        }
+        Type::Bool => Value::Bool(bytes[0] != 0),
+        Type::Float32 => f64::from(f32::from_bits(signed(bytes) as u32)).into(),
+        Type::Float64 => f64::from_bits(signed(bytes) as u64).into(),
+        Type::Uuid => Value::uuid(signed(bytes).to_be_bytes()),
+        Type::Bytes => Value::Text(bytes.to_vec()),
+        // `jsonb` begins with its version.
+        Type::Json => ty.read(utf8(bytes.strip_prefix(&[1]).unwrap_or(bytes))?)?,
+        Type::Text => utf8(bytes)?.into(),
+        Type::Decimal(..) => ty.read(&decimal_text(Fields(bytes))?)?,
+        Type::Interval => {
+            let micros = signed(&bytes[..8]) + signed(&bytes[8..12]) * i128::from(DAY);
+            Value::Int(
+                Interval {
+                    months: signed(&bytes[12..]) as i32,
+                    micros: 0,
+                }
+                .pack()
+                    + micros
+                        * Interval {
+                            months: 0,
+                            micros: 1,
+                        }
+                        .pack(),
+            )
+        }
+        _ => Value::Int(signed(bytes) + epoch(ty)),
+    };
+    match value {
+        Value::Int(number) if !ty.holds(number) => {
+            Err(ErrorKind::Range.because(format!("a value is out of range for {ty}")))
+        }
+        value => Ok(value),
+    }
+}
+
+/// Reads a parameter whose type has this number. An array becomes its text, which `ANY` takes.
+pub(super) fn parameter(bytes: &[u8], oid: u32) -> Result<(Type, Value)> {
+    let ty = match (Type::of_oid(oid), oid) {
+        (Some(Type::Decimal(..)), _) => return decimal(&decimal_text(Fields(bytes))?),
+        (Some(ty), _) => ty,
+        (None, JSONB) => Type::Json,
+        (None, 18 | 19 | 1042 | 1043) => Type::Text,
+        (None, 26) => return Ok((Type::Int64, read(bytes, Type::Int32)?)),
+        (None, 1000..=1028 | 1115 | 1182 | 1185 | 1231 | 2951) => {
+            return Ok((Type::Text, array_text(Fields(bytes))?.into()));
+        }
+        _ => {
+            return Err(Error::unsupported(format!(
+                "the binary form of the type number {oid}"
+            )));
+        }
+    };
+    Ok((ty, read(bytes, ty)?))
+}
+
+fn array_text(mut fields: Fields<'_>) -> Result<String> {
+    let (dimensions, _, oid, mut elements) = (
+        fields.int()?,
+        fields.int()?,
+        fields.int()? as u32,
+        Vec::new(),
+    );
+    if !(0..=1).contains(&dimensions) || Type::of_oid(oid).is_none() && oid != 1043 {
+        return Err(Error::unsupported("this array"));
+    }
+    fields.bytes(8 * dimensions as usize)?;
+    while !fields.0.is_empty() {
+        elements.push(match usize::try_from(fields.int()?) {
+            Ok(length) => parameter(fields.bytes(length)?, oid).map(|(ty, value)| {
+                format!(
+                    "\"{}\"",
+                    ty.show(&value).replace('\\', "\\\\").replace('"', "\\\"")
+                )
+            })?,
+            Err(_) => "NULL".into(),
+        });
+    }
+    Ok(format!("{{{}}}", elements.join(",")))
+}
+
+/// Reads so many bytes. The memory grows only as they come.
+pub(crate) fn exactly(input: &mut impl Read, length: usize) -> Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(length.min(1 << 16));
+    match input.take(length as u64).read_to_end(&mut bytes)? == length {
+        true => Ok(bytes),
+        false => Err(ErrorKind::Value.because("the data end in the middle of a row")),
+    }
+}
+
+/// Reads the rows of a binary `COPY`.
+pub(crate) fn read_copy<'a>(
+    mut input: impl BufRead + 'a,
+    fields: Vec<Field>,
+) -> Result<(Vec<Field>, Batches<'a>)> {
+    if exactly(&mut input, COPY_HEAD.len())? != COPY_HEAD {
+        return Err(ErrorKind::Value.because("the data are not in the binary format of COPY"));
+    }
+    let own = fields.clone();
+    let mut batch = move || {
+        let (mut rows, mut size) = (Vec::new(), 0);
+        while rows.len() < BATCH.0 && size < BATCH.1 && !input.fill_buf()?.is_empty() {
+            match Fields(&exactly(&mut input, 2)?).short()? {
+                u16::MAX => continue,
+                count if usize::from(count) == own.len() => {}
+                count => {
+                    return Err(ErrorKind::Value.because(format!(
+                        "a row has {count} values for {} columns",
+                        own.len()
+                    )));
+                }
+            }
+            let mut value =
+                |field: &Field| match usize::try_from(Fields(&exactly(&mut input, 4)?).int()?) {
+                    Ok(length) if length > 64 << 20 => {
+                        Err(ErrorKind::Limit.because("a value has more than 64 MiB"))
+                    }
+                    Ok(length) => {
+                        read(&exactly(&mut input, length)?, field.ty).inspect(|_| size += length)
+                    }
+                    Err(_) => Ok(Value::Null),
+                };
+            rows.push(
+                own.iter()
+                    .map(|field| {
+                        value(field)
+                            .map_err(|error| error.at(format!("column {}", quote(&field.name))))
+                    })
+                    .collect::<Result<_>>()?,
+            );
+        }
+        Ok((!rows.is_empty()).then(|| Batch::of(own.iter().map(|field| field.ty), &rows)))
+    };
+    Ok((
+        fields,
+        Box::new(std::iter::from_fn(move || batch().transpose())),
+    ))
+}

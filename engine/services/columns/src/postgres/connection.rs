@@ -1,0 +1,292 @@
+//! One session: the simple protocol, and what both protocols share.
+
+use super::{
+    extended::{Portal, Prepared},
+    rows::{CopyRows, DataRows, describe},
+    wire::{self, Fields, Wire},
+};
+use crate::{
+    answer::Answer,
+    handle::error_of,
+    input::Input,
+    session::{Reply, Request, Session},
+    spool::Spool,
+};
+use holdfast_columnar::sql::{
+    Error, ErrorKind, Statement,
+    statement::{Control, CopyOptions},
+};
+use holdfast_host::race::{First, first};
+use http::HeaderMap;
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, atomic::Ordering},
+};
+
+/// The reason why a message was not carried out.
+pub(super) enum Stop {
+    Failed(Error),
+    Gone(io::Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Stop {
+        Stop::Failed(error)
+    }
+}
+
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Stop {
+        Stop::Gone(error)
+    }
+}
+
+/// Tells whether a statement is the last of those that came together.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    Last,
+    Earlier,
+}
+
+pub(super) struct Connection {
+    pub wire: Wire,
+    pub session: Session,
+    credentials: HeaderMap,
+    pub prepared: BTreeMap<String, Arc<Prepared>>,
+    pub portals: BTreeMap<String, Portal>,
+}
+
+/// Waits for work, unless the client goes away first.
+async fn unless_gone<T>(
+    wire: &mut Wire,
+    work: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Stop> {
+    match first(work, wire.closed()).await {
+        First::One(done) => Ok(done?),
+        First::Other(()) => Err(Stop::Gone(io::ErrorKind::UnexpectedEof.into())),
+    }
+}
+
+impl Connection {
+    pub fn new(wire: Wire, session: Session, credentials: HeaderMap) -> Connection {
+        Connection {
+            wire,
+            session,
+            credentials,
+            prepared: BTreeMap::new(),
+            portals: BTreeMap::new(),
+        }
+    }
+
+    pub async fn serve(mut self) -> io::Result<()> {
+        self.ready();
+        // After an error in the extended protocol, everything up to the next `Sync` is dropped.
+        let mut skips = false;
+        let (columns, mut share) = (self.session.columns.clone(), None);
+        loop {
+            let (kind, body) = self.wire.message().await?;
+            if share.is_none() {
+                share = columns.busy.try_acquire().ok();
+                if columns.is_closing.load(Ordering::Relaxed) {
+                    return self.wire.fatal("57P01", "the node is shutting down").await;
+                }
+            }
+            let done = match kind {
+                b'X' => return Ok(()),
+                b'S' => self.session.end().await.map_err(Stop::from),
+                b'H' => self.wire.flush().await.map_err(Stop::from),
+                // The rest of a `COPY` that has failed.
+                b'd' | b'c' | b'f' => Ok(()),
+                _ if skips => Ok(()),
+                b'Q' => self.query(Fields(&body)).await,
+                b'P' | b'B' | b'D' | b'E' | b'C' => self.extended(kind, Fields(&body)).await,
+                _ => {
+                    return self
+                        .wire
+                        .fatal("08P01", "this kind of message is not supported")
+                        .await;
+                }
+            };
+            match done {
+                Ok(()) => {}
+                Err(Stop::Gone(error)) => return Err(error),
+                Err(Stop::Failed(error)) => {
+                    self.session.fail();
+                    self.wire
+                        .tell(b'E', "ERROR", error.kind.sqlstate(), &error.message);
+                    skips = true;
+                }
+            }
+            if kind == b'S' || kind == b'Q' {
+                skips = false;
+                self.ready();
+                if self.session.status() != b'T' {
+                    self.wire.flush().await?;
+                    share = None;
+                }
+            }
+            self.wire.drain().await?;
+        }
+    }
+
+    fn ready(&mut self) {
+        let status = self.session.status();
+        if status != b'T' {
+            self.portals.clear();
+        }
+        self.wire.send(b'Z', |out| out.push(status));
+    }
+
+    async fn query(&mut self, mut fields: Fields<'_>) -> Result<(), Stop> {
+        let statements = self.parse(fields.text()?).await?;
+        let count = statements.len();
+        if count == 0 {
+            self.wire.send(b'I', |_| {});
+        }
+        for (number, statement) in (1..).zip(statements) {
+            if let Some(mut answer) = self
+                .run(
+                    statement.into(),
+                    if number == count {
+                        Place::Last
+                    } else {
+                        Place::Earlier
+                    },
+                )
+                .await?
+            {
+                describe(&answer.fields, &[], &mut self.wire.out);
+                answer.encode_with(Box::new(DataRows::new(&answer.fields, &[])));
+                self.send_rows(&mut answer, usize::MAX).await?;
+                self.complete("SELECT", Some(answer.rows));
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn parse(&mut self, text: &str) -> Result<Vec<Statement>, Error> {
+        self.session.is_cancelled.store(false, Ordering::Relaxed);
+        let statements = self.session.parse(text.to_owned()).await?.into_iter();
+        statements
+            .map(|(statement, format)| {
+                if format.is_some() {
+                    Err(Error::unsupported("FORMAT in PostgreSQL's protocol"))
+                } else {
+                    Ok(statement)
+                }
+            })
+            .collect()
+    }
+
+    pub fn complete(&mut self, tag: &str, rows: Option<u64>) {
+        self.wire.send(b'C', |out| {
+            wire::text(
+                &rows.map_or(tag.to_owned(), |rows| format!("{tag} {rows}")),
+                out,
+            )
+        });
+    }
+
+    /// Runs a statement to its end, unless it has rows, which are returned.
+    pub async fn run(
+        &mut self,
+        mut request: Request,
+        place: Place,
+    ) -> Result<Option<Box<Answer>>, Stop> {
+        // The key may have been revoked since the last statement.
+        self.session.identity = self
+            .session
+            .columns
+            .backend
+            .authenticator
+            .identify(&self.credentials)
+            .await
+            .map_err(error_of)?;
+        self.session.is_cancelled.store(false, Ordering::Relaxed);
+        let statement = request.statement.clone();
+        match &*statement {
+            Statement::CopyIn(_, options) => {
+                request.input = Some(Arc::new(self.copy_in(&request, options).await?))
+            }
+            Statement::Control(Control::Deallocate(name)) => self
+                .prepared
+                .retain(|own, _| name.as_ref().is_some_and(|name| name != own)),
+            _ => {}
+        }
+        let work = if place == Place::Last {
+            self.session.execute_last(&request)
+        } else {
+            self.session.execute(&request)
+        };
+        let reply = unless_gone(&mut self.wire, work).await?;
+        for notice in std::mem::take(&mut self.session.notices) {
+            self.wire.tell(b'N', "NOTICE", "00000", &notice);
+        }
+        match (reply, &*statement) {
+            (Reply::Done(tag, rows), _) => self.complete(tag, rows),
+            (Reply::Rows(mut answer), Statement::CopyOut(_, options)) => {
+                answer.encode_with(Box::new(CopyRows::new(&answer.fields, options)?));
+                self.begin_copy(b'H', options, answer.fields.len());
+                self.send_rows(&mut answer, usize::MAX).await?;
+                self.wire.send(b'c', |_| {});
+                self.complete("COPY", Some(answer.rows));
+            }
+            (Reply::Rows(answer), _) => return Ok(Some(answer)),
+        }
+        Ok(None)
+    }
+
+    /// Sends rows, at most so many.
+    pub async fn send_rows(&mut self, answer: &mut Answer, most: usize) -> Result<(), Stop> {
+        let end = answer.rows.saturating_add(most as u64);
+        while !answer.is_over() && answer.rows < end {
+            self.wire.drain().await?;
+            let piece =
+                unless_gone(&mut self.wire, answer.piece((end - answer.rows) as usize)).await?;
+            self.wire.out.extend(piece);
+        }
+        Ok(())
+    }
+
+    fn begin_copy(&mut self, kind: u8, options: &CopyOptions, columns: usize) {
+        let format = u8::from(options.format == "binary");
+        self.wire.send(kind, |out| {
+            out.extend(
+                [format]
+                    .into_iter()
+                    .chain((columns as u16).to_be_bytes())
+                    .chain([0, format].repeat(columns)),
+            )
+        });
+    }
+
+    async fn copy_in(&mut self, request: &Request, options: &CopyOptions) -> Result<Input, Stop> {
+        let (fields, columns) = (
+            self.session.copied_fields(request).await?,
+            self.session.columns.clone(),
+        );
+        self.begin_copy(b'G', options, fields.len());
+        let mut spool = Spool::new(&columns);
+        loop {
+            match self.wire.message().await? {
+                (b'd', bytes) => spool = spool.with(&columns, &bytes).await?,
+                (b'c', _) => {
+                    return Ok(Input {
+                        spool,
+                        start: 0,
+                        options: options.clone(),
+                        is_clickhouse: false,
+                        import: None,
+                    });
+                }
+                (b'H' | b'S', _) => {}
+                _ => {
+                    return Err(ErrorKind::Cancelled
+                        .because("the client has given up COPY")
+                        .into());
+                }
+            }
+        }
+    }
+}

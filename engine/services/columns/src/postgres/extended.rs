@@ -1,0 +1,263 @@
+//! Prepared statements and portals.
+
+use super::{
+    binary,
+    connection::{Connection, Place, Stop},
+    rows::{DataRows, describe, is_binary},
+    wire::{Fields, utf8},
+};
+use crate::{answer::Answer, session::Request};
+use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Statement, Type, Value};
+use std::sync::Arc;
+
+/// The most prepared statements, and the most portals, of a session.
+const MAX_OPEN: usize = 4096;
+
+pub(super) struct Prepared {
+    /// `None` for an empty text.
+    statement: Option<Arc<Statement>>,
+    /// For each parameter: the number of its type as the client has given it or is told it, and true in the first case.
+    parameters: Vec<(u32, bool)>,
+    fields: Option<Vec<Field>>,
+}
+
+pub(super) struct Portal {
+    prepared: Arc<Prepared>,
+    parameters: Vec<(Type, Option<Value>)>,
+    formats: Vec<u16>,
+    /// The rows that are left of a statement that has begun.
+    answer: Option<Box<Answer>>,
+}
+
+/// The type of a parameter that was declared so. Texts, arrays and all that is unknown take the type of their place.
+fn declared(oid: u32) -> Type {
+    Type::of_oid(oid).unwrap_or(Type::Text)
+}
+
+fn parameter(
+    bytes: Option<&[u8]>,
+    (oid, is_declared): (u32, bool),
+    is_binary: bool,
+) -> Result<(Type, Value)> {
+    let ty = declared(oid);
+    match (bytes, ty) {
+        (None, _) => Ok((if is_declared { ty } else { Type::Text }, Value::Null)),
+        (Some(bytes), _) if is_binary => binary::parameter(bytes, oid),
+        (Some(bytes), _) if !is_declared => Ok((Type::Text, utf8(bytes)?.into())),
+        (Some(bytes), Type::Decimal(..)) => binary::decimal(utf8(bytes)?),
+        (Some(bytes), _) => Ok((ty, ty.read(utf8(bytes)?)?)),
+    }
+}
+
+fn missing(what: &str, name: &str) -> Error {
+    ErrorKind::Invalid.because(format!("there is no {what} \"{name}\""))
+}
+
+impl Connection {
+    pub(super) async fn extended(
+        &mut self,
+        kind: u8,
+        mut fields: Fields<'_>,
+    ) -> std::result::Result<(), Stop> {
+        if matches!(kind, b'P' | b'B') && self.prepared.len().max(self.portals.len()) > MAX_OPEN {
+            return Err(ErrorKind::Limit
+                .because(format!(
+                    "a session may have at most {MAX_OPEN} prepared statements or portals"
+                ))
+                .into());
+        }
+        match kind {
+            b'P' => self.prepare(fields).await?,
+            b'B' => self.bind(fields)?,
+            b'E' => self.execute(fields.text()?, fields.int()?).await?,
+            _ => match (kind, fields.bytes(1)? == b"S", fields.text()?) {
+                (b'D', true, name) => {
+                    let prepared = self
+                        .prepared
+                        .get(name)
+                        .ok_or_else(|| missing("prepared statement", name))?
+                        .clone();
+                    self.wire.send(b't', |out| {
+                        out.extend(
+                            (prepared.parameters.len() as u16)
+                                .to_be_bytes()
+                                .into_iter()
+                                .chain(
+                                    prepared
+                                        .parameters
+                                        .iter()
+                                        .flat_map(|(oid, _)| oid.to_be_bytes()),
+                                ),
+                        )
+                    });
+                    self.describe(&prepared, &[]);
+                }
+                (b'D', false, name) => {
+                    let portal = self
+                        .portals
+                        .get(name)
+                        .ok_or_else(|| missing("portal", name))?;
+                    self.describe(&portal.prepared.clone(), &portal.formats.clone());
+                }
+                (_, is_statement, name) => {
+                    if is_statement {
+                        drop(self.prepared.remove(name))
+                    } else {
+                        drop(self.portals.remove(name))
+                    }
+                    self.wire.send(b'3', |_| {});
+                }
+            },
+        }
+        Ok(())
+    }
+
+    fn describe(&mut self, prepared: &Prepared, formats: &[u16]) {
+        match &prepared.fields {
+            Some(fields) => describe(fields, formats, &mut self.wire.out),
+            None => self.wire.send(b'n', |_| {}),
+        }
+    }
+
+    async fn prepare(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        let (name, text, oids) = (
+            fields.text()?,
+            fields.text()?,
+            fields.list(|fields| Ok(fields.int()? as u32))?,
+        );
+        let mut statements = self.parse(text).await?;
+        if statements.len() > 1 {
+            return Err(
+                ErrorKind::Syntax.because("a prepared statement can have only one statement")
+            );
+        }
+        let mut prepared = Prepared {
+            statement: statements.pop().map(Arc::new),
+            parameters: Vec::new(),
+            fields: None,
+        };
+        if let Some(statement) = prepared.statement.clone() {
+            let request = Request {
+                statement,
+                parameters: oids.iter().map(|oid| (declared(*oid), None)).collect(),
+                input: None,
+            };
+            let types;
+            (types, prepared.fields) = self.session.describe(&request).await?;
+            let oid = |(at, ty): (usize, Type)| {
+                oids.get(at)
+                    .filter(|oid| ![0, 705].contains(*oid))
+                    .map_or((ty.in_postgres().0, false), |oid| (*oid, true))
+            };
+            prepared.parameters = types.into_iter().enumerate().map(oid).collect();
+        }
+        self.prepared.insert(name.to_owned(), Arc::new(prepared));
+        self.wire.send(b'1', |_| {});
+        Ok(())
+    }
+
+    fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        let (portal, name, formats) = (fields.text()?, fields.text()?, fields.list(Fields::short)?);
+        let prepared = self
+            .prepared
+            .get(name)
+            .ok_or_else(|| missing("prepared statement", name))?
+            .clone();
+        let values = fields.list(|fields| {
+            usize::try_from(fields.int()?)
+                .ok()
+                .map(|length| fields.bytes(length))
+                .transpose()
+        })?;
+        if values.len() != prepared.parameters.len() {
+            return Err(ErrorKind::Invalid.because(format!(
+                "the statement has {} parameters, and {} values were sent",
+                prepared.parameters.len(),
+                values.len()
+            )));
+        }
+        let value = |(at, bytes)| {
+            parameter(bytes, prepared.parameters[at], is_binary(&formats, at))
+                .map(|(ty, value)| (ty, Some(value)))
+                .map_err(|error| error.at(format!("parameter ${}", at + 1)))
+        };
+        let parameters = values
+            .into_iter()
+            .enumerate()
+            .map(value)
+            .collect::<Result<_>>()?;
+        self.portals.insert(
+            portal.to_owned(),
+            Portal {
+                prepared,
+                parameters,
+                formats: fields.list(Fields::short)?,
+                answer: None,
+            },
+        );
+        self.wire.send(b'2', |_| {});
+        Ok(())
+    }
+
+    async fn execute(&mut self, name: &str, most: i32) -> std::result::Result<(), Stop> {
+        let mut portal = self
+            .portals
+            .remove(name)
+            .ok_or_else(|| missing("portal", name))?;
+        let Some(statement) = portal.prepared.statement.clone() else {
+            self.wire.send(b'I', |_| {});
+            return Ok(());
+        };
+        let mut answer = match portal.answer.take() {
+            Some(answer) => answer,
+            None => {
+                let place = if self.wire.next_kind() == Some(b'S') {
+                    Place::Last
+                } else {
+                    Place::Earlier
+                };
+                let Some(mut answer) = self
+                    .run(
+                        Request {
+                            statement,
+                            parameters: std::mem::take(&mut portal.parameters),
+                            input: None,
+                        },
+                        place,
+                    )
+                    .await?
+                else {
+                    return Ok(());
+                };
+                let told = portal.prepared.fields.as_deref().unwrap_or_default();
+                answer.encode_with(Box::new(DataRows::as_told(
+                    &answer.fields,
+                    told,
+                    &portal.formats,
+                )?));
+                answer
+            }
+        };
+        let before = answer.rows;
+        self.send_rows(
+            &mut answer,
+            usize::try_from(most)
+                .ok()
+                .filter(|most| *most > 0)
+                .unwrap_or(usize::MAX),
+        )
+        .await?;
+        match answer.is_over() {
+            true => self.complete("SELECT", Some(answer.rows - before)),
+            false => self.wire.send(b's', |_| {}),
+        }
+        self.portals.insert(
+            name.to_owned(),
+            Portal {
+                answer: Some(answer),
+                ..portal
+            },
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,254 @@
+//! PostgreSQL's protocol, version 3: the simple and the extended one, `COPY`, TLS and cancelling.
+
+pub(crate) mod binary;
+mod connection;
+mod extended;
+mod rows;
+mod wire;
+
+use crate::{
+    Columns,
+    handle::error_of,
+    session::{REPORTED, Session},
+};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use connection::Connection;
+use holdfast_api::Acceptor;
+use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Result};
+use holdfast_host::{BoxFuture, Listener, Stream, race::first};
+use http::{HeaderMap, HeaderValue, header};
+use std::{
+    collections::BTreeMap,
+    io,
+    net::SocketAddr,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::{Semaphore, watch};
+use wire::{Fields, Wire};
+
+/// The numbers that stand in place of a version in the first message.
+const CANCEL: i32 = 80_877_102;
+const TLS: i32 = 80_877_103;
+const GSS: i32 = 80_877_104;
+/// The time in which a client must have said who it is.
+const GREETING: Duration = Duration::from_secs(30);
+/// The pause after a connection could not be accepted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// The connections beyond the limit that are told so, or may cancel statements.
+const SPARE: usize = 16;
+
+/// The port for PostgreSQL's clients.
+pub struct Door {
+    /// The column store.
+    pub columns: Columns,
+    /// The node's TLS. If it has one, clients must use it.
+    pub acceptor: Option<Arc<dyn Acceptor>>,
+    /// The most sessions at a time.
+    pub connections: usize,
+}
+
+struct Open {
+    door: Door,
+    sessions: Semaphore,
+    /// The flags that cancel statements, by the secrets of their sessions.
+    cancels: Mutex<BTreeMap<u64, Weak<AtomicBool>>>,
+}
+
+impl Door {
+    /// Serves clients. Their connections end when this is dropped.
+    pub fn serve(self, mut listener: Listener) -> BoxFuture<'static, ()> {
+        let (host, slots, (serving, _)) = (
+            self.columns.host().clone(),
+            Arc::new(Semaphore::new(self.connections + SPARE)),
+            watch::channel(()),
+        );
+        let open = Arc::new(Open {
+            sessions: Semaphore::new(self.connections),
+            door: self,
+            cancels: Mutex::default(),
+        });
+        Box::pin(async move {
+            while let Ok(slot) = slots.clone().acquire_owned().await {
+                let Ok((stream, peer)) = listener.accept().await.inspect_err(|error| tracing::warn!(%error, "a connection of PostgreSQL's protocol could not be accepted")) else {
+                    host.sleep(ACCEPT_PAUSE).await;
+                    continue;
+                };
+                let (open, mut serving) = (open.clone(), serving.subscribe());
+                host.spawn("postgres-connection", async move {
+                    first(Box::pin(open.talk(stream, peer)), serving.changed()).await;
+                    drop(slot);
+                });
+            }
+        })
+    }
+}
+
+impl Open {
+    async fn talk(&self, stream: Stream, peer: SocketAddr) -> io::Result<()> {
+        let host = self.door.columns.host();
+        let Ok(Some((mut wire, greeted))) = host
+            .timeout(GREETING, self.greet(stream))
+            .await
+            .unwrap_or(Ok(None))
+        else {
+            return Ok(());
+        };
+        let place = self.sessions.try_acquire();
+        let (mut session, credentials) = match (greeted, &place) {
+            (Err(error), _) => {
+                return wire
+                    .fatal(
+                        if error.kind == ErrorKind::Denied {
+                            "28P01"
+                        } else {
+                            error.kind.sqlstate()
+                        },
+                        &error.message,
+                    )
+                    .await;
+            }
+            (_, Err(_)) => {
+                return wire
+                    .fatal(
+                        "53300",
+                        &format!(
+                            "there are {} connections already (limits.connections)",
+                            self.door.connections
+                        ),
+                    )
+                    .await;
+            }
+            (Ok(greeted), _) => greeted,
+        };
+        session.audited = Some(peer);
+        let secret = self.door.columns.draw() as u64 & !(1 << 63);
+        {
+            let mut cancels = self.cancels.lock().expect("no panic under this lock");
+            cancels.retain(|_, flag| flag.strong_count() > 0);
+            cancels.insert(secret, Arc::downgrade(&session.is_cancelled));
+        }
+        wire.send(b'R', |out| out.extend(0i32.to_be_bytes()));
+        for (name, _) in REPORTED {
+            wire.send(b'S', |out| {
+                [name, &session.settings.all()[&name.to_lowercase()]]
+                    .into_iter()
+                    .for_each(|text| wire::text(text, out))
+            });
+        }
+        wire.send(b'K', |out| out.extend(secret.to_be_bytes()));
+        Connection::new(wire, session, credentials).serve().await
+    }
+
+    /// Reads the first messages. `None`: the connection has done what it was for.
+    async fn greet(
+        &self,
+        stream: Stream,
+    ) -> io::Result<Option<(Wire, Result<(Session, HeaderMap)>)>> {
+        let (mut wire, mut acceptor) = (Wire::new(stream), self.door.acceptor.as_ref());
+        for _ in 0..3 {
+            let first = wire.first_message().await?;
+            let mut fields = Fields(&first);
+            let greeted = match (fields.int().map_err(io::Error::other)?, acceptor) {
+                (TLS, Some(tls)) => {
+                    wire = wire.secured(&**tls).await?;
+                    acceptor = None;
+                    continue;
+                }
+                (TLS | GSS, _) => {
+                    wire.out.push(b'N');
+                    continue;
+                }
+                (CANCEL, _) => {
+                    let secret = fields
+                        .bytes(8)
+                        .ok()
+                        .and_then(|secret| Some(u64::from_be_bytes(secret.try_into().ok()?)));
+                    let flag = secret.and_then(|secret| {
+                        self.cancels
+                            .lock()
+                            .expect("no panic under this lock")
+                            .get(&secret)?
+                            .upgrade()
+                    });
+                    flag.inspect(|flag| flag.store(true, Ordering::Relaxed));
+                    return Ok(None);
+                }
+                (_, Some(_)) => Err(ErrorKind::Denied
+                    .because("this node takes only connections with TLS; use sslmode=require")),
+                (version, _) if version >> 16 == 3 => self.log_in(&mut wire, version, fields).await,
+                _ => Err(Error::unsupported("this version of the protocol")),
+            };
+            return Ok(Some((wire, greeted)));
+        }
+        Ok(None)
+    }
+
+    async fn log_in(
+        &self,
+        wire: &mut Wire,
+        version: i32,
+        mut fields: Fields<'_>,
+    ) -> Result<(Session, HeaderMap)> {
+        let mut settings = Vec::new();
+        while let Some(name) = Some(fields.text()?).filter(|name| !name.is_empty()) {
+            settings.push((name, fields.text()?));
+        }
+        let extensions: Vec<&str> = settings
+            .iter()
+            .map(|(name, _)| *name)
+            .filter(|name| name.starts_with("_pq_."))
+            .collect();
+        if version & 0xffff > 0 || !extensions.is_empty() {
+            wire.send(b'v', |out| {
+                out.extend(
+                    [3 << 16, extensions.len() as i32]
+                        .into_iter()
+                        .flat_map(i32::to_be_bytes),
+                );
+                extensions.iter().for_each(|name| wire::text(name, out));
+            });
+        }
+        let (authenticator, mut credentials) =
+            (&self.door.columns.backend.authenticator, HeaderMap::new());
+        let identity = match authenticator.identify(&credentials).await {
+            Ok(anybody) => anybody,
+            Err(_) => {
+                // Only hashes of keys are stored, so the password must come as it is.
+                wire.send(b'R', |out| out.extend(3i32.to_be_bytes()));
+                let (_, password) = wire.short_message().await?;
+                let basic = format!(
+                    "Basic {}",
+                    BASE64.encode(format!(":{}", Fields(&password).text()?))
+                );
+                credentials.insert(
+                    header::AUTHORIZATION,
+                    HeaderValue::from_str(&basic).expect("base64 is ASCII"),
+                );
+                authenticator
+                    .identify(&credentials)
+                    .await
+                    .map_err(|problem| error_of(problem).at("the password must be an API key"))?
+            }
+        };
+        let mut session = Session::new(&self.door.columns, identity, Dialect::Postgres);
+        let options = settings
+            .iter()
+            .filter(|(name, _)| *name == "options")
+            .flat_map(|(_, options)| options.split_whitespace());
+        let options = options.filter_map(|option| {
+            option
+                .trim_start_matches("-c")
+                .trim_start_matches("--")
+                .split_once('=')
+        });
+        for (name, value) in settings.iter().copied().chain(options) {
+            // Drivers send the zone and encoding of their machine. They are told those that hold, and follow.
+            let _ = session.settings.set(name, Some(value));
+        }
+        Ok((session, credentials))
+    }
+}

@@ -1,0 +1,173 @@
+//! Rows as messages.
+
+use super::{
+    binary,
+    wire::{message, text},
+};
+use crate::output::{Encode, Separated, Spelling};
+use holdfast_columnar::sql::{
+    Batch, Error, ErrorKind, Field, Result, Type, cast, statement::CopyOptions,
+};
+
+/// A list of formats has none for text everywhere, one for all columns, or one for each.
+pub(super) fn is_binary(formats: &[u16], column: usize) -> bool {
+    formats.get(if formats.len() == 1 { 0 } else { column }) == Some(&1)
+}
+
+pub(super) fn describe(fields: &[Field], formats: &[u16], out: &mut Vec<u8>) {
+    message(b'T', out, |out| {
+        out.extend((fields.len() as u16).to_be_bytes());
+        for (at, field) in fields.iter().enumerate() {
+            text(&field.name, out);
+            out.extend([0; 6]);
+            out.extend(field.ty.in_postgres().0.to_be_bytes());
+            out.extend(binary::size(field.ty).to_be_bytes());
+            out.extend(field.ty.modifier().to_be_bytes());
+            out.extend([0, u8::from(is_binary(formats, at))]);
+        }
+    });
+}
+
+/// For each column: the type that it has, the one that is sent, and true if it is sent in binary.
+pub(super) struct DataRows(Vec<(Type, Type, bool)>);
+
+impl DataRows {
+    pub fn new(fields: &[Field], formats: &[u16]) -> DataRows {
+        DataRows(
+            fields
+                .iter()
+                .enumerate()
+                .map(|(at, field)| (field.ty, field.ty, is_binary(formats, at)))
+                .collect(),
+        )
+    }
+
+    /// Sends the types that the client was told before the parameters had values.
+    pub fn as_told(fields: &[Field], told: &[Field], formats: &[u16]) -> Result<DataRows> {
+        let mut rows = DataRows::new(fields, formats);
+        let is_alike = |(field, told): (&Field, &Field)| {
+            field.name == told.name
+                && (field.ty.common(told.ty).is_some() || field.ty == Type::Text)
+        };
+        if fields.len() != told.len() || !fields.iter().zip(told).all(is_alike) {
+            // Drivers know these words, and prepare the statement again.
+            return Err(ErrorKind::Unsupported.because("cached plan must not change result type"));
+        }
+        for ((ty, sent, _), told) in rows
+            .0
+            .iter_mut()
+            .zip(told)
+            .filter(|((ty, ..), told)| ty.in_postgres() != told.ty.in_postgres())
+        {
+            *sent = if ty.is_integer() && matches!(told.ty, Type::Decimal(..)) {
+                Type::Decimal(Type::MAX_DIGITS, 0)
+            } else {
+                told.ty
+            };
+            if told.ty.is_integer() && !ty.is_integer() && ty.is_number() {
+                return Err(
+                    ErrorKind::Unsupported.because("cached plan must not change result type")
+                );
+            }
+        }
+        Ok(rows)
+    }
+
+    fn write(&self, batch: &Batch, kind: u8, out: &mut Vec<u8>) -> Result<()> {
+        let columns = batch
+            .columns
+            .iter()
+            .zip(&self.0)
+            .map(|(array, (ty, sent, _))| cast(array, *ty, *sent))
+            .collect::<Result<Vec<_>>>()?;
+        for row in 0..batch.rows {
+            message(kind, out, |out| {
+                out.extend((columns.len() as u16).to_be_bytes());
+                for (array, (_, ty, is_binary)) in columns.iter().zip(&self.0) {
+                    out.extend((-1i32).to_be_bytes());
+                    let start = out.len();
+                    match is_binary {
+                        _ if array.is_null(row) => continue,
+                        true => binary::write(&array.get(row), *ty, out),
+                        false => drop(Spelling::Postgres.write(array, row, *ty, out)),
+                    }
+                    let length = (out.len() - start) as u32;
+                    out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+                }
+            });
+        }
+        Ok(())
+    }
+}
+
+impl Encode for DataRows {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        self.write(batch, b'D', out)
+    }
+}
+
+/// The rows of `COPY TO`, each in a message.
+pub(super) struct CopyRows {
+    /// The bytes before the first row, until they are sent.
+    head: Vec<u8>,
+    rows: std::result::Result<Separated, DataRows>,
+}
+
+impl CopyRows {
+    pub fn new(fields: &[Field], options: &CopyOptions) -> Result<CopyRows> {
+        let mut lines = match options.format.as_str() {
+            "text" => Separated::tsv(fields, Spelling::Postgres, options.header.into()),
+            "csv" => Separated::csv(fields, Spelling::Postgres, options.header.into()),
+            "binary" => {
+                return Ok(CopyRows {
+                    head: binary::COPY_HEAD.to_vec(),
+                    rows: Err(DataRows::new(fields, &[1])),
+                });
+            }
+            other => return Err(Error::unsupported(format!("the format {other} of COPY"))),
+        };
+        lines.delimiter = options.delimiter.unwrap_or(lines.delimiter);
+        lines.null = options.null.clone().map_or(lines.null, String::into_bytes);
+        Ok(CopyRows {
+            head: lines.header(),
+            rows: Ok(lines),
+        })
+    }
+}
+
+impl Encode for CopyRows {
+    fn rows(&mut self, batch: &Batch, out: &mut Vec<u8>) -> Result<()> {
+        let (head, mut cell) = (std::mem::take(&mut self.head), Vec::new());
+        match &self.rows {
+            Ok(lines) => {
+                if !head.is_empty() {
+                    message(b'd', out, |out| out.extend(head));
+                }
+                (0..batch.rows).for_each(|row| {
+                    message(b'd', out, |out| lines.line(batch, row, &mut cell, out))
+                });
+                Ok(())
+            }
+            // As in PostgreSQL, the head comes in one message with the first row.
+            Err(rows) if !head.is_empty() && batch.rows > 0 => {
+                rows.write(&batch.slice(0, 1), b'd', &mut cell)?;
+                message(b'd', out, |out| out.extend(head.iter().chain(&cell[5..])));
+                rows.write(&batch.slice(1, usize::MAX), b'd', out)
+            }
+            Err(rows) => {
+                self.head = head;
+                rows.write(batch, b'd', out)
+            }
+        }
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.rows(&Batch::default(), out)?;
+        if self.rows.is_err() {
+            message(b'd', out, |out| {
+                out.extend(self.head.iter().chain(&[0xff; 2]))
+            });
+        }
+        Ok(())
+    }
+}

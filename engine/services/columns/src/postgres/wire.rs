@@ -1,0 +1,207 @@
+//! The frames of messages.
+
+use bytes::{Buf, Bytes, BytesMut};
+use holdfast_api::Acceptor;
+use holdfast_columnar::sql::{Error, ErrorKind, Result};
+use holdfast_host::Stream;
+use std::io;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// The largest message.
+const MAX_BYTES: usize = 64 << 20;
+/// The largest message of a client that has not said who it is.
+const MAX_FIRST_BYTES: usize = 10_000;
+/// The bytes that are read or written at once, and that are read ahead while a statement runs.
+const PIECE_BYTES: usize = 64 << 10;
+
+pub(super) struct Wire {
+    stream: Stream,
+    input: BytesMut,
+    /// The bytes that wait to be sent.
+    pub out: Vec<u8>,
+}
+
+/// Writes a text with a zero after it.
+pub(super) fn text(text: &str, out: &mut Vec<u8>) {
+    out.extend(text.bytes().filter(|byte| *byte != 0).chain([0]));
+}
+
+/// Writes a message.
+pub(super) fn message(kind: u8, out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
+    out.extend([kind, 0, 0, 0, 0]);
+    let start = out.len() - 4;
+    body(out);
+    let length = (out.len() - start) as u32;
+    out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+}
+
+impl Wire {
+    pub fn new(stream: Stream) -> Wire {
+        Wire {
+            stream,
+            input: BytesMut::new(),
+            out: Vec::new(),
+        }
+    }
+
+    /// Agrees to TLS. Bytes that came before the handshake are dropped, since anybody could have sent them.
+    pub async fn secured(mut self, acceptor: &dyn Acceptor) -> io::Result<Wire> {
+        self.out.push(b'S');
+        self.flush().await?;
+        Ok(Wire::new(acceptor.accept(self.stream).await?))
+    }
+
+    pub fn send(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
+        message(kind, &mut self.out, body);
+    }
+
+    /// Sends an error (`E`) or a notice (`N`).
+    pub fn tell(&mut self, kind: u8, severity: &str, code: &str, words: &str) {
+        self.send(kind, |out| {
+            for (field, value) in [
+                (b'S', severity),
+                (b'V', severity),
+                (b'C', code),
+                (b'M', words),
+            ] {
+                out.push(field);
+                text(value, out);
+            }
+            out.push(0);
+        });
+    }
+
+    /// Sends the error that ends the connection.
+    pub async fn fatal(&mut self, code: &str, words: &str) -> io::Result<()> {
+        self.tell(b'E', "FATAL", code, words);
+        self.flush().await
+    }
+
+    pub async fn flush(&mut self) -> io::Result<()> {
+        // A client may take its time between rows, so a slow one is not cut off.
+        self.stream
+            .write_all(&std::mem::take(&mut self.out))
+            .await?;
+        self.stream.flush().await
+    }
+
+    /// Sends what waits, if it is much.
+    pub async fn drain(&mut self) -> io::Result<()> {
+        if self.out.len() >= PIECE_BYTES {
+            self.flush().await
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn read_more(&mut self) -> io::Result<()> {
+        self.input.reserve(PIECE_BYTES / 8);
+        match self.stream.read_buf(&mut self.input).await? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(()),
+        }
+    }
+
+    async fn fill(&mut self, length: usize) -> io::Result<()> {
+        while self.input.len() < length {
+            if !self.out.is_empty() {
+                self.flush().await?;
+            }
+            self.read_more().await?;
+        }
+        Ok(())
+    }
+
+    /// Completes when the client has gone.
+    pub async fn closed(&mut self) {
+        while self.input.len() < PIECE_BYTES {
+            if self.read_more().await.is_err() {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// The kind of the next message, if it has come.
+    pub fn next_kind(&self) -> Option<u8> {
+        self.input.first().copied()
+    }
+
+    async fn body(&mut self, most: usize) -> io::Result<Bytes> {
+        self.fill(4).await?;
+        let Some(length) = (self.input.get_u32() as usize)
+            .checked_sub(4)
+            .filter(|length| *length <= most)
+        else {
+            self.fatal(
+                "08P01",
+                &format!(
+                    "this is not PostgreSQL's protocol, or a message has more than {most} bytes"
+                ),
+            )
+            .await?;
+            return Err(io::ErrorKind::InvalidData.into());
+        };
+        self.fill(length).await?;
+        Ok(self.input.split_to(length).freeze())
+    }
+
+    /// Reads the message that has no kind.
+    pub async fn first_message(&mut self) -> io::Result<Bytes> {
+        self.body(MAX_FIRST_BYTES).await
+    }
+
+    async fn message_within(&mut self, most: usize) -> io::Result<(u8, Bytes)> {
+        self.fill(1).await?;
+        Ok((self.input.get_u8(), self.body(most).await?))
+    }
+
+    pub async fn short_message(&mut self) -> io::Result<(u8, Bytes)> {
+        self.message_within(MAX_FIRST_BYTES).await
+    }
+
+    pub async fn message(&mut self) -> io::Result<(u8, Bytes)> {
+        self.message_within(MAX_BYTES).await
+    }
+}
+
+/// The rest of a message's body.
+pub(super) struct Fields<'a>(pub &'a [u8]);
+
+fn malformed() -> Error {
+    ErrorKind::Invalid.because("a message of the client is malformed")
+}
+
+impl<'a> Fields<'a> {
+    pub fn bytes(&mut self, length: usize) -> Result<&'a [u8]> {
+        self.0.split_off(..length).ok_or_else(malformed)
+    }
+
+    pub fn int(&mut self) -> Result<i32> {
+        Ok(self.bytes(4)?.get_i32())
+    }
+
+    pub fn short(&mut self) -> Result<u16> {
+        Ok(self.bytes(2)?.get_u16())
+    }
+
+    pub fn text(&mut self) -> Result<&'a str> {
+        let length = self
+            .0
+            .iter()
+            .position(|byte| *byte == 0)
+            .ok_or_else(malformed)?;
+        utf8(&self.bytes(length + 1)?[..length])
+    }
+
+    /// Reads a count, and so many items.
+    pub fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        (0..self.short()?).map(|_| item(self)).collect()
+    }
+}
+
+pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
+    str::from_utf8(bytes).map_err(|_| {
+        ErrorKind::Value.because("a text is not UTF-8, which is the only encoding here")
+    })
+}

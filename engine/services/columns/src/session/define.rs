@@ -1,0 +1,194 @@
+//! The steps of `CREATE`, `ALTER` and `DROP`.
+
+use super::rows::{Changes, Effect, Filler, Sink};
+use crate::{catalog::Scene, job::Job};
+use holdfast_columnar::{
+    Schema, Step,
+    sql::{
+        ErrorKind, Field, Name, Planner, Result, Value, quote,
+        statement::{Alteration, ColumnDefinition, Create, IfAbsent, IfThere},
+    },
+};
+use std::sync::Arc;
+
+/// Gives a new table's name its schema, and checks it.
+pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
+    let name = name.within(&scene.environment.schema);
+    if crate::catalog::is_system(&name.schema) {
+        return Err(
+            ErrorKind::Invalid.because(format!("the schema {} belongs to the engine", name.schema))
+        );
+    }
+    match [&name.schema, &name.table]
+        .iter()
+        .all(|part| (1..=255).contains(&part.len()) && !part.contains('\0'))
+    {
+        true => Ok(name),
+        false => Err(ErrorKind::Invalid
+            .because("the name of a table must have 1 to 255 bytes, none of them 0")),
+    }
+}
+
+fn add(scene: &Scene, schema: &mut Schema, column: &ColumnDefinition) -> Result<Value> {
+    let missing = column.default.as_ref().map_or(Ok(Value::Null), |default| {
+        scene.constant(default, &column.field)
+    })?;
+    schema.add(
+        column.field.clone(),
+        column.default.clone(),
+        missing.clone(),
+        scene.columns.options.mutant,
+    )?;
+    Ok(missing)
+}
+
+/// The definition of a table with these columns.
+pub(super) fn schema_of(scene: &Scene, fields: &[Field], sort_by: &[String]) -> Result<Schema> {
+    let columns: Vec<_> = fields
+        .iter()
+        .map(|field| ColumnDefinition {
+            field: Field::new(&field.name, field.ty),
+            default: None,
+        })
+        .collect();
+    defined(scene, &columns, sort_by)
+}
+
+fn defined(scene: &Scene, columns: &[ColumnDefinition], sort_by: &[String]) -> Result<Schema> {
+    let mut schema = Schema::default();
+    if columns.is_empty() {
+        return Err(ErrorKind::Invalid.because("a table needs at least one column"));
+    }
+    columns
+        .iter()
+        .try_for_each(|column| add(scene, &mut schema, column).map(drop))?;
+    schema.sort_by = sort_by
+        .iter()
+        .map(|name| Ok(schema.columns[schema.find(name)?].id))
+        .collect::<Result<_>>()?;
+    Ok(schema)
+}
+
+pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Result<Changes> {
+    let (mut name, mut changes) = (new_name(scene, &create.name)?, Changes::new("CREATE TABLE"));
+    match (scene.catalog.find(&name), create.if_there) {
+        (Err(_), _) => {}
+        (Ok((there, _)), IfThere::Fail) => {
+            return Err(ErrorKind::Exists.because(format!("table {there} exists already")));
+        }
+        (Ok(_), IfThere::Skip) => return Ok(changes),
+        (Ok((there, _)), IfThere::Replace) => {
+            name = there.clone();
+            changes
+                .effects
+                .push(Effect::Step(Step::Drop(there.clone())));
+        }
+    }
+    let mut planner = Planner::new(scene, &scene.environment);
+    let (mut schema, query) = match &create.query {
+        Some(select) if create.columns.is_empty() => planner.query(select).and_then(|query| {
+            Ok((
+                schema_of(scene, &query.fields, &create.sort_by)?,
+                Some(query),
+            ))
+        })?,
+        select => {
+            let schema = defined(scene, &create.columns, &create.sort_by)?;
+            let targets: Vec<_> = schema
+                .columns
+                .iter()
+                .map(|column| (column.field.clone(), column.missing.clone()))
+                .collect();
+            (
+                schema,
+                select
+                    .as_ref()
+                    .map(|select| planner.insertion(select, &targets))
+                    .transpose()?,
+            )
+        }
+    };
+    schema.history = create.history.unwrap_or(schema.history);
+    changes
+        .effects
+        .push(Effect::Step(Step::Create(name.clone(), schema.clone())));
+    changes.notices.extend(create.has_keys.then(|| {
+        "keys are not enforced: PRIMARY KEY only sorts the rows, and rows may repeat".to_owned()
+    }));
+    if let Some(query) = query {
+        let filler =
+            Filler::of_schema(scene, name, Arc::new(schema), &[])?.first(query.fields.len());
+        changes.tag = "SELECT";
+        Sink::new(job, filler).drain(query, &mut changes)?;
+    }
+    Ok(changes)
+}
+
+pub(super) fn drop_tables(scene: &Scene, names: &[Name], if_absent: IfAbsent) -> Result<Changes> {
+    let mut changes = Changes::new("DROP TABLE");
+    for name in names {
+        match scene.stored(name) {
+            Err(error) if error.kind == ErrorKind::NoTable && if_absent == IfAbsent::Skip => {}
+            found => changes
+                .effects
+                .push(Effect::Step(Step::Drop(found?.0.clone()))),
+        }
+    }
+    Ok(changes)
+}
+
+pub(super) fn alter(
+    scene: &Scene,
+    name: &Name,
+    if_absent: IfAbsent,
+    alterations: &[Alteration],
+) -> Result<Changes> {
+    let mut changes = Changes::new("ALTER TABLE");
+    let (name, table) = match scene.stored(name) {
+        Err(error) if error.kind == ErrorKind::NoTable && if_absent == IfAbsent::Skip => {
+            return Ok(changes);
+        }
+        found => found?,
+    };
+    let (mut schema, mut renamed) = (Schema::clone(table.schema()), None);
+    for alteration in alterations {
+        match alteration {
+            Alteration::Add(column, IfThere::Skip) if schema.find(&column.field.name).is_ok() => {}
+            Alteration::Add(column, _) => {
+                if add(scene, &mut schema, column)?.is_null() && !column.field.nullable {
+                    return Err(ErrorKind::NotNull.because(format!(
+                        "the new column {} is NOT NULL, so it needs a DEFAULT",
+                        quote(&column.field.name)
+                    )));
+                }
+            }
+            Alteration::Drop(column, IfAbsent::Skip) if schema.find(column).is_err() => {}
+            Alteration::Drop(column, _) => {
+                let dropped = schema.columns.remove(schema.find(column)?);
+                if schema.sort_by.contains(&dropped.id) || schema.columns.is_empty() {
+                    return Err(ErrorKind::Invalid.because(format!(
+                        "the column {} cannot be dropped: it sorts the table, or is its last",
+                        quote(column)
+                    )));
+                }
+            }
+            Alteration::Rename(old, new) => {
+                let at = schema.check_name(new).and_then(|()| schema.find(old))?;
+                schema.columns[at].field.name.clone_from(new);
+            }
+            Alteration::RenameTable(new) => {
+                renamed = Some(new_name(scene, &new.within(&name.schema))?)
+            }
+            Alteration::History(history) => schema.history = *history,
+        }
+    }
+    changes.effects.extend(
+        (schema != **table.schema()).then(|| Effect::Step(Step::Redefine(name.clone(), schema))),
+    );
+    changes.effects.extend(
+        renamed
+            .filter(|new| new != name)
+            .map(|new| Effect::Step(Step::Rename(name.clone(), new))),
+    );
+    Ok(changes)
+}

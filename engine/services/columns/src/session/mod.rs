@@ -1,0 +1,572 @@
+//! Runs the statements of one client, for every face.
+//!
+//! Statements belong to a transaction, which `BEGIN` opens or which lasts until the face [ends](Session::end) it. Each statement sees
+//! the newest state of the tables that its transaction has not changed.
+
+mod control;
+mod define;
+mod rows;
+mod settings;
+
+use crate::{
+    Columns,
+    answer::Answer,
+    catalog::Scene,
+    handle::{READS, WRITES, error_of},
+    input::{Input, Report},
+    job::{Job, Patience},
+    spool::Chore,
+};
+use holdfast_api::{
+    Consistency,
+    audit::{Audit, Record},
+    auth::Identity,
+};
+use holdfast_columnar::{
+    Done, Draft, Key, Urge,
+    sql::{
+        Dialect, Environment, ErrorKind, Field, Planner, Query, Reservation, Result, Statement,
+        Table, Type, Value, statement::Modes,
+    },
+};
+use holdfast_host::BoxFuture;
+use rows::{Changes, Effect};
+pub(crate) use settings::{REPORTED, Settings};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
+
+/// A statement that is alone in its transaction is tried so often while others get in its way.
+const ATTEMPTS: u32 = 20;
+
+/// The types of a statement's parameters, and the columns of its answer if it has one.
+type Description = (Vec<Type>, Option<Vec<Field>>);
+
+/// A statement with what its client has sent for it.
+#[derive(Clone)]
+pub(crate) struct Request {
+    pub statement: Arc<Statement>,
+    pub parameters: Vec<(Type, Option<Value>)>,
+    /// The rows of a [`Statement::CopyIn`].
+    pub input: Option<Arc<Input>>,
+}
+
+impl From<Statement> for Request {
+    fn from(statement: Statement) -> Request {
+        Request {
+            statement: Arc::new(statement),
+            parameters: Vec::new(),
+            input: None,
+        }
+    }
+}
+
+pub(crate) enum Reply {
+    Rows(Box<Answer>),
+    /// PostgreSQL's tag for the statement, and the number of rows that it has changed.
+    Done(&'static str, Option<u64>),
+}
+
+struct Transaction {
+    draft: Draft,
+    /// True if `BEGIN` has opened it.
+    is_explicit: bool,
+    has_failed: bool,
+    has_snapshot: bool,
+    /// True if a statement that changes tables has run, whether or not it changed any.
+    has_written: bool,
+    modes: Modes,
+    now: i64,
+    rows: u64,
+    savepoints: Vec<(String, Draft)>,
+    uploads: Uploads,
+    memory: Reservation,
+}
+
+/// The uploads that a transaction has begun. Those that are left when it ends are abandoned.
+struct Uploads(Columns, Vec<u128>);
+
+impl Drop for Uploads {
+    fn drop(&mut self) {
+        if !self.1.is_empty() {
+            let _ = self
+                .0
+                .chores
+                .send(Chore::Abandon(std::mem::take(&mut self.1)));
+        }
+    }
+}
+
+pub(crate) struct Session {
+    pub columns: Columns,
+    pub identity: Identity,
+    pub dialect: Dialect,
+    pub settings: Settings,
+    pub consistency: Consistency,
+    /// The idempotency key of the next transaction.
+    pub key: Option<Key>,
+    /// Set to cancel the statement that runs.
+    pub is_cancelled: Arc<AtomicBool>,
+    /// The things that the client should know of its last statements.
+    pub notices: Vec<String>,
+    /// The outcome of the last import.
+    pub report: Report,
+    /// The outcome of the last commit.
+    pub done: Option<Done>,
+    /// The client, if the session is to write its commits into the audit log.
+    pub audited: Option<SocketAddr>,
+    transaction: Option<Transaction>,
+}
+
+impl Session {
+    pub fn new(columns: &Columns, identity: Identity, dialect: Dialect) -> Session {
+        Session {
+            columns: columns.clone(),
+            identity,
+            dialect,
+            settings: Settings::new(dialect),
+            consistency: Consistency::Linearizable,
+            key: None,
+            is_cancelled: Arc::default(),
+            notices: Vec::new(),
+            report: Report::default(),
+            done: None,
+            audited: None,
+            transaction: None,
+        }
+    }
+
+    /// PostgreSQL's letter for the state of the transaction.
+    pub fn status(&self) -> u8 {
+        match &self.transaction {
+            Some(Transaction {
+                is_explicit: true,
+                has_failed,
+                ..
+            }) => {
+                if *has_failed {
+                    b'E'
+                } else {
+                    b'T'
+                }
+            }
+            _ => b'I',
+        }
+    }
+
+    fn transaction(&mut self) -> &mut Transaction {
+        self.transaction.get_or_insert_with(|| Transaction {
+            draft: Draft::default(),
+            is_explicit: false,
+            has_failed: false,
+            has_snapshot: false,
+            has_written: false,
+            modes: Modes::default(),
+            now: self.columns.now(),
+            rows: 0,
+            savepoints: Vec::new(),
+            uploads: Uploads(self.columns.clone(), Vec::new()),
+            memory: Reservation::new("the rows of a transaction"),
+        })
+    }
+
+    /// Says that something has failed. A transaction that `BEGIN` has opened then takes only its end.
+    pub fn fail(&mut self) {
+        self.transaction = self
+            .transaction
+            .take()
+            .filter(|transaction| transaction.is_explicit)
+            .map(|transaction| Transaction {
+                has_failed: true,
+                ..transaction
+            });
+    }
+
+    /// Reads statements. Long ones are read beside the node's other tasks.
+    pub async fn parse(&self, text: String) -> Result<Vec<(Statement, Option<String>)>> {
+        let dialect = self.dialect;
+        self.columns
+            .job(Patience::default(), move |_| {
+                holdfast_columnar::sql::parse(&text, dialect)
+            })
+            .await
+    }
+
+    /// Runs a statement as part of the open transaction, or of a new one.
+    pub fn execute<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move {
+            let reply = self.carry_out(request).await;
+            reply.inspect_err(|_| self.fail())
+        })
+    }
+
+    /// Runs a statement, and commits unless `BEGIN` has opened a transaction. If it is all of its transaction, it outlasts conflicts.
+    pub fn execute_last<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move {
+            let is_alone = self
+                .transaction
+                .as_ref()
+                .is_none_or(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
+            for attempt in 1.. {
+                let reply = self.execute(request).await?;
+                match self.end().await {
+                    Err(error)
+                        if error.kind == ErrorKind::Conflict && is_alone && attempt < ATTEMPTS =>
+                    {
+                        self.notices.clear();
+                        self.columns
+                            .host()
+                            .sleep(Duration::from_micros(
+                                self.columns.draw() as u64 % (1000 << attempt.min(8)),
+                            ))
+                            .await;
+                    }
+                    ended => return ended.map(|()| reply),
+                }
+            }
+            unreachable!("the last attempt returns")
+        })
+    }
+
+    /// Commits the transaction, unless `BEGIN` has opened it.
+    pub async fn end(&mut self) -> Result<()> {
+        match self
+            .transaction
+            .take_if(|transaction| !transaction.is_explicit)
+        {
+            Some(transaction) => self.commit(transaction).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn commit(&mut self, mut transaction: Transaction) -> Result<()> {
+        // A change of no rows uses up its key, too: sent again later, it must not find any.
+        if transaction.draft.is_empty() && (self.key.is_none() || !transaction.has_written) {
+            return Ok(());
+        }
+        let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
+        let began = host.now();
+        let finished = transaction.draft.finish(self.key.clone(), transaction.rows);
+        let changes = self.audited.map(|remote| (remote, finished.summary()));
+        let done = self.columns.commit(finished).await;
+        transaction
+            .uploads
+            .1
+            .retain(|upload| done.is_err() || !used.contains(upload));
+        if let Some((remote, changes)) = changes {
+            let status = done.as_ref().map_or_else(
+                |error| (error.kind != ErrorKind::Unknown).then_some(409),
+                |_| Some(200),
+            );
+            let record = Record {
+                time: host.unix_time(),
+                request: "",
+                actor: self.identity.actor,
+                remote,
+                operation: "columnsCommit",
+                resource: &changes,
+                status,
+                took: host.now().since(began),
+            };
+            self.columns.backend.audit_log.record(&record);
+        }
+        self.done = Some(done?);
+        Ok(())
+    }
+
+    /// Checks the caller and the transaction, and takes the snapshot for a statement.
+    async fn begin(&mut self, statement: &Statement) -> Result<()> {
+        // An insert of given rows tells nothing of the tables.
+        let reads = !matches!(statement, Statement::CopyIn(..))
+            && !matches!(statement, Statement::Insert(_, rows) if rows.is_plain_values());
+        let scopes = [(reads, READS), (statement.writes(), WRITES)];
+        scopes
+            .into_iter()
+            .filter(|(is_needed, _)| *is_needed)
+            .try_for_each(|(_, scope)| self.identity.check(scope))
+            .map_err(error_of)?;
+        let (schema, transaction) = (self.settings.schema(), self.transaction());
+        if transaction.has_failed {
+            return Err(control::aborted());
+        }
+        if transaction.modes.is_read_only && statement.writes() {
+            return Err(ErrorKind::Denied.because("this transaction or request is read-only"));
+        }
+        // A batch of inserts need not ask the cluster for each of them.
+        let keeps_snapshot = transaction.modes.is_repeatable
+            || !reads
+                && matches!(statement, Statement::Insert(target, _) if transaction.draft.has_changed(&target.table.within(&schema)));
+        if !(transaction.has_snapshot && keeps_snapshot) {
+            let snapshot = self
+                .columns
+                .snapshot(if statement.writes() {
+                    Consistency::Linearizable
+                } else {
+                    self.consistency
+                })
+                .await?;
+            let transaction = self.transaction();
+            transaction.draft.refresh(snapshot);
+            transaction.has_snapshot = true;
+        }
+        Ok(())
+    }
+
+    fn patience(&self) -> Patience {
+        Patience {
+            is_cancelled: self.is_cancelled.clone(),
+            deadline: self
+                .settings
+                .timeout()
+                .map(|timeout| self.columns.host().now().saturating_add(timeout)),
+        }
+    }
+
+    /// Does work with the tables that the statement sees. If it names data of other services, these are read, and it begins again.
+    async fn in_scene<T: Send + 'static>(
+        &mut self,
+        request: &Request,
+        work: fn(&Job<'_, '_>, &Scene, &Request) -> Result<T>,
+    ) -> Result<(T, Arc<Reservation>)> {
+        let (now, catalog) = (
+            self.transaction().now,
+            self.transaction().draft.catalog().clone(),
+        );
+        let (dialect, seed, parameters) = (
+            self.dialect,
+            self.columns.draw() as u64,
+            request.parameters.clone(),
+        );
+        let environment = Environment {
+            dialect,
+            now,
+            seed,
+            schema: self.settings.schema(),
+            settings: self.settings.all().clone(),
+            parameters,
+        };
+        let (mut scene, mut memory, patience) = (
+            Scene::new(&self.columns, catalog, environment),
+            Reservation::new("the data of another service"),
+            self.patience(),
+        );
+        loop {
+            let request = request.clone();
+            let done;
+            (done, scene) = self
+                .columns
+                .job(patience.clone(), move |job| {
+                    Ok((work(job, &scene, &request), scene))
+                })
+                .await?;
+            match scene.take_wanted() {
+                Some(wanted) if done.is_err() => {
+                    scene.load(wanted, &self.identity, &mut memory).await?
+                }
+                _ => return Ok((done?, Arc::new(memory))),
+            }
+        }
+    }
+
+    /// Plans a statement without running it.
+    pub fn describe<'a>(&'a mut self, request: &'a Request) -> BoxFuture<'a, Result<Description>> {
+        Box::pin(async move {
+            if matches!(
+                *request.statement,
+                Statement::Control(_) | Statement::Nothing(..)
+            ) {
+                return Ok((request.parameters.iter().map(|(ty, _)| *ty).collect(), None));
+            }
+            self.begin(&request.statement).await?;
+            let described = self.in_scene(request, |_, scene, request| {
+                let mut planner = Planner::new(scene, &scene.environment);
+                let fields = match &*request.statement {
+                    Statement::Insert(target, rows) => planner
+                        .insertion(rows, &rows::Filler::new(scene, target)?.targets())
+                        .map(|_| None)?,
+                    Statement::Change(change) => planner
+                        .change(
+                            change,
+                            &rows::Filler::of_all(scene, &change.table)?.targets(),
+                        )
+                        .map(|_| None)?,
+                    Statement::Create(create) => create
+                        .query
+                        .iter()
+                        .try_for_each(|query| planner.query(query).map(drop))
+                        .map(|()| None)?,
+                    statement
+                        if statement.writes() || matches!(statement, Statement::CopyOut(..)) =>
+                    {
+                        None
+                    }
+                    statement => Some(query_of(statement, scene, &mut planner)?.fields),
+                };
+                Ok((planner.parameters().to_vec(), fields))
+            });
+            Ok(described.await?.0)
+        })
+    }
+
+    /// The columns that a client sends for `COPY`.
+    pub async fn copied_fields(&mut self, request: &Request) -> Result<Vec<Field>> {
+        self.begin(&request.statement).await?;
+        let fields = self.in_scene(request, |_, scene, request| match &*request.statement {
+            Statement::CopyIn(target, _) => Ok(rows::Filler::new(scene, target)?.fields()),
+            _ => Ok(Vec::new()),
+        });
+        Ok(fields.await?.0)
+    }
+
+    async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
+        match &*request.statement {
+            Statement::Control(control) => return self.control(control).await,
+            Statement::Nothing(tag, notice) => {
+                self.notices.extend(notice.map(str::to_owned));
+                return Ok(Reply::Done(tag, None));
+            }
+            statement => self.begin(statement).await?,
+        }
+        match &*request.statement {
+            Statement::Optimize(name) => self.optimize(name.as_ref()).await,
+            statement if statement.writes() => self.change(request).await,
+            _ => {
+                let ((fields, cursor), memory) = self
+                    .in_scene(request, |job, scene, request| {
+                        let query = match &*request.statement {
+                            Statement::Analyze(select) => analyzed(
+                                job,
+                                Planner::new(scene, &scene.environment).query(select)?,
+                            )?,
+                            statement => query_of(
+                                statement,
+                                scene,
+                                &mut Planner::new(scene, &scene.environment),
+                            )?,
+                        };
+                        Ok((query.fields.clone(), query.run()))
+                    })
+                    .await?;
+                Ok(Reply::Rows(Box::new(Answer::new(
+                    &self.columns,
+                    self.patience(),
+                    fields,
+                    cursor,
+                    memory,
+                ))))
+            }
+        }
+    }
+
+    async fn optimize(&mut self, name: Option<&holdfast_columnar::sql::Name>) -> Result<Reply> {
+        let (schema, catalog) = (self.settings.schema(), self.transaction().draft.catalog());
+        let tables: Vec<u64> = match name {
+            Some(name) => vec![catalog.find(&name.within(&schema))?.1.id],
+            None => catalog.tables().map(|(_, table)| table.id).collect(),
+        };
+        // Its snapshot would keep the old files on the disk.
+        self.transaction
+            .take_if(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
+        if !tables.is_empty() {
+            self.columns
+                .propose(&holdfast_columnar::Command::Tick)
+                .await?;
+        }
+        for table in tables {
+            self.columns.merge(Urge::Optimize(table)).await?;
+        }
+        Ok(Reply::Done("VACUUM", None))
+    }
+
+    async fn change(&mut self, request: &Request) -> Result<Reply> {
+        let key = self.key.clone();
+        if let Some(done) = key
+            .map(|key| self.transaction().draft.catalog().replay(&key))
+            .transpose()?
+            .flatten()
+        {
+            self.done = Some(done);
+            return Ok(Reply::Done("REPLAYED", Some(done.rows)));
+        }
+        let (
+            Changes {
+                tag,
+                rows,
+                effects,
+                notices,
+                report,
+            },
+            _,
+        ) = self.in_scene(request, rows::changes).await?;
+        let columns = self.columns.clone();
+        let transaction = self.transaction();
+        for effect in effects {
+            match effect {
+                Effect::Step(step) => transaction.draft.step(step)?,
+                Effect::Files(table, spool, ends) => {
+                    let upload = columns.draw();
+                    transaction.uploads.1.push(upload);
+                    transaction.draft.insert_files(
+                        &table,
+                        upload,
+                        columns.upload(upload, spool, &ends).await?,
+                    )?;
+                }
+            }
+        }
+        (transaction.rows, transaction.has_written) = (transaction.rows + rows.unwrap_or(0), true);
+        transaction
+            .memory
+            .resize(&columns.budget, transaction.draft.size())?;
+        self.notices.extend(notices);
+        self.report = report;
+        Ok(Reply::Done(tag, rows))
+    }
+}
+
+fn lines(name: &str, lines: Vec<String>) -> Query {
+    Query::of(Table::of(
+        "",
+        vec![Field::new(name, Type::Text)],
+        &lines
+            .into_iter()
+            .map(|line| vec![line.into()])
+            .collect::<Vec<_>>(),
+    ))
+}
+
+/// The query for a statement that answers with rows.
+fn query_of<'a>(
+    statement: &'a Statement,
+    scene: &Scene,
+    planner: &mut Planner<'a>,
+) -> Result<Query> {
+    match statement {
+        Statement::Query(select) | Statement::CopyOut(select, _) => planner.query(select),
+        Statement::Explain(select) | Statement::Analyze(select) => {
+            Ok(lines("QUERY PLAN", planner.query(select)?.explain()))
+        }
+        other => scene.show(other).map(Query::of),
+    }
+}
+
+/// Runs a query, and returns its plan with what it has read.
+fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
+    let (mut plan, began, mut cursor, mut rows) =
+        (query.explain(), job.columns.host().now(), query.run(), 0);
+    while let Some(batch) = job.next(&mut cursor)? {
+        rows += batch.rows;
+    }
+    let (scanned, took) = (job.scanned.get(), job.columns.host().now().since(began));
+    plan.push(format!(
+        "Row groups: {} read with {} rows, {} skipped by zone maps",
+        scanned.pieces, scanned.rows, scanned.skipped
+    ));
+    plan.push(format!(
+        "Answer: {rows} rows in {:.1} ms",
+        took.as_secs_f64() * 1e3
+    ));
+    Ok(lines("QUERY PLAN", plan))
+}

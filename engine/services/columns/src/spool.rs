@@ -1,0 +1,204 @@
+//! Bytes that wait: in memory while they are few, and in a file otherwise.
+
+use crate::{Columns, handle::error_of};
+use holdfast_api::table::Call;
+use holdfast_columnar::sql::{ErrorKind, Result};
+use holdfast_host::{Disk, OpenMode, read_exact_at, write_all_at};
+use std::{
+    cell::RefCell,
+    io::{self, Read, Seek, SeekFrom},
+    path::PathBuf,
+};
+use tokio::sync::mpsc;
+use xxhash_rust::xxh3::Xxh3;
+
+/// The most bytes that stay in memory.
+const MEMORY_BYTES: usize = 2 << 20;
+
+/// Clearing up that cannot be done where something is dropped.
+#[derive(Debug)]
+pub(crate) enum Chore {
+    Remove(PathBuf),
+    Abandon(Vec<u128>),
+}
+
+pub(crate) struct Spool {
+    path: PathBuf,
+    /// The bytes in the file, which come before those in memory.
+    stored: u64,
+    has_file: bool,
+    memory: Vec<u8>,
+    most: u64,
+    hash: Box<Xxh3>,
+    chores: mpsc::UnboundedSender<Chore>,
+}
+
+impl Drop for Spool {
+    fn drop(&mut self) {
+        if self.has_file {
+            // If the node is stopping, its next start clears the folder.
+            let _ = self
+                .chores
+                .send(Chore::Remove(std::mem::take(&mut self.path)));
+        }
+    }
+}
+
+impl Spool {
+    pub fn new(columns: &Columns) -> Spool {
+        let path = columns
+            .options
+            .scratch
+            .join(format!("{:032x}", columns.draw()));
+        Spool {
+            path,
+            stored: 0,
+            has_file: false,
+            memory: Vec::new(),
+            most: columns.options.upload_bytes,
+            hash: Box::default(),
+            chores: columns.chores.clone(),
+        }
+    }
+
+    /// Takes in the body of a request.
+    pub async fn of_body(columns: &Columns, call: &mut Call<'_>) -> Result<Spool> {
+        let mut spool = Spool::new(columns);
+        while let Some(piece) = call
+            .body
+            .piece(columns.host(), spool.most, call.backend.limits.body_timeout)
+            .await
+            .map_err(error_of)?
+        {
+            spool = spool.with(columns, &piece).await?;
+        }
+        Ok(spool)
+    }
+
+    pub fn len(&self) -> u64 {
+        self.stored + self.memory.len() as u64
+    }
+
+    /// A hash of all bytes.
+    pub fn fingerprint(&self) -> u128 {
+        self.hash.digest128()
+    }
+
+    fn hold(&mut self, bytes: &[u8]) -> Result<()> {
+        if self.len() + bytes.len() as u64 > self.most {
+            return Err(ErrorKind::Limit.because(format!("the rows of one statement may have at most {} bytes (columns.upload_bytes); send them in parts", self.most)));
+        }
+        self.hash.update(bytes);
+        self.memory.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    /// Adds bytes from async code.
+    pub async fn with(mut self, columns: &Columns, bytes: &[u8]) -> Result<Spool> {
+        self.hold(bytes)?;
+        match self.memory.len() > MEMORY_BYTES {
+            true => {
+                columns
+                    .host()
+                    .blocking(move |disk| self.add(disk, &[]).map(|()| self))
+                    .await
+            }
+            false => Ok(self),
+        }
+    }
+
+    /// Adds bytes.
+    pub fn add(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<()> {
+        self.hold(bytes)?;
+        if self.memory.len() > MEMORY_BYTES {
+            if !std::mem::replace(&mut self.has_file, true) {
+                disk.create_dir(self.path.parent().expect("it lies in the folder"))?;
+            }
+            let file = disk.open(&self.path, OpenMode::Create)?;
+            let written = write_all_at(disk, file, self.stored, &self.memory);
+            disk.close(file);
+            written.map_err(|error| {
+                tracing::error!(%error, path = %self.path.display(), "the disk refuses new rows");
+                ErrorKind::Storage.because(format!(
+                    "the rows cannot be written to {}: {error}",
+                    self.path.display()
+                ))
+            })?;
+            self.stored += std::mem::take(&mut self.memory).len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Reads as many bytes as there are, up to `length`.
+    pub fn read(&self, disk: &mut dyn Disk, offset: u64, length: usize) -> Result<Vec<u8>> {
+        let mut bytes = vec![0; self.len().saturating_sub(offset).min(length as u64) as usize];
+        self.read_into(disk, offset, &mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn read_into(&self, disk: &mut dyn Disk, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
+        let (stored, held) =
+            bytes.split_at_mut(self.stored.saturating_sub(offset).min(bytes.len() as u64) as usize);
+        if !stored.is_empty() {
+            let file = disk.open(&self.path, OpenMode::Read)?;
+            let read = read_exact_at(disk, file, offset, stored);
+            disk.close(file);
+            read?;
+        }
+        if !held.is_empty() {
+            held.copy_from_slice(
+                &self.memory[offset.saturating_sub(self.stored) as usize..][..held.len()],
+            );
+        }
+        Ok(())
+    }
+
+    /// Reads it as a file that begins at `start`.
+    pub fn reader<'a, 'd>(
+        &'a self,
+        disk: &'a RefCell<&'d mut dyn Disk>,
+        start: u64,
+    ) -> SpoolReader<'a, 'd> {
+        SpoolReader {
+            spool: self,
+            disk,
+            start,
+            at: start,
+        }
+    }
+}
+
+pub(crate) struct SpoolReader<'a, 'd> {
+    spool: &'a Spool,
+    disk: &'a RefCell<&'d mut dyn Disk>,
+    start: u64,
+    at: u64,
+}
+
+impl Read for SpoolReader<'_, '_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self
+            .spool
+            .len()
+            .saturating_sub(self.at)
+            .min(buffer.len() as u64) as usize;
+        self.spool
+            .read_into(*self.disk.borrow_mut(), self.at, &mut buffer[..length])?;
+        self.at += length as u64;
+        Ok(length)
+    }
+}
+
+impl Seek for SpoolReader<'_, '_> {
+    fn seek(&mut self, place: SeekFrom) -> io::Result<u64> {
+        let at = match place {
+            SeekFrom::Start(offset) => self.start.checked_add(offset),
+            SeekFrom::End(offset) => self.spool.len().checked_add_signed(offset),
+            SeekFrom::Current(offset) => self.at.checked_add_signed(offset),
+        };
+        self.at = at
+            .filter(|at| *at >= self.start)
+            .ok_or(io::ErrorKind::InvalidInput)?;
+        Ok(self.at - self.start)
+    }
+}

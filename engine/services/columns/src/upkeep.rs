@@ -1,0 +1,123 @@
+//! The background work of a node: merges, the end of old versions, and clearing up.
+
+use crate::{Columns, Due, job::Patience, spool::Chore};
+use holdfast_api::Consistency;
+use holdfast_columnar::{Command, Merge, Urge, sql::Result};
+use holdfast_host::{BoxFuture, Disk};
+use std::{path::PathBuf, time::Duration};
+
+/// The pause after a change, so that the tables are not looked at for each of many.
+const CALM: Duration = Duration::from_millis(500);
+/// The pause after a failure, and between two looks while something waits for its time.
+const PAUSE: Duration = Duration::from_secs(10);
+/// The store is saved if that frees so many bytes.
+const WORTH_SAVING: u64 = 1 << 20;
+
+impl Columns {
+    /// Removes what ended requests have left, as long as the node runs.
+    pub fn clear_up(&self) -> BoxFuture<'static, ()> {
+        let (columns, chores) = (
+            self.clone(),
+            self.open_chores
+                .lock()
+                .expect("no panic under this lock")
+                .take(),
+        );
+        Box::pin(async move {
+            let Some(mut chores) = chores else { return };
+            while let Some(chore) = chores.recv().await {
+                match chore {
+                    Chore::Remove(path) => drop(
+                        columns
+                            .host()
+                            .blocking(move |disk| disk.remove(&path))
+                            .await,
+                    ),
+                    // An upload that this does not reach ends by itself some hours later.
+                    Chore::Abandon(uploads) => {
+                        drop(columns.propose(&Command::Abandon(uploads)).await)
+                    }
+                }
+            }
+        })
+    }
+
+    /// Removes what an earlier process has left in the scratch folder. It must be called before requests are served.
+    pub fn empty_scratch(disk: &mut dyn Disk, scratch: PathBuf) {
+        for name in disk.list(&scratch).unwrap_or_default() {
+            // The next start tries again.
+            let _ = disk.remove(&scratch.join(name));
+        }
+    }
+
+    /// Does the work that is due, until the tables are closed.
+    pub fn keep_up(&self, mut due: Due) -> BoxFuture<'static, ()> {
+        let columns = self.clone();
+        Box::pin(async move {
+            while due.has_changed().is_ok() {
+                columns.host().sleep(CALM).await;
+                due.mark_unchanged();
+                match columns.tend().await {
+                    Ok(true) => drop(columns.host().timeout(PAUSE, due.changed()).await),
+                    Ok(false) => drop(due.changed().await),
+                    Err(error) => {
+                        tracing::warn!(%error, "the files of a table could not be merged; this is tried again");
+                        columns.host().sleep(PAUSE).await;
+                    }
+                }
+            }
+        })
+    }
+
+    /// Returns true if there will be more to do although nothing changes.
+    async fn tend(&self) -> Result<bool> {
+        self.merge(Urge::Usual).await?;
+        let look = self.with_store(Consistency::Stale, |store, _| {
+            Ok((store.next_expiry(), store.has_readers_of_old_files()))
+        });
+        let (expiry, has_readers) = look.await?.unwrap_or_default();
+        let leads = self
+            .group
+            .group
+            .begun()
+            .is_some_and(|replica| replica.standing().borrow().leads);
+        if leads && expiry.is_some_and(|expiry| expiry <= self.now()) {
+            // Whoever leads next tries again.
+            let _ = self.propose(&Command::Tick).await;
+        }
+        Ok(expiry.is_some() || has_readers)
+    }
+
+    /// Merges files until no merge is due, and frees the space of the old ones.
+    pub(crate) async fn merge(&self, urge: Urge) -> Result<()> {
+        let (_turn, options) = (self.merging.acquire().await, &self.options);
+        let (sizes, mutant, worth_saving) = (
+            options.sizes,
+            options.mutant,
+            if urge == Urge::Usual { WORTH_SAVING } else { 1 },
+        );
+        loop {
+            let catalog = self.with_store(Consistency::Stale, move |store, disk| {
+                if store.obsolete_bytes() >= worth_saving {
+                    store.save(disk)?;
+                } else if urge != Urge::Usual {
+                    store.flush(disk)?;
+                }
+                Ok(store.catalog().clone())
+            });
+            let catalog = catalog.await?.unwrap_or_default();
+            let merged = self.job(Patience::default(), move |job| {
+                Merge::plan(&catalog, urge, sizes, mutant)
+                    .map(|merge| job.read(|files| merge.run(files)))
+                    .transpose()
+            });
+            let Some(merged) = merged.await? else {
+                return Ok(());
+            };
+            self.with_store(Consistency::Stale, |store, disk| {
+                store.finish_merge(disk, merged)
+            })
+            .await?;
+        }
+    }
+}

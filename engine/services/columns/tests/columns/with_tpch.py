@@ -1,0 +1,44 @@
+"""Asks the 22 queries of TPC-H, and reads published tables with deltalake and DuckDB."""
+
+import json
+import math
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import duckdb
+from deltalake import DeltaTable
+
+from node import connect, engine, same
+
+scratch = tempfile.TemporaryDirectory()
+folder, db = Path(scratch.name), connect(autocommit=True)
+subprocess.run([Path(sys.executable).with_name("tpchgen-cli"), "parquet", "--scale-factor", "0.01", "--output-dir", folder], check=True, capture_output=True)
+engine("columns", "import", *sorted(folder.glob("*.parquet")))
+
+queries = json.load(open(sys.argv[5]))
+same(len(queries), 22)
+for query in queries:
+    rows = db.execute(query["sql"]).fetchall()
+    same((query["query"], len(rows)), (query["query"], len(query["rows"])))
+    for found, expected in ((found, expected) for row in zip(rows, query["rows"]) for found, expected in zip(*row, strict=True)):
+        assert math.isclose(found, expected, rel_tol=1e-12) if isinstance(expected, float) else str(found) == str(expected), (query["query"], found, expected)
+
+TOTALS = "select count(*), sum(o_totalprice), min(o_orderdate), max(o_comment) from orders"
+# After an insert only the new rows are written, after other changes all.
+for change, written in [
+    ("select 1", 15000),
+    ("insert into orders select * from orders limit 10", 10),
+    ("delete from orders where o_orderkey > 40", None),
+    ("alter table orders add column seen timestamp default '2026-01-02 03:04:05'", None),
+]:
+    db.execute(change)
+    written = written or db.execute("select count(*) from orders").fetchone()[0]
+    assert f": {written} rows written" in engine("columns", "publish", "orders", folder / "delta")
+    published = DeltaTable(folder / "delta")
+    orders = published.to_pyarrow_table()
+    same(duckdb.sql(TOTALS).fetchall(), db.execute(TOTALS).fetchall())
+    same(duckdb.sql(TOTALS.replace("orders", f"read_parquet({published.file_uris()})")).fetchall(), db.execute(TOTALS).fetchall())
+same(str(orders["seen"][0]), "2026-01-02 03:04:05+00:00")
+same(DeltaTable(folder / "delta", version=1).to_pyarrow_table().num_rows, 15010)
