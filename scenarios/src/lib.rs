@@ -5,6 +5,8 @@
 
 pub mod clocks;
 mod cluster;
+#[cfg(feature = "columns")]
+pub mod columns;
 pub mod discovery;
 pub mod documents;
 pub mod flags;
@@ -175,6 +177,8 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &ledger::Ledger,
     #[cfg(feature = "search")]
     &search::FullText,
+    #[cfg(feature = "columns")]
+    &columns::ColumnStore,
     &links::BrokenLinks,
     &kademlia::Kademlia,
     &discovery::Discovery,

@@ -63,3 +63,20 @@ impl Machine {
         }
     }
 }
+
+/// The bytes that another replica would be sent of a disk machine.
+#[cfg(any(feature = "columns", feature = "search"))]
+pub(crate) fn held_bytes(
+    held: &holdfast_replica::HeldFile,
+    disk: &mut SimDisk,
+) -> std::io::Result<Vec<u8>> {
+    use holdfast_replica::HeldPart;
+    let mut sent = Vec::new();
+    for part in held.parts() {
+        sent.extend(match part {
+            HeldPart::Bytes(bytes) => bytes.clone(),
+            HeldPart::File(path) => holdfast_host::read_file(disk, path, u64::MAX)?,
+        });
+    }
+    Ok(sent)
+}

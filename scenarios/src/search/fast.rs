@@ -7,11 +7,11 @@ use super::{
 };
 use crate::{
     Outcome, Run,
-    machine::Machine,
+    machine::{Machine, held_bytes},
     record::{Stepped, cpu_ns, in_fast_lane, own_bug},
 };
 use holdfast_host::{Disk, UnixTime, read_file, write_durably};
-use holdfast_replica::{DiskCommand, DiskMachine, HeldPart};
+use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_search::{
     Indexes, IndexesOptions,
     fulltext::{
@@ -358,13 +358,7 @@ impl World {
                 "another replica has made another state of the same log".into(),
             ));
         }
-        let mut sent = Vec::new();
-        for part in other.hold(&mut disk, NOW, Path::new(""))?.parts() {
-            sent.extend(match part {
-                HeldPart::Bytes(bytes) => bytes.clone(),
-                HeldPart::File(path) => read_file(&mut disk, path, u64::MAX)?,
-            });
-        }
+        let sent = held_bytes(&other.hold(&mut disk, NOW, Path::new(""))?, &mut disk)?;
         write_durably(&mut self.machine.disk, Path::new(FOLDER), "received", &sent)?;
         process.indexes.replace(
             &mut self.machine.disk,

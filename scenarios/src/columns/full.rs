@@ -1,0 +1,242 @@
+//! People insert batches under idempotency keys, delete them, and count them at other nodes.
+
+use super::NAME;
+use crate::{
+    Outcome, Run,
+    cluster::{self, endpoints},
+    record::{full_plan, in_full_lane, own_bug},
+};
+use bytes::Bytes;
+use holdfast_columns::{api::SQL_PATH, columnar::Mutant};
+use holdfast_host::Host;
+use holdfast_node::{
+    Rig,
+    client::{Client, ClientConfig, ClientError},
+    http::{
+        Planted, ProblemKind,
+        client::{Call, Effect},
+        idempotency::IDEMPOTENCY_KEY_HEADER,
+    },
+};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{Settings, World},
+    plan::FaultPlan,
+};
+use http::{HeaderName, Method};
+use serde::Deserialize;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The last four are the world's own.
+pub(super) const MARKS: &[&str] = &[
+    "earlier-version-read",
+    "sent-again",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const SECOND: u64 = 1_000_000_000;
+const PEOPLE: u32 = 3;
+/// The longest time that one request may take.
+const ATTEMPT: Duration = Duration::from_secs(4);
+/// The entities of [`Domain::Workload`] that draw what people do.
+const SOMEBODY: u64 = 1 << 36;
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS t (person int, batch int, n int) ORDER BY n WITH (history = '100000 days')";
+
+pub(super) fn run(run: &Run) -> Outcome {
+    let plan = full_plan(run, |seed| {
+        FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 90 * SECOND))
+    });
+    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+    in_full_lane(
+        NAME,
+        run,
+        Settings::new(plan, PEOPLE),
+        MARKS,
+        move |world| simulate(world, mutant),
+    )
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let rig = Rig {
+        planted: Planted::default().with(mutant),
+        ..Rig::default()
+    };
+    // Each node cuts other files.
+    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
+        (config.columns.enabled, config.columns.part_bytes) = (true, 8192 << node)
+    });
+    let person = |number| {
+        let outside = world.clone();
+        world.client(&format!("person-{}", number + 1), move |host| {
+            Person::new(outside, host, number).work()
+        })
+    };
+    let mut operations = 0;
+    for person in (0..PEOPLE).map(person).collect::<Vec<_>>() {
+        operations += person.await.unwrap_or_default();
+    }
+    operations
+}
+
+/// The number of rows in each batch.
+type Batches = BTreeMap<u64, u64>;
+
+#[derive(Deserialize)]
+struct Rows {
+    rows: Vec<(u64, u64)>,
+}
+
+struct Person {
+    world: World,
+    host: Host,
+    number: u32,
+    draws: Draws,
+    /// One for each node.
+    clients: Vec<Client>,
+    /// Its own batches. Nobody else changes them, and each change is sent until it is answered.
+    batches: Batches,
+    /// Those that it had in earlier versions.
+    earlier: Vec<(u64, Batches)>,
+    operations: u64,
+}
+
+impl Person {
+    fn new(world: World, host: Host, number: u32) -> Person {
+        let client = |endpoint| {
+            let mut config = ClientConfig::single_attempt(vec![endpoint]);
+            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+            Client::new(&host, config)
+        };
+        let (clients, draws) = (
+            endpoints(world.plan().nodes)
+                .into_iter()
+                .map(client)
+                .collect(),
+            Draws::new(
+                world.plan().seed,
+                Domain::Workload,
+                SOMEBODY + u64::from(number),
+            ),
+        );
+        Person {
+            world,
+            host,
+            number,
+            draws,
+            clients,
+            batches: Batches::new(),
+            earlier: Vec::new(),
+            operations: 0,
+        }
+    }
+
+    /// Sends statements to one node after another until one answers. `None`: the run has failed.
+    async fn send(&mut self, sql: String) -> Option<Bytes> {
+        self.operations += 1;
+        let mut call = Call::new(Method::POST, SQL_PATH, Effect::Command);
+        call.headers.push((
+            HeaderName::from_static(IDEMPOTENCY_KEY_HEADER),
+            format!("{}-{}", self.number, self.operations),
+        ));
+        call.body = Bytes::from(sql.clone()).into();
+        loop {
+            let error: ClientError = match self.draws.pick(&self.clients).send(&call).await {
+                Ok(answer) => return Some(answer.body),
+                Err(error) => error,
+            };
+            if error.refusal().is_some_and(|kind| {
+                kind.status().is_client_error()
+                    && !matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
+            }) {
+                self.world.fail("refusal", format!("{sql}: {error}"), None);
+                return None;
+            }
+            if self.world.now() > self.world.horizon() + Duration::from_secs(60) {
+                self.world.fail(
+                    "liveness",
+                    format!("no answer long after the last fault: {sql}: {error}"),
+                    None,
+                );
+                return None;
+            }
+            if !error.is_definite() {
+                self.world.mark("sent-again");
+            }
+            self.host
+                .sleep(Duration::from_millis(self.draws.range(50, 400)))
+                .await;
+        }
+    }
+
+    async fn work(mut self) -> u64 {
+        let _ = self.use_the_table().await;
+        self.operations
+    }
+
+    async fn use_the_table(&mut self) -> Option<()> {
+        self.send(CREATE.into()).await?;
+        while self.world.now() < self.world.horizon() {
+            self.host
+                .sleep(Duration::from_millis(self.draws.range(5, 1200)))
+                .await;
+            self.change().await?;
+            self.check("", &self.batches.clone(), "real-time-order")
+                .await?;
+            if self.draws.chance(0.3) {
+                let (version, batches) = self.draws.pick(&self.earlier).clone();
+                self.check(&format!("VERSION AS OF {version}"), &batches, "model")
+                    .await?;
+                self.world.mark("earlier-version-read");
+            }
+        }
+        self.check("", &self.batches.clone(), "durability").await
+    }
+
+    /// Inserts a batch, and sometimes deletes the oldest in the same transaction.
+    async fn change(&mut self) -> Option<()> {
+        let (person, batch, rows) = (self.number, self.operations, self.draws.magnitude(1, 300));
+        let mut sql = format!(
+            "INSERT INTO t SELECT {person}, {batch}, g * 7 % 100 FROM generate_series(1, {rows}) g"
+        );
+        if self.draws.chance(0.4)
+            && let Some((oldest, _)) = self.batches.pop_first()
+        {
+            sql += &format!("; DELETE FROM t WHERE person = {person} AND batch = {oldest}");
+        }
+        self.batches.insert(batch, rows);
+        let reply: holdfast_columns::api::ChangeReply =
+            serde_json::from_slice(&self.send(sql).await?).expect("the node answers in JSON");
+        self.earlier.push((
+            reply.version.expect("rows were inserted"),
+            self.batches.clone(),
+        ));
+        Some(())
+    }
+
+    async fn check(
+        &mut self,
+        as_of: &str,
+        expected: &Batches,
+        property: &'static str,
+    ) -> Option<()> {
+        let sql = format!(
+            "SELECT batch, count(*) FROM t {as_of} WHERE person = {} GROUP BY batch",
+            self.number
+        );
+        let found: Rows = serde_json::from_slice(&self.send(sql.clone()).await?)
+            .expect("the node answers in JSON");
+        let found: Batches = found.rows.into_iter().collect();
+        if found != *expected {
+            self.world.fail(
+                property,
+                format!("`{sql}` gives {found:?}, and must give {expected:?}"),
+                None,
+            );
+            return None;
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,168 @@
+//! The table as a list of rows, and questions that both it and SQL can answer.
+
+use holdfast_columns::{
+    columnar::{DiskFiles, Schema},
+    sql::{
+        self, Budget, Context, Dialect, Environment, Field, Moment, Name, Planner, Statement,
+        Table, Type, Value, parse,
+    },
+};
+use holdfast_host::Disk;
+use holdfast_sim::draw::Draws;
+use std::{collections::BTreeMap, path::Path};
+
+pub(super) const FOLDER: &str = "tables";
+/// The columns. The last one comes and goes.
+pub(super) const COLUMNS: [(&str, Type); 5] = [
+    ("id", Type::Int64),
+    ("n", Type::Int64),
+    ("x", Type::Float64),
+    ("t", Type::Text),
+    ("extra", Type::Int64),
+];
+
+pub(super) type Row = Vec<Value>;
+
+pub(super) fn name() -> Name {
+    Name::new(Name::PUBLIC, "t")
+}
+
+pub(super) fn add_column(
+    schema: &mut Schema,
+    missing: Value,
+    mutant: Option<holdfast_columns::columnar::Mutant>,
+) {
+    let (name, ty) = COLUMNS[schema.columns.len()];
+    schema
+        .add(Field::new(name, ty), None, missing, mutant)
+        .expect("the name is new");
+}
+
+/// A version of the table.
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    /// By their ids.
+    pub rows: BTreeMap<i128, Row>,
+    pub width: usize,
+    /// The version that changed the columns last.
+    pub altered: u64,
+}
+
+impl State {
+    /// Adds the last column, with this value, or drops it.
+    pub fn alter(&mut self, missing: &Value) {
+        self.width = if self.width == COLUMNS.len() {
+            self.width - 1
+        } else {
+            self.width + 1
+        };
+        self.rows
+            .values_mut()
+            .for_each(|row| row.resize(self.width, missing.clone()));
+    }
+
+    pub fn answer(&self, question: &Question) -> Vec<Row> {
+        self.rows
+            .values()
+            .filter(|row| question.holds(row))
+            .cloned()
+            .collect()
+    }
+}
+
+pub(super) fn draw_value(draws: &mut Draws, column: usize) -> Value {
+    let number = draws.range(0, 40) as i64;
+    match COLUMNS[column].1 {
+        _ if draws.chance(0.05) => Value::Null,
+        Type::Float64 if draws.chance(0.05) => f64::NAN.into(),
+        Type::Float64 => (number as f64 / 4.0).into(),
+        Type::Text => format!(
+            "{}{number}",
+            draws.pick(&["", "a text that is longer than the bounds of a zone map, "])
+        )
+        .into(),
+        _ => number.into(),
+    }
+}
+
+/// A condition on one column. A null stands for `IS NULL`.
+#[derive(Clone, Debug)]
+pub(super) struct Question {
+    column: usize,
+    operator: &'static str,
+    value: Value,
+}
+
+impl Question {
+    /// One that holds for all rows.
+    pub fn all() -> Question {
+        Question {
+            column: 0,
+            operator: ">=",
+            value: 0.into(),
+        }
+    }
+
+    pub fn draw(draws: &mut Draws) -> Question {
+        let column = draws.range(1, 4) as usize;
+        Question {
+            column,
+            operator: draws.pick::<&str>(&["=", "=", "<", ">", ">=", "<>"]),
+            value: draw_value(draws, column),
+        }
+    }
+
+    fn holds(&self, row: &Row) -> bool {
+        let own = &row[self.column];
+        match self.operator {
+            _ if self.value.is_null() || own.is_null() => self.value.is_null() && own.is_null(),
+            "=" => *own == self.value,
+            "<" => *own < self.value,
+            ">" => *own > self.value,
+            ">=" => *own >= self.value,
+            _ => *own != self.value,
+        }
+    }
+
+    pub fn sql(&self, selected: &str) -> String {
+        let (name, ty) = COLUMNS[self.column];
+        let test = if self.value.is_null() {
+            "IS NULL".to_owned()
+        } else {
+            format!("{} '{}'", self.operator, ty.show(&self.value))
+        };
+        format!("SELECT {selected} FROM t WHERE {name} {test} ORDER BY id")
+    }
+}
+
+struct Only<'a>(&'a Table);
+
+impl sql::Catalog for Only<'_> {
+    fn table(&self, _: &Name, _: Option<Moment>) -> sql::Result<Table> {
+        Ok(self.0.clone())
+    }
+}
+
+/// Returns the rows of a query on one table, and the number of row groups that it has skipped.
+pub(super) fn ask(disk: &mut dyn Disk, table: &Table, sql: &str) -> sql::Result<(Vec<Row>, u64)> {
+    let (statements, environment) = (parse(sql, Dialect::Postgres)?, Environment::default());
+    let [(Statement::Query(select), _)] = &statements[..] else {
+        unreachable!("only queries are asked");
+    };
+    let (mut cursor, mut rows) = (
+        Planner::new(&Only(table), &environment)
+            .query(select)?
+            .run(),
+        Vec::new(),
+    );
+    let mut context = Context {
+        files: &mut DiskFiles::new(disk, Path::new(FOLDER)),
+        budget: &Budget::new(1 << 30),
+        is_wanted: &|| true,
+        scanned: Default::default(),
+    };
+    while let Some(batch) = cursor.next(&mut context)? {
+        rows.extend((0..batch.rows).map(|row| batch.row(row)));
+    }
+    Ok((rows, context.scanned.skipped))
+}
