@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 16] = [
+pub const BENCHES: [(&str, &str); 17] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -71,6 +71,10 @@ pub const BENCHES: [(&str, &str); 16] = [
         "full-text search: WordNet indexed and searched beside bare tantivy; the memory of a million documents",
     ),
     (
+        "columns",
+        "the column store: TPC-H at scale 1, loaded and asked beside DuckDB",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -79,7 +83,7 @@ pub const BENCHES: [(&str, &str); 16] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags, search or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags, search, columns or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -110,17 +114,15 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     };
     let libtorrent = libtorrent.map(|home| home.to_string_lossy().into_owned());
     let openfeature = match name.as_str() {
-        "flags" => {
-            let declared = clients::declared(root)?;
-            let rival = declared
-                .iter()
-                .find(|client| client.program == "openfeature-node");
-            clients::ensure(root, rival.expect("the service declares it"), output)?
-        }
+        "flags" => declared_client(root, "openfeature-node", output)?,
         _ => None,
     };
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
-    let mut arguments = vec![name.as_str(), "--json"];
+    let script = root.join("scenarios/benches/columns.py");
+    let mut arguments = match name.as_str() {
+        "columns" => vec![script.to_str().expect("the workspace's path is UTF-8")],
+        _ => vec![name.as_str(), "--json"],
+    };
     if let Some(home) = &libtorrent {
         arguments.extend(["--libtorrent", home]);
     }
@@ -143,6 +145,17 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::Passed)
 }
 
+/// Installs a client that a service declares, and tells where it is.
+fn declared_client(
+    root: &Path,
+    name: &str,
+    output: Output,
+) -> Result<Option<std::path::PathBuf>, XtaskError> {
+    let declared = clients::declared(root)?;
+    let client = declared.iter().find(|client| client.program == name);
+    clients::ensure(root, client.expect("a service declares it"), output)
+}
+
 /// The programs that measure this together.
 fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, XtaskError> {
     if name == "echo" {
@@ -150,6 +163,15 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         let options = ["--features", "rivals", "--release"];
         let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
         return Ok(vec![Worker::new(echo)]);
+    }
+    if name == "columns" {
+        let home = declared_client(root, "sql", output)?;
+        let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for DuckDB".into()))?;
+        // As it ships: polars is hardly optimised in other builds.
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
+        return Ok(vec![
+            Worker::new(home.join("bin/python3")).with_engine(engine),
+        ]);
     }
     if name == "search" {
         tools::provide(&[tools::WORDNET], output)?;

@@ -1,0 +1,151 @@
+"""TPC-H at scale 1 in a node of the engine and in DuckDB's own format, on one core and on two.
+
+The node is a process of its own, loaded by `engine columns import` and asked through PostgreSQL's protocol. DuckDB runs in a process
+of its own, too. Both are bound to the same cores, asked in turns, and measured by their CPU time and their most resident memory.
+"""
+
+import json
+import multiprocessing
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from decimal import Decimal
+from pathlib import Path
+
+import duckdb
+import psycopg
+
+ENGINE = os.environ["HOLDFAST_ENGINE"]
+QUERIES = Path(__file__).resolve().parents[3] / "shared/data/tpch/queries.json"
+ASKED = [1, 3, 5, 6, 10, 12, 14, 18]
+ROUNDS = 5
+
+
+def cpu(pid):
+    """The CPU seconds of all threads that a process has had."""
+    return time.clock_gettime((~pid << 3) | 2)
+
+
+def most_resident(pid):
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM")) / 1024
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return listener.getsockname()[1]
+
+
+class Ours:
+    def __init__(self, folder, cores):
+        self.folder, self.endpoint, postgres = folder / "ours", f"127.0.0.1:{free_port()}", free_port()
+        self.process = subprocess.Popen(
+            [ENGINE, "serve", "--data", self.folder, "--listen", self.endpoint, "--peer-listen", f"127.0.0.1:{free_port()}",
+             "--set", f"columns.postgres_listen=127.0.0.1:{postgres}"],
+            stderr=subprocess.DEVNULL, preexec_fn=lambda: os.sched_setaffinity(0, cores))
+        self.pid = self.process.pid
+        self.engine("sql", "select 1")
+        self.db = psycopg.connect(host="127.0.0.1", port=postgres, user="bench", autocommit=True)
+
+    def engine(self, *arguments):
+        subprocess.run([ENGINE, "--endpoint", self.endpoint, *arguments], check=True, capture_output=True)
+
+    def load(self, file):
+        self.engine("columns", "import", file)
+
+    def ask(self, sql):
+        return self.db.execute(sql).fetchall()
+
+    def bytes(self):
+        return self.ask("select bytes from holdfast.tables where name = 'lineitem'")[0][0]
+
+    def close(self):
+        self.process.terminate()
+        self.process.wait()
+
+
+def serve_duckdb(path, cores, pipe):
+    os.sched_setaffinity(0, cores)
+    db = duckdb.connect(path, config={"threads": len(cores)})
+    for sql in iter(pipe.recv, None):
+        pipe.send(db.execute(sql).fetchall())
+
+
+class Theirs:
+    def __init__(self, folder, cores):
+        self.path, (self.pipe, far) = folder / "theirs.duckdb", multiprocessing.Pipe()
+        self.process = multiprocessing.Process(target=serve_duckdb, args=(self.path, cores, far))
+        self.process.start()
+        self.pid = self.process.pid
+        self.ask("select 1")
+
+    def ask(self, sql):
+        self.pipe.send(sql)
+        return self.pipe.recv()
+
+    def load(self, file):
+        self.ask(f"create table {file.stem} as select * from '{file}'; checkpoint")
+
+    def bytes(self):
+        return self.path.stat().st_size
+
+    def close(self):
+        self.pipe.send(None)
+        self.process.join()
+
+
+def timed(side, work):
+    before, began = cpu(side.pid), time.monotonic()
+    result = work()
+    return cpu(side.pid) - before, time.monotonic() - began, result
+
+
+def rounded(rows):
+    return [[f"{float(value):.9g}" if isinstance(value, (float, Decimal)) else value for value in row] for row in rows]
+
+
+def compare(files, queries, cores):
+    rows, where = [], f"{len(cores)} core" + "s" * (len(cores) > 1)
+
+    def add(name, unit, values, note=""):
+        rows.append({"name": f"{name}, {where}", "unit": unit, "value": values[0], "rival": "DuckDB", "rival_value": values[1], "ratio": values[0] / values[1], "note": note})
+
+    with tempfile.TemporaryDirectory() as scratch:
+        sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
+        try:
+            # lineitem comes first, so that DuckDB's file has nothing else yet.
+            first = [timed(side, lambda: side.load(files[0]))[0] for side in sides]
+            add("lineitem on disk", "MB", [side.bytes() / 1e6 for side in sides])
+            add("loading", "CPU s", [took + timed(side, lambda: [side.load(file) for file in files[1:]])[0] for side, took in zip(sides, first)], "all tables, from Parquet")
+            add("resident while loading", "MB", [most_resident(side.pid) for side in sides])
+            [side.close() for side in sides]
+            sides = [kind(Path(scratch), cores) for kind in (Ours, Theirs)]
+            runs = {number: [[timed(side, lambda: side.ask(sql)) for side in sides] for _ in range(ROUNDS)] for number, sql in queries.items()}
+            assert all(rounded(run[0][0][2]) == rounded(run[0][1][2]) for run in runs.values()), "the answers differ"
+            best = lambda number, what: [min(turn[side][what] for turn in runs[number]) for side in (0, 1)]
+            for number in queries if len(cores) == 1 else []:
+                add(f"query {number}", "CPU s", best(number, 0))
+            for what, unit in enumerate(["CPU s", "s"]):
+                add("eight queries", unit, [sum(times) for times in zip(*(best(number, what) for number in queries))], f"the best of {ROUNDS} runs each" * (what == 0))
+            add("resident while asked", "MB", [most_resident(side.pid) for side in sides], "after a restart; DuckDB's includes Python")
+        finally:
+            [side.close() for side in sides]
+    return rows
+
+
+def main():
+    if not QUERIES.exists():
+        sys.exit("the queries of TPC-H are missing: shared/data/tpch is not beside the checkout")
+    queries = {query["query"]: query["sql"] for query in json.loads(QUERIES.read_text()) if query["query"] in ASKED}
+    cores = sorted(os.sched_getaffinity(0))
+    with tempfile.TemporaryDirectory() as data:
+        subprocess.run([Path(sys.executable).with_name("tpchgen-cli"), "parquet", "--scale-factor", "1", "--output-dir", data], check=True, capture_output=True)
+        files = sorted(Path(data).glob("*.parquet"), key=lambda file: -file.stat().st_size)
+        print(json.dumps([row for count in (1, 2)[:len(cores)] for row in compare(files, queries, set(cores[:count]))]))
+
+
+if __name__ == "__main__":
+    main()
