@@ -412,3 +412,46 @@ fn politeness_is_exact_to_the_nanosecond_of_the_machines_clock() {
         assert!(took >= 20 * SECOND && took < 21 * SECOND, "{took:?}");
     });
 }
+
+#[test]
+fn each_gap_between_requests_is_kept_also_after_a_late_one() {
+    const GAP: Duration = Duration::from_millis(80);
+    let ended = simulate(calm(1), |world| async move {
+        let papers = papers();
+        server(&world, &papers);
+        idle(&world, 1);
+        let (host, config) = (
+            world.host(1),
+            ClientConfig {
+                gap: GAP,
+                ..config()
+            },
+        );
+        let client = Client::new(&host, config, &Roots::Bundled).expect("good settings");
+        let (send, mut receive) = tokio::sync::mpsc::unbounded_channel();
+        for _ in 0..9 {
+            let (client, send, outside) = (client.clone(), send.clone(), world.clone());
+            host.spawn("asker", async move {
+                get(&client, url(HTTP1, "/1/0")).await.expect("an answer");
+                send.send(outside.now()).expect("it is waited for");
+            });
+        }
+        let mut answered = Vec::new();
+        while answered.len() < 9 {
+            answered.push(receive.recv().await.expect("there is a sender"));
+            if answered.len() == 4 {
+                world.pause(1);
+                world.sleep(SECOND).await;
+                world.resume(1);
+            }
+        }
+        answered
+    });
+    // The first request also has to connect.
+    let answered = &ended.output.expect("it ends")[1..];
+    let gaps: Vec<Duration> = answered.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    for (number, gap) in gaps.iter().enumerate() {
+        let expected = if number == 2 { SECOND } else { GAP };
+        assert!(gap.abs_diff(expected) < 10 * MILLISECOND, "{gaps:?}");
+    }
+}
