@@ -77,6 +77,12 @@ pub trait Disk: Send {
     /// Creates `path` when needed and locks it against every other process until the file is closed or the process
     /// ends, however it ends. `WouldBlock` when somebody, also this process, has the lock.
     fn lock(&mut self, path: &Path) -> io::Result<FileId>;
+
+    /// How many more bytes the process may write to the device that holds `path`. `None` when the host cannot tell.
+    fn free_bytes(&mut self, path: &Path) -> Option<u64> {
+        let _ = path;
+        None
+    }
 }
 
 /// Fills `buffer` from `offset`, over short reads. `UnexpectedEof` when the file ends first.

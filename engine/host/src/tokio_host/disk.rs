@@ -271,6 +271,12 @@ impl Disk for OsDisk {
             Err(TryLockError::Error(error)) => Err(error),
         }
     }
+
+    fn free_bytes(&mut self, path: &Path) -> Option<u64> {
+        let device = rustix::fs::statvfs(self.files.locate(path).ok()?).ok()?;
+        // Some file systems in user space tell no sizes.
+        (device.f_blocks > 0).then(|| device.f_bavail.saturating_mul(device.f_frsize))
+    }
 }
 
 /// Whether a directory is at `path`; false when nothing is, an error when something else is.

@@ -13,3 +13,8 @@ pub fn raise_open_files() -> u64 {
     }
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
+
+/// From now on, only the user of the process may read the files and folders that it makes.
+pub fn make_files_private() {
+    rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
+}

@@ -18,7 +18,7 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{path::PathBuf, sync::Arc};
 use tokio::runtime::Handle;
 
-pub use limits::raise_open_files;
+pub use limits::{make_files_private, raise_open_files};
 
 /// A host on this operating system whose relative paths lie under `root`.
 ///

@@ -2,9 +2,12 @@
 //!
 //! A way to accept any certificate is not offered. Tests give their own root.
 
+mod der;
+mod mutual;
 mod reason;
 mod verifier;
 
+pub use mutual::{MIN_SECRET_CHARS, Mutual};
 pub use reason::TlsReason;
 
 use holdfast_host::{Clock, Host};
@@ -66,7 +69,21 @@ impl TlsError {
 
 impl From<rustls::Error> for TlsError {
     fn from(error: rustls::Error) -> Self {
-        TlsError::Unusable(error.to_string())
+        TlsError::Unusable(match error {
+            rustls::Error::InconsistentKeys(_) => {
+                "the private key belongs to another certificate".to_owned()
+            }
+            rustls::Error::General(what) if what.contains("private key") => {
+                return TlsError::Pem {
+                    what: PRIVATE_KEY,
+                    detail: "it must be RSA with 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519".to_owned(),
+                };
+            }
+            error if error.to_string().contains("UnsupportedCertVersion") => {
+                "the certificate is of X.509 version 1. `openssl req -x509` makes version 3, as `openssl x509 -req` does with -extfile".to_owned()
+            }
+            error => error.to_string(),
+        })
     }
 }
 
@@ -107,10 +124,7 @@ pub fn client(host: &Host, roots: &Roots) -> Result<Arc<ClientConfig>, TlsError>
 /// [`TlsError`] when they cannot be read, or do not belong together.
 pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, TlsError> {
     let chain = certificates("certificate chain", chain)?;
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|error| TlsError::Pem {
-        what: PRIVATE_KEY,
-        detail: error.to_string(),
-    })?;
+    let key = private_key(key)?;
     let builder = ServerConfig::builder_with_details(provider(), HostTime::shared(host));
     let mut config = with_versions(builder)?
         .with_no_client_auth()
@@ -119,6 +133,21 @@ pub fn server(host: &Host, chain: &str, key: &str) -> Result<Arc<ServerConfig>, 
     // All ports of a node share this. PostgreSQL's clients name their protocol from version 17 on.
     config.alpn_protocols.push(b"postgresql".to_vec());
     Ok(Arc::new(config))
+}
+
+/// The end of the first certificate's validity in this PEM text, as RFC 3339 writes it.
+pub fn valid_until(chain: &str) -> Option<String> {
+    der::valid_until(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?)
+}
+
+fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| TlsError::Pem {
+        what: PRIVATE_KEY,
+        detail: match text.contains("ENCRYPTED") {
+            true => "it has a passphrase; `openssl pkey -in FILE` prints it without one".to_owned(),
+            false => error.to_string(),
+        },
+    })
 }
 
 fn provider() -> Arc<CryptoProvider> {

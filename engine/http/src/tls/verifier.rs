@@ -1,5 +1,6 @@
 //! Verifies certificates with webpki, and also accepts trusted self-signed ones as most tools make them.
 
+use super::der::is_self_signed;
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
     client::{
@@ -58,7 +59,14 @@ impl ServerCertVerifier for Verifier {
             Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::Other(_),
             ) if self.trusted.iter().any(|one| one == end_entity) => {
-                verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+                match verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name) {
+                    // Plain `openssl req -x509` puts no names into a certificate. It is the very one that is trusted.
+                    Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+                        presented,
+                        ..
+                    })) if presented.is_empty() => {}
+                    named => named?,
+                }
                 Ok(ServerCertVerified::assertion())
             }
             // The latter is how webpki says that a certificate of an authority is used as a server's, which is what
@@ -100,47 +108,4 @@ impl ServerCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> Option<&[DistinguishedName]> {
         self.webpki.root_hint_subjects()
     }
-}
-
-const SEQUENCE: u8 = 0x30;
-/// The explicit tag of a certificate's version.
-const VERSION: u8 = 0xa0;
-
-/// Whether issuer and subject are the same, byte by byte (RFC 5280, section 4.1).
-fn is_self_signed(certificate: &[u8]) -> bool {
-    let names = || {
-        let (_, certificate, _) = element(certificate)?;
-        let (_, body, _) = element(certificate)?;
-        let (tag, _, rest) = element(body)?;
-        let after_version = if tag == VERSION { rest } else { body };
-        // Serial number and signature algorithm; then the issuer, the validity and the subject.
-        let (_, _, rest) = element(after_version)?;
-        let (_, _, rest) = element(rest)?;
-        let (issuer_tag, issuer, rest) = element(rest)?;
-        let (_, _, rest) = element(rest)?;
-        let (subject_tag, subject, _) = element(rest)?;
-        let are_names = issuer_tag == SEQUENCE && subject_tag == SEQUENCE;
-        are_names.then_some(issuer == subject)
-    };
-    names().unwrap_or(false)
-}
-
-/// The first element of `bytes`: its tag, its contents, and what comes after it (X.690, section 8.1).
-fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&tag, rest) = bytes.split_first()?;
-    let (&first, rest) = rest.split_first()?;
-    let (len, rest) = if first < 0x80 {
-        (usize::from(first), rest)
-    } else {
-        let (len, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
-        if len.is_empty() || len.len() > 4 {
-            return None;
-        }
-        let len = len
-            .iter()
-            .fold(0, |len, &byte| len << 8 | usize::from(byte));
-        (len, rest)
-    };
-    let (contents, rest) = rest.split_at_checked(len)?;
-    Some((tag, contents, rest))
 }

@@ -1,0 +1,66 @@
+//! Reads the few fields of a certificate that webpki does not tell (RFC 5280, section 4.1).
+
+const SEQUENCE: u8 = 0x30;
+/// The explicit tag of a certificate's version.
+const VERSION: u8 = 0xa0;
+/// The tag of a time whose year has two digits.
+const SHORT_TIME: u8 = 0x17;
+
+/// Whether issuer and subject are the same, byte by byte.
+pub fn is_self_signed(certificate: &[u8]) -> bool {
+    fields(certificate).is_some_and(|[issuer, _, subject]| issuer == subject)
+}
+
+/// The end of the validity, as RFC 3339 writes it.
+pub fn valid_until(certificate: &[u8]) -> Option<String> {
+    let [_, validity, _] = fields(certificate)?;
+    let (_, _, rest) = element(validity)?;
+    let (tag, time, _) = element(rest)?;
+    let century = match (tag, time.first()?) {
+        (SHORT_TIME, b'5'..) => "19",
+        (SHORT_TIME, _) => "20",
+        _ => "",
+    };
+    let time = format!("{century}{}", std::str::from_utf8(time).ok()?);
+    let [year, month, day, hour, minute, second] =
+        [0..4, 4..6, 6..8, 8..10, 10..12, 12..14].map(|part| time.get(part));
+    Some(format!(
+        "{}-{}-{}T{}:{}:{}Z",
+        year?, month?, day?, hour?, minute?, second?
+    ))
+}
+
+/// The issuer, the validity and the subject.
+fn fields(certificate: &[u8]) -> Option<[&[u8]; 3]> {
+    let (_, certificate, _) = element(certificate)?;
+    let (_, body, _) = element(certificate)?;
+    let (tag, _, rest) = element(body)?;
+    let after_version = if tag == VERSION { rest } else { body };
+    // The serial number and the signature's algorithm come first.
+    let (_, _, rest) = element(after_version)?;
+    let (_, _, rest) = element(rest)?;
+    let (issuer_tag, issuer, rest) = element(rest)?;
+    let (_, validity, rest) = element(rest)?;
+    let (subject_tag, subject, _) = element(rest)?;
+    (issuer_tag == SEQUENCE && subject_tag == SEQUENCE).then_some([issuer, validity, subject])
+}
+
+/// The first element of `bytes`: its tag, its contents, and what comes after it (X.690, section 8.1).
+fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (&tag, rest) = bytes.split_first()?;
+    let (&first, rest) = rest.split_first()?;
+    let (len, rest) = if first < 0x80 {
+        (usize::from(first), rest)
+    } else {
+        let (len, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
+        if len.is_empty() || len.len() > 4 {
+            return None;
+        }
+        let len = len
+            .iter()
+            .fold(0, |len, &byte| len << 8 | usize::from(byte));
+        (len, rest)
+    };
+    let (contents, rest) = rest.split_at_checked(len)?;
+    Some((tag, contents, rest))
+}

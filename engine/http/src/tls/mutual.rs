@@ -1,0 +1,310 @@
+//! TLS 1.3 in which both ends prove that they belong to one cluster: by a shared secret, or by certificates.
+//!
+//! A secret becomes an Ed25519 key, which is presented as a raw public key (RFC 7250). So the handshake is the usual one, with
+//! forward secrecy, and there is no certificate that could expire.
+
+use super::{HostTime, TlsError, TlsReason, certificates, private_key, provider};
+use holdfast_host::Host;
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
+    ServerConfig, SignatureScheme,
+    client::{
+        AlwaysResolvesClientRawPublicKeys, Resumption,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor, verify_server_name,
+    },
+    crypto::{
+        WebPkiSupportedAlgorithms, verify_tls13_signature, verify_tls13_signature_with_raw_key,
+    },
+    pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime},
+    server::{
+        AlwaysResolvesServerRawPublicKeys, ParsedCertificate,
+        danger::{ClientCertVerified, ClientCertVerifier},
+    },
+    sign::{CertifiedKey, SingleCertAndKey},
+    version::TLS13,
+};
+use std::{sync::Arc, time::Duration};
+
+/// The shortest secret. Whoever connects learns the public key, and can try to guess the secret from it.
+pub const MIN_SECRET_CHARS: usize = 32;
+/// What stands before the seed of an Ed25519 key in PKCS #8 (RFC 8410).
+const ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+/// Keeps this use of a secret apart from all others.
+const PURPOSE: &[u8] = b"holdfast cluster key 1";
+
+/// Both sides of such connections.
+#[derive(Clone, Debug)]
+pub struct Mutual {
+    /// For connections to others.
+    pub client: Arc<ClientConfig>,
+    /// For connections from others.
+    pub server: Arc<ServerConfig>,
+    trust: Arc<Trust>,
+    /// What this end presents.
+    own: Vec<CertificateDer<'static>>,
+}
+
+impl Mutual {
+    /// Proves the secret in the first line of `text`, and accepts those of all lines. Empty lines and lines that begin with `#`
+    /// do not count.
+    ///
+    /// # Errors
+    /// [`TlsError`] when there is no secret, or one that is too short.
+    pub fn from_secrets(host: &Host, text: &str) -> Result<Mutual, TlsError> {
+        let fault = |detail| TlsError::Pem {
+            what: "cluster key",
+            detail,
+        };
+        let mut keys = Vec::new();
+        for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+            let secret = line.trim();
+            if secret.is_empty() || secret.starts_with('#') {
+                continue;
+            }
+            if secret.len() < MIN_SECRET_CHARS || !secret.bytes().all(|b| b.is_ascii_graphic()) {
+                return Err(fault(format!(
+                    "line {number} is no key. A key is a line of at least {MIN_SECRET_CHARS} random letters and digits, without \
+                     spaces, as `engine cluster key FILE` writes it"
+                )));
+            }
+            keys.push(key_of(secret)?);
+        }
+        let trusted = Trusted::Keys(keys.iter().map(|key| key.cert[0].clone()).collect());
+        let own = keys.into_iter().next();
+        let own = own.ok_or_else(|| fault("the file has no key".to_owned()))?;
+        Mutual::new(host, own, trusted)
+    }
+
+    /// Presents `chain`, and accepts the certificates in `roots` and what they have signed; with `name`, only those for that name.
+    /// Both ends present a server's certificate.
+    ///
+    /// # Errors
+    /// [`TlsError`] when the PEM texts cannot be read, or do not belong together.
+    pub fn from_certificates(
+        host: &Host,
+        [chain, key, roots]: [&str; 3],
+        name: Option<&str>,
+    ) -> Result<Mutual, TlsError> {
+        let chain = certificates("certificate chain", chain)?;
+        let own = CertifiedKey::from_der(chain, private_key(key)?, &provider())?;
+        let (pinned, mut store) = (certificates("roots", roots)?, RootCertStore::empty());
+        for root in &pinned {
+            store.add(root.clone())?;
+        }
+        let name = name.map(|name| {
+            ServerName::try_from(name.to_owned())
+                .map_err(|_| TlsError::Unusable(format!("`{name}` is no name of a host")))
+        });
+        let trusted = Trusted::Certificates {
+            store,
+            pinned,
+            name: name.transpose()?,
+        };
+        Mutual::new(host, own, trusted)
+    }
+
+    fn new(host: &Host, own: CertifiedKey, trusted: Trusted) -> Result<Mutual, TlsError> {
+        let trust = Arc::new(Trust {
+            trusted,
+            algorithms: provider().signature_verification_algorithms,
+        });
+        let client = ClientConfig::builder_with_details(provider(), HostTime::shared(host))
+            .with_protocol_versions(&[&TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(trust.clone());
+        let server = ServerConfig::builder_with_details(provider(), HostTime::shared(host))
+            .with_protocol_versions(&[&TLS13])?
+            .with_client_cert_verifier(trust.clone());
+        let (presented, own) = (own.cert.clone(), Arc::new(own));
+        let (mut client, mut server) = if trust.is_raw() {
+            let calling = AlwaysResolvesClientRawPublicKeys::new(own.clone());
+            let called = AlwaysResolvesServerRawPublicKeys::new(own);
+            (
+                client.with_client_cert_resolver(Arc::new(calling)),
+                server.with_cert_resolver(Arc::new(called)),
+            )
+        } else {
+            let both = Arc::new(SingleCertAndKey::from(own));
+            (
+                client.with_client_cert_resolver(both.clone()),
+                server.with_cert_resolver(both),
+            )
+        };
+        // A resumed session would skip the check of the other end.
+        client.resumption = Resumption::disabled();
+        server.send_tls13_tickets = 0;
+        Ok(Mutual {
+            client: Arc::new(client),
+            server: Arc::new(server),
+            trust,
+            own: presented,
+        })
+    }
+
+    /// Checks this end as another member with the same settings would.
+    ///
+    /// # Errors
+    /// Why that member would refuse it.
+    pub fn check_own(&self, host: &Host) -> Result<(), TlsReason> {
+        self.check(host, &self.own)
+            .map_err(|error| TlsReason::from(&error))
+    }
+
+    /// Checks what the other end of a connection has presented, as a handshake would now.
+    ///
+    /// # Errors
+    /// When it is not trusted.
+    pub fn check(&self, host: &Host, presented: &[CertificateDer<'_>]) -> Result<(), Error> {
+        let (own, others) = presented
+            .split_first()
+            .ok_or(Error::NoCertificatesPresented)?;
+        let now = Duration::from_nanos(host.unix_time().as_nanos());
+        self.trust
+            .check(own, others, UnixTime::since_unix_epoch(now))
+    }
+}
+
+fn key_of(secret: &str) -> Result<CertifiedKey, TlsError> {
+    let purpose = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, PURPOSE);
+    let seed = ring::hmac::sign(&purpose, secret.as_bytes());
+    let der = PrivatePkcs8KeyDer::from([ED25519, seed.as_ref()].concat());
+    let key = provider().key_provider.load_private_key(der.into())?;
+    let public = key.public_key().expect("Ed25519 keys have one").to_vec();
+    Ok(CertifiedKey::new(vec![public.into()], key))
+}
+
+/// Checks the other end, whichever has called.
+#[derive(Debug)]
+struct Trust {
+    trusted: Trusted,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+#[derive(Debug)]
+enum Trusted {
+    Keys(Vec<CertificateDer<'static>>),
+    Certificates {
+        store: RootCertStore,
+        pinned: Vec<CertificateDer<'static>>,
+        name: Option<ServerName<'static>>,
+    },
+}
+
+impl Trust {
+    fn is_raw(&self) -> bool {
+        matches!(self.trusted, Trusted::Keys(_))
+    }
+
+    fn check(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let (store, pinned, name) = match &self.trusted {
+            Trusted::Keys(keys) if keys.contains(own) => return Ok(()),
+            Trusted::Keys(_) => return Err(CertificateError::UnknownIssuer.into()),
+            Trusted::Certificates {
+                store,
+                pinned,
+                name,
+            } => (store, pinned, name),
+        };
+        let (parsed, all) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
+        match verify_server_cert_signed_by_trust_anchor(&parsed, store, others, now, all) {
+            // The usual tools make a self-signed certificate that of an authority. webpki has checked its validity by then.
+            Err(Error::InvalidCertificate(
+                CertificateError::UnknownIssuer | CertificateError::Other(_),
+            )) if pinned.contains(own) => {}
+            Err(Error::InvalidCertificate(CertificateError::Other(_)))
+                if super::der::is_self_signed(own) =>
+            {
+                return Err(CertificateError::UnknownIssuer.into());
+            }
+            signed => signed?,
+        }
+        name.as_ref()
+            .map_or(Ok(()), |name| verify_server_name(&parsed, name))
+    }
+
+    fn check_signature(
+        &self,
+        message: &[u8],
+        own: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let algorithms = &self.algorithms;
+        match self.is_raw() {
+            true => {
+                verify_tls13_signature_with_raw_key(message, &own[..].into(), signed, algorithms)
+            }
+            false => verify_tls13_signature(message, own, signed, algorithms),
+        }
+    }
+}
+
+/// The methods that the verifiers of both sides have in common.
+macro_rules! signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            _: &[u8],
+            _: &CertificateDer<'_>,
+            _: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            Err(Error::General("only TLS 1.3 is offered".to_owned()))
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            own: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            self.check_signature(message, own, signed)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            self.algorithms.supported_schemes()
+        }
+
+        fn requires_raw_public_keys(&self) -> bool {
+            self.is_raw()
+        }
+    };
+}
+
+impl ServerCertVerifier for Trust {
+    signatures!();
+
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.check(own, others, now)
+            .map(|()| ServerCertVerified::assertion())
+    }
+}
+
+impl ClientCertVerifier for Trust {
+    signatures!();
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.check(own, others, now)
+            .map(|()| ClientCertVerified::assertion())
+    }
+}
