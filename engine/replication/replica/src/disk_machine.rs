@@ -185,6 +185,18 @@ pub trait DiskMachine: Any + Send {
         Ok(HeldFile::new(spare))
     }
 
+    /// Like [`hold`](DiskMachine::hold), for a backup: the file stays until it is dropped, whatever is held for other replicas
+    /// meanwhile. Whoever asks removes `spare`.
+    fn pin(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        spare: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.copy_to(disk, now, spare)?;
+        Ok(HeldFile::new(spare))
+    }
+
     /// Tells the machine that nobody needs the file of [`hold`](DiskMachine::hold) any more.
     fn release(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), DiskMachineError> {
         let _ = (disk, now);

@@ -1,15 +1,16 @@
 mod cluster;
 mod handle;
+mod outputs;
 mod propose;
 mod snapshots;
 mod stop;
 mod tell;
 
 use crate::{
-    Consistency, DiskHandle, Event, Extras, GroupCommand, Members, Message, Mutant, Observer,
-    Outcome, Output, Rejection, Replica, ReplicaConfig, RequestError, RequestId, Session, Standing,
-    StartError, StateMachine, Status, StorageStatus, Store, StoreCommand, StoreError, StoreOptions,
-    disk_task::{self, CallWork, DiskRequest, DiskTask, Due, OnDisk, Work},
+    Consistency, DiskHandle, Extras, GroupCommand, Members, Mutant, Observer, Outcome, Rejection,
+    Replica, ReplicaConfig, RequestError, Session, Standing, StartError, StateMachine, Status,
+    StorageStatus, Store, StoreError, StoreOptions, Timings,
+    disk_task::{self, CallWork, DiskRequest, DiskTask, Work},
     groups::Beside,
     hints::PeerHints,
     refusal,
@@ -61,6 +62,10 @@ enum Request<S> {
         consistency: Consistency,
         reply: oneshot::Sender<Result<S, RequestError>>,
     },
+    Capture {
+        consistency: Consistency,
+        capture: Capture<S>,
+    },
     Status {
         with_state: bool,
         reply: oneshot::Sender<(Status, Option<crate::State<S>>)>,
@@ -78,10 +83,18 @@ enum Request<S> {
 }
 
 enum Waiter<S> {
-    Command(oneshot::Sender<Result<(Index, Outcome), RequestError>>),
+    /// A command, and when it was proposed.
+    Command(
+        oneshot::Sender<Result<(Index, Outcome), RequestError>>,
+        Moment,
+    ),
     Read(oneshot::Sender<Result<S, RequestError>>),
     Call(CallWork),
+    Capture(Capture<S>),
 }
+
+/// Is shown the state in memory. Returns the call that finds the disk machine as of the same entry.
+type Capture<S> = Box<dyn FnOnce(&crate::State<S>) -> CallWork + Send>;
 
 /// A running replica; clones reach the same one. Dropping all of them does not stop it: [`shutdown`](Self::shutdown)
 /// does.
@@ -390,6 +403,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
             failed: failed_send,
             timer: None,
             stats: StorageStatus::default(),
+            timings: Arc::default(),
+            told_slow_at: None,
+            told_leader: None,
             counters: BTreeMap::new(),
             observer,
             stopping: None,
@@ -472,6 +488,11 @@ struct Driver<S> {
     failed: watch::Sender<Option<String>>,
     timer: Option<(Moment, Sleep)>,
     stats: StorageStatus,
+    timings: Arc<Timings>,
+    /// When the log last said that a sync was slow.
+    told_slow_at: Option<Moment>,
+    /// The leader that the log named last, and its term.
+    told_leader: Option<(NodeId, u64)>,
     counters: BTreeMap<&'static str, u64>,
     observer: Option<Arc<dyn Observer<S>>>,
     stopping: Option<Stopping>,
@@ -638,14 +659,12 @@ impl<S: StateMachine> Driver<S> {
                 commands,
                 took,
             }) => {
-                self.stats.syncs += 1;
-                self.stats.commands += commands;
-                self.stats.sync_time += took;
-                self.stats.slowest_sync = self.stats.slowest_sync.max(took);
+                self.note_sync(commands, took);
                 for done in done {
                     self.replica.handle_stored(now, done);
                 }
             }
+            Input::Stored(Done::Beside(done)) => self.replica.handle_stored(now, done),
             Input::Stored(Done::OnDisk(done)) => self.replica.handle_disk_applied(now, done),
             Input::Stored(Done::Covered(due, on_disk)) => self.take_snapshot(due, on_disk),
             Input::Stored(Done::Whole(whole)) => {
@@ -679,6 +698,16 @@ impl<S: StateMachine> Driver<S> {
                     let _ = reply.send(Err(self.explained(rejection).into()));
                 }
             },
+            Request::Capture {
+                consistency,
+                capture,
+            } => match self.replica.read(now, consistency) {
+                Ok(request) => {
+                    self.waiters
+                        .insert(request.number, Waiter::Capture(capture));
+                }
+                Err(rejection) => capture(self.replica.state())(Err(rejection.into())),
+            },
             Request::Status { with_state, reply } => {
                 let state = with_state.then(|| self.replica.state().clone());
                 let _ = reply.send((self.status(), state));
@@ -688,7 +717,8 @@ impl<S: StateMachine> Driver<S> {
                 let wall = self.host.unix_time().as_nanos();
                 match self.replica.change_group(now, wall, &command) {
                     Ok(request) => {
-                        self.waiters.insert(request.number, Waiter::Command(reply));
+                        let waiter = Waiter::Command(reply, Moment::from_nanos(now));
+                        self.waiters.insert(request.number, waiter);
                     }
                     Err(rejection) => {
                         let _ = reply.send(Err(self.explained(rejection).into()));
@@ -698,92 +728,5 @@ impl<S: StateMachine> Driver<S> {
             Request::Shutdown { reply } => self.begin_shutdown(now, reply),
         }
         self.carry_out();
-    }
-
-    /// Asks the machine on the disk for something, if there is one.
-    fn on_disk(&self, work: Work<S>) {
-        if let Some((queue, _)) = &self.disk_task {
-            // A closed queue means that it has failed; the reason is on its way.
-            let _ = queue.send(work);
-        }
-    }
-
-    fn carry_out(&mut self) {
-        while let Some(output) = self.replica.poll_output() {
-            if let Some(observer) = &self.observer {
-                observer.output(&self.replica, &output);
-            }
-            match output {
-                Output::Send { to, message } => self.send(to, message),
-                Output::Store(StoreCommand::TakeSnapshot { meta, state }) => {
-                    let due = Due { meta, state };
-                    match self.disk_task {
-                        Some(_) => self.on_disk(Work::Snapshot(due)),
-                        None => self.take_snapshot(due, OnDisk::default()),
-                    }
-                }
-                Output::TakeWholeSnapshot { meta, state } => {
-                    self.on_disk(Work::Hold(Due { meta, state }));
-                }
-                Output::DropWholeSnapshot => {
-                    self.whole = None;
-                    self.on_disk(Work::Release);
-                }
-                Output::Store(StoreCommand::ReadChunk { to, file, offset })
-                    if self.whole.as_ref().is_some_and(|w| *w.file() == file) =>
-                {
-                    self.read_piece(to, offset);
-                }
-                Output::ApplyOnDisk { command, request } => {
-                    self.on_disk(Work::Apply { command, request });
-                }
-                Output::InstallOnDisk { file } => self.on_disk(Work::Install(file)),
-                Output::Store(command) => {
-                    // A closed queue means that storage has failed; the reason is on its way.
-                    let _ = self.store.send(Stored::Command(command));
-                }
-                Output::Reply { request, result } => {
-                    if let Some(Waiter::Command(reply)) = self.waiter(request) {
-                        let _ = reply.send(result.map_err(RequestError::from));
-                    }
-                }
-                Output::ReadReady { request } => match self.waiter(request) {
-                    Some(Waiter::Read(reply)) => {
-                        let _ = reply.send(Ok(self.replica.state().machine().clone()));
-                    }
-                    // Behind everything that it is to see.
-                    Some(Waiter::Call(call)) => self.on_disk(Work::Call(call)),
-                    Some(Waiter::Command(_)) | None => {}
-                },
-                Output::ReadRejected { request, rejection } => match self.waiter(request) {
-                    Some(Waiter::Read(reply)) => {
-                        let _ = reply.send(Err(rejection.into()));
-                    }
-                    Some(Waiter::Call(call)) => call(Err(rejection.into())),
-                    Some(Waiter::Command(_)) | None => {}
-                },
-                Output::Event(event) => {
-                    if let Event::Raft(holdfast_raft::Event::Contradiction { index }) = event {
-                        self.contradicted = Some(index);
-                    }
-                    self.note(event);
-                }
-            }
-        }
-        if let Some(observer) = &self.observer {
-            observer.settled(&self.replica);
-        }
-        self.tell_waiting();
-        self.publish_standing();
-    }
-
-    fn waiter(&mut self, request: RequestId) -> Option<Waiter<S>> {
-        self.waiters.remove(&request.number)
-    }
-
-    fn send(&mut self, to: NodeId, message: Message) {
-        if !self.outboxes.send(to, message) {
-            *self.counters.entry("messages_dropped").or_default() += 1;
-        }
     }
 }

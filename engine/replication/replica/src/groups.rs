@@ -81,7 +81,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             learners: Vec::new(),
         };
         // Files of another group never validate.
-        let identity = identity_of(self.identity, &founding);
+        let identity = founding.identity(self.identity);
         let options = StoreOptions {
             segment_bytes: config.segment_bytes,
             max_entry_bytes: Replica::<T>::max_entry_bytes(&settings) as u32,
@@ -161,8 +161,11 @@ impl<S: StateMachine> ReplicaHandle<S> {
     }
 }
 
-fn identity_of(first: u64, founding: &Founding) -> u64 {
-    first ^ founding.number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+impl Founding {
+    /// The group's identity in a cluster whose first group has the identity `first`.
+    pub fn identity(&self, first: u64) -> u64 {
+        first ^ self.number.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    }
 }
 
 /// The names of groups, each with how far its log goes.
@@ -199,7 +202,7 @@ pub fn reach_of_groups<S: StateMachine>(
         .iter()
         .map(|(name, founding)| {
             let options = StoreOptions {
-                group: identity_of(options.group, founding),
+                group: founding.identity(options.group),
                 ..options.clone()
             };
             let reach = match there.contains(name) {

@@ -5,6 +5,7 @@
 //! [`ReplicaHandle`] is the same for a [`Host`](holdfast_host::Host): tasks, connections to peers and group commit
 //! around the core. Use the handle to build a service; use the core to simulate one.
 
+mod backup;
 mod core;
 mod disk_machine;
 mod disk_task;
@@ -28,11 +29,13 @@ mod state_machine;
 mod status;
 mod storage;
 mod store;
+mod timings;
 mod transfer;
 mod transport;
 mod wire;
 
 pub use crate::core::{Event, Output, Replica};
+pub use backup::{Captured, Restored};
 pub use disk_machine::{
     DiskApplied, DiskCommand, DiskMachine, DiskMachineError, HeldFile, HeldPart, KnownParts,
     SharedFiles,
@@ -58,6 +61,7 @@ pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
 pub use store::{
     Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreError, StoreOptions,
 };
+pub use timings::{Latencies, Timings};
 pub use transport::{
     DATA_VERSION, Fetched, Gossip, MAX_GOSSIP_BYTES, Met, await_members, lowest_version, meet,
 };

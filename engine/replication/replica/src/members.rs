@@ -140,6 +140,17 @@ pub(crate) enum Step {
 }
 
 impl Members {
+    /// The members of a group that begins with restored data at entry `index`.
+    pub(crate) fn restored(birth: u64, groups: BTreeMap<String, Founding>, index: Index) -> Self {
+        Members {
+            is_able: true,
+            birth,
+            groups,
+            changed: index,
+            ..Members::default()
+        }
+    }
+
     /// Forgets the wishes, because this node goes on alone.
     pub(crate) fn go_on_alone(&mut self) {
         self.wishes.clear();

@@ -3,8 +3,8 @@
 //! A held file is the length of a manifest (8 bytes), the manifest, and the files of its segments.
 
 use crate::{DiskMachineError, HeldFile, HeldPart, KnownParts, SharedFiles};
-use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
-use holdfast_segments::{Manifest, Segment, Segments, SegmentsError, note_damage, verify};
+use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use holdfast_segments::{Manifest, Segment, Segments, SegmentsError, Version, note_damage, verify};
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
@@ -59,6 +59,26 @@ impl SegmentFiles {
         })
     }
 
+    /// Returns such a file, which keeps the version by itself until it is dropped.
+    pub fn pin(&self, version: Version) -> HeldFile {
+        let held = self.hold(&version);
+        HeldFile::joined(held.parts().to_vec()).checked(move |disk| {
+            let _kept = &version;
+            held.is_whole(disk)
+        })
+    }
+
+    /// Makes a held file of the store `from` one of the store `to`.
+    pub fn reassign(
+        disk: &mut dyn Disk,
+        file: FileId,
+        from: u64,
+        to: u64,
+    ) -> Result<(), SegmentsError> {
+        let (manifest, _) = read_manifest(disk, file, from)?;
+        Ok(write_all_at(disk, file, 8, &manifest.encode(to))?)
+    }
+
     /// Copies the segments out of a file that another member has [held](Self::hold). Returns the version to commit.
     pub fn receive(
         &self,
@@ -78,26 +98,36 @@ impl SegmentFiles {
         segments: &mut Segments,
         file: FileId,
     ) -> Result<Manifest, SegmentsError> {
-        let damaged = |why| SegmentsError::Damaged {
-            file: "of another replica".into(),
-            why,
-        };
-        let mut length = [0; 8];
-        read_exact_at(disk, file, 0, &mut length)?;
-        let length = u64::from_le_bytes(length);
-        let mut at = length.saturating_add(8);
-        if at > disk.len(file)? {
-            return Err(damaged("it is cut short"));
-        }
-        let mut manifest = vec![0; length as usize];
-        read_exact_at(disk, file, 8, &mut manifest)?;
-        let manifest = Manifest::decode(self.identity, &manifest).map_err(damaged)?;
+        let (manifest, mut at) = read_manifest(disk, file, self.identity)?;
         for segment in &manifest.segments {
             segments.copy(disk, file, at, *segment)?;
             at += segment.file_bytes();
         }
         Ok(manifest)
     }
+}
+
+/// Reads the manifest of a held file. Returns it, and where the segments begin.
+fn read_manifest(
+    disk: &mut dyn Disk,
+    file: FileId,
+    identity: u64,
+) -> Result<(Manifest, u64), SegmentsError> {
+    let damaged = |why| SegmentsError::Damaged {
+        file: "of another replica".into(),
+        why,
+    };
+    let mut length = [0; 8];
+    read_exact_at(disk, file, 0, &mut length)?;
+    let length = u64::from_le_bytes(length);
+    let at = length.saturating_add(8);
+    if at > disk.len(file)? {
+        return Err(damaged("it is cut short"));
+    }
+    let mut manifest = vec![0; length as usize];
+    read_exact_at(disk, file, 8, &mut manifest)?;
+    let manifest = Manifest::decode(identity, &manifest).map_err(damaged)?;
+    Ok((manifest, at))
 }
 
 impl SharedFiles for SegmentFiles {

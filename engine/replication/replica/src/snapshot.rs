@@ -146,6 +146,10 @@ pub fn write<S: StateMachine>(
         })
     })();
     disk.close(file);
+    if result.is_err() {
+        // On a full disk, the next start needs that room before it would remove the file.
+        let _ = disk.remove(&temporary);
+    }
     let written = result?;
     publish(disk, directory, &temporary, meta)?;
     Ok(written)

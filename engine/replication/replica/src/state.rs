@@ -1,11 +1,13 @@
 use crate::{
     Command, CorruptSnapshot, DiskCommand, Envelope, GroupRefusal, Members, Mutant, RequestId,
-    StateMachine, Target,
+    Restored, StateMachine, Target,
     recovery::ALONE,
     sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},
 };
 use bytes::Bytes;
-use holdfast_raft::{Configuration, Entry, GroupChange, Index, Membership, SnapshotMeta, Term};
+use holdfast_raft::{
+    Configuration, Entry, GroupChange, Index, Membership, NodeId, SnapshotMeta, Term,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     io::{self, Read, Write},
@@ -92,6 +94,21 @@ impl<S: StateMachine> State<S> {
         State {
             group: Arc::new(Configuration::from(membership)),
             ..State::new(machine)
+        }
+    }
+
+    /// The state of a group of `node` alone that begins with restored data. It knows no sessions.
+    pub(crate) fn restored(restored: Restored<S>, node: NodeId) -> Self {
+        let alone = Membership {
+            voters: vec![node],
+            learners: Vec::new(),
+        };
+        State {
+            members: Members::restored(restored.birth, restored.groups, restored.index),
+            applied: restored.index,
+            applied_term: restored.term,
+            last_time: restored.time,
+            ..State::of_group(restored.machine, &alone)
         }
     }
 

@@ -1,8 +1,9 @@
 //! What is told of a replica and of what was asked of it.
 
-use crate::Rejection;
+use crate::{Rejection, Timings};
+use holdfast_host::Moment;
 use holdfast_raft::{Index, NodeId, Role, Term, Waiting};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Why a request has no outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -56,6 +57,8 @@ pub struct Status {
     pub is_outside: bool,
     /// True while the group rests: nothing was asked of it for long, and it costs nothing until something is.
     pub is_resting: bool,
+    /// How long syncs and commits took.
+    pub timings: Arc<Timings>,
 }
 
 /// A member, as far as the replica knows it.
@@ -97,4 +100,6 @@ pub struct StorageStatus {
     pub sync_time: Duration,
     /// Time that the slowest took.
     pub slowest_sync: Duration,
+    /// When the last one ended that was slow enough to hold up clients and elections, and how long it took.
+    pub last_slow: Option<(Moment, Duration)>,
 }

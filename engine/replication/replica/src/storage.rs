@@ -32,6 +32,8 @@ pub(crate) enum Done<S> {
         commands: u64,
         took: Duration,
     },
+    /// Work on a snapshot, which does not hold up the log.
+    Beside(StoreDone<S>),
     OnDisk(Vec<DiskApplied>),
     /// The disk machine has applied what a snapshot covers.
     Covered(Due<S>, OnDisk),

@@ -507,6 +507,7 @@ async fn call(host: &Host, address: &str, hello: Hello) -> io::Result<Stream> {
                 let mut frame = Vec::new();
                 hello.encode(&mut frame);
                 stream.write_all(&frame).await?;
+                stream.flush().await?;
                 return Ok(stream);
             }
             Err(error) => last = error,
@@ -585,7 +586,12 @@ impl Link {
         mut bytes: &[u8],
     ) -> io::Result<()> {
         while !bytes.is_empty() {
-            let taken = self.host.timeout(self.patience, stream.write(bytes)).await;
+            let written = async {
+                let taken = stream.write(bytes).await?;
+                // An encrypted stream keeps what the network has no room for.
+                stream.flush().await.map(|()| taken)
+            };
+            let taken = self.host.timeout(self.patience, written).await;
             match taken.map_err(|_| io::ErrorKind::TimedOut)?? {
                 0 => return Err(io::ErrorKind::WriteZero.into()),
                 taken => bytes = &bytes[taken..],

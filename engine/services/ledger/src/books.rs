@@ -370,6 +370,16 @@ impl DiskMachine for Books {
         Ok(self.files.hold(version))
     }
 
+    fn pin(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.persist(disk, now)?;
+        Ok(self.files.pin(self.archive.current()))
+    }
+
     fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
         self.held = None;
         self.archive.let_go(disk);

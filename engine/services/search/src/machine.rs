@@ -184,6 +184,16 @@ impl DiskMachine for Indexes {
             .hold(self.held.insert(self.store.segments().current())))
     }
 
+    fn pin(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.persist(disk, now)?;
+        Ok(self.files.pin(self.store.segments().current()))
+    }
+
     fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
         self.held = None;
         self.store.segments().let_go(disk);

@@ -6,6 +6,9 @@ use bytes::Bytes;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
 use std::sync::Arc;
 
+/// Bytes of the log that may stay behind a snapshot, however small that is.
+const KEPT_BYTES: u64 = 16 << 20;
+
 /// A snapshot that is kept for followers, because the replica's own ones leave out what the disk machine has.
 #[derive(Clone, Debug)]
 pub(super) struct Lent {
@@ -127,7 +130,10 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.raft.handle_snapshot_durable(file.meta.clone());
-        let by_bytes = self.raft.log_within(index, self.settings.snapshot_bytes);
+        // The log is in memory, and should not weigh much more than the state there.
+        let worth = file.bytes.max(KEPT_BYTES);
+        let kept_bytes = self.settings.snapshot_bytes.min(worth);
+        let by_bytes = self.raft.log_within(index, kept_bytes);
         let mut keep_from = index
             .saturating_sub(self.settings.keep_entries)
             .max(by_bytes);

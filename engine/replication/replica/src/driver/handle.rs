@@ -2,19 +2,24 @@
 
 use super::{ReplicaHandle, Request, try_send};
 use crate::{
-    Consistency, DiskHandle, Gossip, GroupCommand, GroupRefusal, Outcome, RequestError, Session,
-    StateMachine, Status,
+    Captured, Consistency, DiskHandle, DiskMachineError, Gossip, GroupCommand, GroupRefusal,
+    Outcome, RequestError, Session, State, StateMachine, Status, disk_task::CallWork,
 };
 use bytes::Bytes;
+use holdfast_host::Host;
 use holdfast_raft::{Index, NodeId};
-use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
+use std::{net::SocketAddr, path::PathBuf, sync::atomic::Ordering};
 use tokio::sync::{oneshot, watch};
 
 impl<S: StateMachine> ReplicaHandle<S> {
     /// Where this replica listens for its peers.
     pub fn address(&self) -> SocketAddr {
         self.port.address()
+    }
+
+    /// The host through which it reaches its peers.
+    pub fn host(&self) -> &Host {
+        &self.host
     }
 
     /// The way to tell the other members something that no log keeps.
@@ -45,6 +50,27 @@ impl<S: StateMachine> ReplicaHandle<S> {
         state.await.unwrap_or(Err(RequestError::Stopped))
     }
 
+    /// Takes the state in memory and that of the disk machine as of one entry, for a backup. A machine that has to copy its data
+    /// writes them to `spare`, which must not exist. Without a disk machine this ends with [`RequestError::Stopped`].
+    pub async fn capture(
+        &self,
+        consistency: Consistency,
+        spare: PathBuf,
+    ) -> Result<Result<Captured<S>, DiskMachineError>, RequestError> {
+        let (reply, captured) = oneshot::channel();
+        let capture = move |state: &State<S>| -> CallWork {
+            let state = state.clone();
+            Box::new(move |access| {
+                let _ = reply.send(access.map(|access| Captured::new(state, access, &spare)));
+            })
+        };
+        self.request(Request::Capture {
+            consistency,
+            capture: Box::new(capture),
+        })?;
+        captured.await.unwrap_or(Err(RequestError::Stopped))
+    }
+
     /// A look at the replica.
     pub async fn status(&self) -> Result<Status, RequestError> {
         let (status, _) = self.ask_status(false).await?;
@@ -66,7 +92,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
     async fn ask_status(
         &self,
         with_state: bool,
-    ) -> Result<(Status, Option<crate::State<S>>), RequestError> {
+    ) -> Result<(Status, Option<State<S>>), RequestError> {
         let (reply, status) = oneshot::channel();
         self.request(Request::Status { with_state, reply })?;
         status.await.map_err(|_| RequestError::Stopped)

@@ -3,6 +3,7 @@
 use super::{Driver, Waiter};
 use crate::{Outcome, Rejection, RequestError, StateMachine, Target, disk_task::DiskRequest};
 use bytes::Bytes;
+use holdfast_host::Moment;
 use holdfast_raft::Index;
 use tokio::sync::oneshot;
 
@@ -45,7 +46,8 @@ impl<S: StateMachine> Driver<S> {
         for (result, reply) in results.into_iter().zip(replies) {
             match result {
                 Ok(request) => {
-                    self.waiters.insert(request.number, Waiter::Command(reply));
+                    let waiter = Waiter::Command(reply, Moment::from_nanos(now));
+                    self.waiters.insert(request.number, waiter);
                 }
                 Err(rejection) => {
                     let _ = reply.send(Err(self.explained(rejection).into()));

@@ -62,17 +62,12 @@ impl<S: StateMachine> Driver<S> {
     ) {
         let (host, done) = (self.host.clone(), self.done_sender.clone());
         self.host.spawn(name, async move {
-            let started = host.now();
             match host.blocking(work).await {
                 Ok((stored, whole)) => {
                     if let Some(whole) = whole {
                         let _ = done.send(Done::Whole(Arc::new(whole)));
                     }
-                    let _ = done.send(Done::Batch {
-                        done: vec![stored],
-                        commands: 1,
-                        took: host.now().since(started),
-                    });
+                    let _ = done.send(Done::Beside(stored));
                 }
                 Err(error) => {
                     let _ = done.send(Done::Failed(error));

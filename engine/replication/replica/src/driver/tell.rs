@@ -12,6 +12,10 @@ use std::{sync::atomic::Ordering, time::Duration};
 const TELL_WAITING: Duration = Duration::from_secs(30);
 /// The number of election timeouts that a replica without data runs before it starts again.
 const RESTING: u32 = 5;
+/// A sync that takes so long holds up clients, and can cost a leader its office.
+const SLOW_SYNC: Duration = Duration::from_millis(500);
+/// Slow syncs are told this often at most.
+const TELL_SLOW: Duration = Duration::from_secs(10);
 
 impl<S: StateMachine> Driver<S> {
     pub(super) fn note(&mut self, event: Event) {
@@ -49,6 +53,56 @@ impl<S: StateMachine> Driver<S> {
         *self.counters.entry(name).or_default() += 1;
     }
 
+    /// Counts a sync of the log, and warns if it was slow.
+    pub(super) fn note_sync(&mut self, commands: u64, took: Duration) {
+        self.stats.syncs += 1;
+        self.stats.commands += commands;
+        self.stats.sync_time += took;
+        self.stats.slowest_sync = self.stats.slowest_sync.max(took);
+        self.timings.sync.observe(took);
+        if took < SLOW_SYNC {
+            return;
+        }
+        let now = self.host.now();
+        self.stats.last_slow = Some((now, took));
+        if self
+            .told_slow_at
+            .is_none_or(|at| now.since(at) >= TELL_SLOW)
+        {
+            self.told_slow_at = Some(now);
+            tracing::warn!(
+                group = self.name(),
+                took_ms = took.as_millis() as u64,
+                "the disk is slow: every write waits for a sync of the log. Give the data folder a faster disk, or one of its own"
+            );
+        }
+    }
+
+    /// The group's name in the program's log.
+    fn name(&self) -> Option<&str> {
+        let name = self.directory.file_name()?.to_str();
+        name.filter(|_| self.followed.is_some())
+    }
+
+    fn tell_leader(&mut self) {
+        let raft = self.replica.raft();
+        let Some(leader) = raft.leader() else {
+            return;
+        };
+        let term = raft.term();
+        if self.told_leader == Some((leader, term)) {
+            return;
+        }
+        let before = self.told_leader.replace((leader, term));
+        let before = before.map(|(leader, _)| leader);
+        let group = self.name();
+        match leader == self.replica.raft().id() {
+            true => tracing::info!(group, leader, term, before, "this node is the new leader"),
+            false => tracing::info!(group, leader, term, before, "a new leader"),
+        }
+        *self.counters.entry("leader_changes").or_default() += 1;
+    }
+
     fn note_raft(&self, event: RaftEvent) {
         match event {
             RaftEvent::Newcomer { node } => tracing::info!(
@@ -63,9 +117,16 @@ impl<S: StateMachine> Driver<S> {
             ),
             RaftEvent::Silent { node } => {
                 let address = self.outboxes.address(node);
-                tracing::warn!(node, address, "a member does not answer");
+                tracing::warn!(
+                    group = self.name(),
+                    node,
+                    address,
+                    "a member does not answer. If it has moved, `engine cluster add NUMBER HOST:PORT` says where it is"
+                );
             }
-            RaftEvent::Answers { node } => tracing::info!(node, "a member answers again"),
+            RaftEvent::Answers { node } => {
+                tracing::info!(group = self.name(), node, "a member answers again");
+            }
             RaftEvent::LostQuorum => {
                 tracing::warn!(
                     "fewer than a majority of the members answer: this node leads no more"
@@ -90,7 +151,8 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// Tells the other tasks of this replica how it stands.
-    pub(super) fn publish_standing(&self) {
+    pub(super) fn publish_standing(&mut self) {
+        self.tell_leader();
         let raft = self.replica.raft();
         let index = raft.last_index();
         self.last.set((raft.term_at(index).unwrap_or(0), index));
@@ -312,6 +374,7 @@ impl<S: StateMachine> Driver<S> {
             waiting: self.waiting(),
             is_outside: self.is_outside(),
             is_resting: raft.is_resting(),
+            timings: self.timings.clone(),
         }
     }
 

@@ -136,6 +136,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 let mut frame = Vec::new();
                 wire::encode(&wanted, &mut frame);
                 stream.write_all(&frame).await?;
+                stream.flush().await?;
                 // Earlier versions answer otherwise: they have no such files.
                 let length = match stream.read_u8().await? {
                     FILE => stream.read_u64_le().await?,

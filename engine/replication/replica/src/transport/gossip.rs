@@ -164,6 +164,7 @@ impl Gossip {
         let mut body = Vec::new();
         loop {
             stream.write_all(&[ACKNOWLEDGED]).await?;
+            stream.flush().await?;
             let frame = read_frame(&mut stream, &mut body, wire::MAX_BODY_BYTES);
             // One that has died says nothing any more.
             let frame = self.0.link.host.timeout(IDLE * 2, frame).await;

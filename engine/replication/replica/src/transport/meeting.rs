@@ -211,6 +211,7 @@ async fn hear(mut stream: Stream, id: NodeId, own: &Met) -> io::Result<Option<No
     let hello = read_hello(&mut stream, &mut body).await?;
     if hello.cluster == ASKING {
         stream.write_all(&own.encode()).await?;
+        stream.flush().await?;
         return Ok(None);
     }
     let theirs = own

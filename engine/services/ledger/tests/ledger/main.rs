@@ -328,7 +328,7 @@ fn a_node_alone_goes_on_without_a_ledger_that_nobody_can_mend() {
     }
     let (_, told) = node.refused(&["ledger", "get", "1"]);
     assert!(told.contains("damaged"), "{told}");
-    assert_eq!(node.out(&["kv", "get", "a"]), "1\n");
+    assert_eq!(node.out(&["kv", "get", "a"]), "1");
     assert!(
         node.out(&["status"])
             .contains("Put a good copy of this file")

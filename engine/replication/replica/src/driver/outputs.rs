@@ -1,0 +1,107 @@
+//! Carries out what the core asks for.
+
+use super::{Driver, Waiter};
+use crate::{
+    Event, Message, Output, RequestError, RequestId, StateMachine, StoreCommand,
+    disk_task::{Due, OnDisk, Work},
+    storage::Stored,
+};
+use holdfast_raft::NodeId;
+
+impl<S: StateMachine> Driver<S> {
+    /// Asks the machine on the disk for something, if there is one.
+    pub(super) fn on_disk(&self, work: Work<S>) {
+        if let Some((queue, _)) = &self.disk_task {
+            // A closed queue means that it has failed; the reason is on its way.
+            let _ = queue.send(work);
+        }
+    }
+
+    pub(super) fn carry_out(&mut self) {
+        while let Some(output) = self.replica.poll_output() {
+            if let Some(observer) = &self.observer {
+                observer.output(&self.replica, &output);
+            }
+            match output {
+                Output::Send { to, message } => self.send(to, message),
+                Output::Store(StoreCommand::TakeSnapshot { meta, state }) => {
+                    let due = Due { meta, state };
+                    match self.disk_task {
+                        Some(_) => self.on_disk(Work::Snapshot(due)),
+                        None => self.take_snapshot(due, OnDisk::default()),
+                    }
+                }
+                Output::TakeWholeSnapshot { meta, state } => {
+                    self.on_disk(Work::Hold(Due { meta, state }));
+                }
+                Output::DropWholeSnapshot => {
+                    self.whole = None;
+                    self.on_disk(Work::Release);
+                }
+                Output::Store(StoreCommand::ReadChunk { to, file, offset })
+                    if self.whole.as_ref().is_some_and(|w| *w.file() == file) =>
+                {
+                    self.read_piece(to, offset);
+                }
+                Output::ApplyOnDisk { command, request } => {
+                    self.on_disk(Work::Apply { command, request });
+                }
+                Output::InstallOnDisk { file } => self.on_disk(Work::Install(file)),
+                Output::Store(command) => {
+                    // A closed queue means that storage has failed; the reason is on its way.
+                    let _ = self.store.send(Stored::Command(command));
+                }
+                Output::Reply { request, result } => {
+                    if let Some(Waiter::Command(reply, since)) = self.waiter(request) {
+                        if result.is_ok() {
+                            self.timings.commit.observe(self.host.now().since(since));
+                        }
+                        let _ = reply.send(result.map_err(RequestError::from));
+                    }
+                }
+                Output::ReadReady { request } => match self.waiter(request) {
+                    Some(Waiter::Read(reply)) => {
+                        let _ = reply.send(Ok(self.replica.state().machine().clone()));
+                    }
+                    // Behind everything that it is to see.
+                    Some(Waiter::Call(call)) => self.on_disk(Work::Call(call)),
+                    Some(Waiter::Capture(capture)) => {
+                        self.on_disk(Work::Call(capture(self.replica.state())));
+                    }
+                    Some(Waiter::Command(..)) | None => {}
+                },
+                Output::ReadRejected { request, rejection } => match self.waiter(request) {
+                    Some(Waiter::Read(reply)) => {
+                        let _ = reply.send(Err(rejection.into()));
+                    }
+                    Some(Waiter::Call(call)) => call(Err(rejection.into())),
+                    Some(Waiter::Capture(capture)) => {
+                        capture(self.replica.state())(Err(rejection.into()));
+                    }
+                    Some(Waiter::Command(..)) | None => {}
+                },
+                Output::Event(event) => {
+                    if let Event::Raft(holdfast_raft::Event::Contradiction { index }) = event {
+                        self.contradicted = Some(index);
+                    }
+                    self.note(event);
+                }
+            }
+        }
+        if let Some(observer) = &self.observer {
+            observer.settled(&self.replica);
+        }
+        self.tell_waiting();
+        self.publish_standing();
+    }
+
+    fn waiter(&mut self, request: RequestId) -> Option<Waiter<S>> {
+        self.waiters.remove(&request.number)
+    }
+
+    fn send(&mut self, to: NodeId, message: Message) {
+        if !self.outboxes.send(to, message) {
+            *self.counters.entry("messages_dropped").or_default() += 1;
+        }
+    }
+}

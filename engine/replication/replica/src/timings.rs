@@ -1,0 +1,53 @@
+//! How long a replica's work takes.
+
+use std::{
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+/// Upper bounds of the latency buckets, seconds: from a page-cache hit to a client's patience.
+const LATENCY_BOUNDS: [f64; 14] = [
+    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
+];
+
+/// How long things took: a histogram of durations.
+#[derive(Debug, Default)]
+pub struct Latencies {
+    /// One a bound, and one for what is longer than the last.
+    buckets: [AtomicU64; LATENCY_BOUNDS.len() + 1],
+    sum_nanos: AtomicU64,
+}
+
+impl Latencies {
+    /// Counts one.
+    pub fn observe(&self, took: Duration) {
+        let seconds = took.as_secs_f64();
+        let bucket = LATENCY_BOUNDS.partition_point(|bound| *bound < seconds);
+        self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
+        self.sum_nanos
+            .fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
+    }
+
+    /// Each bucket's upper bound in seconds, and how many took at most so long. The last bound is infinite.
+    pub fn buckets(&self) -> impl Iterator<Item = (f64, u64)> {
+        let bounds = LATENCY_BOUNDS.into_iter().chain([f64::INFINITY]);
+        bounds.zip(&self.buckets).scan(0, |count, (bound, bucket)| {
+            *count += bucket.load(Ordering::Relaxed);
+            Some((bound, *count))
+        })
+    }
+
+    /// The time of all together.
+    pub fn sum(&self) -> Duration {
+        Duration::from_nanos(self.sum_nanos.load(Ordering::Relaxed))
+    }
+}
+
+/// The times of one replica since its start.
+#[derive(Debug, Default)]
+pub struct Timings {
+    /// Of writing and syncing a batch of the log.
+    pub sync: Latencies,
+    /// From a proposal at this replica to its outcome.
+    pub commit: Latencies,
+}
