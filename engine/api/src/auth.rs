@@ -16,7 +16,7 @@
 //! key opened ends within a second of that. A node that is cut off from the others learns of nothing, but can do nothing with the
 //! key either than answer stale reads.
 //!
-//! What is not authenticated is the port on which the nodes of a cluster speak with each other.
+//! The nodes of a cluster authenticate each other in another way: see [`PeerNetwork`](crate::PeerNetwork).
 
 mod store;
 
@@ -77,6 +77,30 @@ impl Identity {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Refuses (403) who was granted `scope` for no key at all. An operation that is let in so must call
+    /// [`check_keys`](Identity::check_keys).
+    pub(crate) fn check_any_key(&self, scope: Scope) -> Result<(), Problem> {
+        self.check_keys(scope, |_| true)
+    }
+
+    /// Refuses (403) who was granted `scope` neither wholly, nor for a prefix that `has_all` keys that are asked for.
+    pub fn check_keys(&self, scope: Scope, has_all: impl Fn(&[u8]) -> bool) -> Result<(), Problem> {
+        let Some(key) = &self.grants else {
+            return Ok(());
+        };
+        let prefixes = || key.grants.prefixes_for(scope);
+        if prefixes().any(|prefix| has_all(prefix.as_bytes())) {
+            return Ok(());
+        }
+        if prefixes().next().is_none() {
+            return self.check(scope);
+        }
+        let prefixes = prefixes().collect::<Vec<_>>().join("`, `");
+        let detail =
+            format!("the API key has the scope {scope} only for keys that begin with `{prefixes}`");
+        Err(insufficient(scope.as_str(), detail))
     }
 
     /// Refuses (403) who may not do all that `grant` stands for, and so must not let others do it.

@@ -96,7 +96,11 @@ impl Dispatcher {
             return Err(Problem::bad_request("gRPC needs HTTP/2"));
         }
         let found = self.grpc.find(head.uri.path())?;
-        self.admit(found.access, witness).await?;
+        let identity = self.admit(found.access, witness).await?;
+        // Its handler is not told who calls, and so cannot keep to a prefix.
+        if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
+            identity.check(scope)?;
+        }
         let request = Request::from_parts(head.clone(), body);
         Ok(found.call(&self.backend.host, request).await)
     }
@@ -130,7 +134,7 @@ impl Dispatcher {
             return Ok(None);
         };
         let identity = identity?;
-        identity.check(scope)?;
+        identity.check_any_key(scope)?;
         Ok(Some(identity))
     }
 }

@@ -28,6 +28,7 @@ pub mod metrics;
 pub mod openapi;
 mod origin;
 pub mod page;
+mod peer_tls;
 mod problem;
 mod query;
 pub mod rate;
@@ -59,6 +60,7 @@ pub use late_group::{Founder, LateGroup};
 pub use listeners::{Listener, Listeners};
 pub use origin::Origins;
 
+pub use peer_tls::{PeerNetwork, PlainPeers};
 pub use problem::{Document, Problem, ProblemKind};
 pub use query::{Query, percent_decode, percent_encode};
 pub use request_id::{REQUEST_ID_HEADER, RequestIds};

@@ -1,5 +1,7 @@
 //! Counters, gauges and histograms, written out in Prometheus' text format.
 
+pub use holdfast_replica::Latencies;
+
 use std::{
     collections::BTreeMap,
     fmt::Write,
@@ -9,30 +11,6 @@ use std::{
     },
     time::Duration,
 };
-
-/// Upper bounds of the latency buckets, seconds: from a page-cache hit to a client's patience.
-const LATENCY_BOUNDS: [f64; 14] = [
-    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
-];
-
-/// How long things took: a histogram of durations.
-#[derive(Debug, Default)]
-pub struct Latencies {
-    /// One a bound, and one for what is longer than the last.
-    buckets: [AtomicU64; LATENCY_BOUNDS.len() + 1],
-    sum_nanos: AtomicU64,
-}
-
-impl Latencies {
-    /// Counts one.
-    pub fn observe(&self, took: Duration) {
-        let seconds = took.as_secs_f64();
-        let bucket = LATENCY_BOUNDS.partition_point(|bound| *bound < seconds);
-        self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
-        self.sum_nanos
-            .fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
-    }
-}
 
 /// What the HTTP side of a node counts. Labels come from fixed sets, so that no client can grow it.
 #[derive(Debug, Default)]
@@ -173,19 +151,17 @@ impl Page {
         self.sample(&[], value);
     }
 
-    fn histogram(&mut self, label: &str, value: &str, latencies: &Latencies) {
+    /// One histogram of the metric that was begun last, under a label with this value.
+    pub fn histogram(&mut self, label: &str, value: &str, latencies: &Latencies) {
         let family = self.family;
         let mut count = 0;
-        for (at, bucket) in latencies.buckets.iter().enumerate() {
-            count += bucket.load(Ordering::Relaxed);
-            let bound = LATENCY_BOUNDS
-                .get(at)
-                .map_or("+Inf".to_owned(), f64::to_string);
+        for (bound, below) in latencies.buckets() {
+            count = below;
+            let bound = bound.to_string().replace("inf", "+Inf");
             let labels = [(label, value), ("le", bound.as_str())];
             self.line(format_args!("{family}_bucket{} {count}", Labels(&labels)));
         }
-        let sum = Duration::from_nanos(latencies.sum_nanos.load(Ordering::Relaxed)).as_secs_f64();
-        let labels = [(label, value)];
+        let (sum, labels) = (latencies.sum().as_secs_f64(), [(label, value)]);
         self.line(format_args!("{family}_sum{} {sum}", Labels(&labels)));
         self.line(format_args!("{family}_count{} {count}", Labels(&labels)));
     }

@@ -428,7 +428,10 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             // Their details say all.
-            ProblemKind::BadRequest | ProblemKind::NotFound | ProblemKind::WrongStatus
+            ProblemKind::BadRequest
+            | ProblemKind::NotFound
+            | ProblemKind::WrongStatus
+            | ProblemKind::QuotaReached
                 if !self.detail.is_empty() =>
             {
                 f.write_str(&self.detail)

@@ -60,14 +60,16 @@ impl fmt::Display for Scope {
 
 /// What a key may be used for: one scope, or with `*` for either half many (`kv:*`, `*:read`), or `*` for everything.
 ///
-/// A wildcard also covers scopes that later versions bring.
+/// A wildcard also covers scopes that later versions bring. Those of the key-value store can be limited to the keys with a prefix:
+/// `kv:read:app/`, `kv:*:app/`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grant(String);
 
 /// A grant that covers nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{given}` is no scope; there are {known}, wildcards such as kv:* and *:read, and * for everything"
+    "`{given}` is no scope; there are {known}, wildcards such as kv:* and *:read, and * for everything. Those of kv can end in a \
+     prefix of keys, without a *, such as kv:read:app/"
 )]
 pub struct UnknownScope {
     given: String,
@@ -80,7 +82,8 @@ impl JsonSchema for Grant {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let about = "A scope such as `kv:read`, or a wildcard: `kv:*`, `*:read`, `*`.";
+        let about = "A scope such as `kv:read`, a wildcard (`kv:*`, `*:read`, `*`), or a scope of `kv` with a prefix of keys \
+                     (`kv:read:app/`).";
         json_schema!({"type": "string", "format": "scope", "description": about})
     }
 }
@@ -91,9 +94,29 @@ impl Grant {
         Grant("*".to_owned())
     }
 
-    /// Whether it is enough for what asks for `scope`.
+    /// The grant without its prefix of keys, and that prefix, which is empty if it has none.
+    fn parts(&self) -> (&str, &str) {
+        let rest = self.0.strip_prefix("kv:");
+        match rest.and_then(|rest| rest.split_once(':')) {
+            Some((_, prefix)) if !prefix.is_empty() => {
+                (&self.0[..self.0.len() - prefix.len() - 1], prefix)
+            }
+            _ => (&self.0, ""),
+        }
+    }
+
+    /// Whether it is enough for everything that asks for `scope`.
     pub fn covers(&self, scope: Scope) -> bool {
-        let grant = self.0.as_str();
+        self.prefix_for(scope) == Some("")
+    }
+
+    /// The prefix of the keys for which it grants `scope`; empty for all. `None`: it does not grant it.
+    pub fn prefix_for(&self, scope: Scope) -> Option<&str> {
+        let (grant, prefix) = self.parts();
+        Grant::names(grant, scope).then_some(prefix)
+    }
+
+    fn names(grant: &str, scope: Scope) -> bool {
         if grant == "*" || grant == scope.0 {
             return true;
         }
@@ -108,10 +131,14 @@ impl Grant {
     /// Whether it covers everything that `other` covers, and will after other scopes have come to be. So no list of
     /// scopes is as much as a wildcard, however long it is.
     pub fn includes(&self, other: &Grant) -> bool {
-        if self.0 == "*" || self == other {
+        let ((own, prefix), (other, others)) = (self.parts(), other.parts());
+        if !others.starts_with(prefix) {
+            return false;
+        }
+        if own == "*" || own == other {
             return true;
         }
-        match (self.0.split_once(':'), other.0.split_once(':')) {
+        match (own.split_once(':'), other.split_once(':')) {
             (Some((area, "*")), Some((other, _))) => area == other,
             (Some(("*", verb)), Some((_, other))) => verb == other,
             _ => false,
@@ -132,7 +159,8 @@ impl Grant {
     /// # Errors
     /// [`UnknownScope`] when it covers none.
     pub fn check(&self, known: &[Scope]) -> Result<(), UnknownScope> {
-        match known.iter().any(|scope| self.covers(*scope)) {
+        let is_known = known.iter().any(|scope| self.prefix_for(*scope).is_some());
+        match is_known && self.has_plain_prefix() {
             true => Ok(()),
             false => Err(UnknownScope {
                 given: self.0.chars().take(64).collect(),
@@ -141,15 +169,22 @@ impl Grant {
         }
     }
 
+    /// False for `app/*`, which is meant as a pattern and would match no key.
+    fn has_plain_prefix(&self) -> bool {
+        let (_, prefix) = self.parts();
+        !prefix.ends_with('*') && !prefix.chars().any(char::is_control)
+    }
+
     /// Whether it is written like a grant of some service.
     fn is_well_formed(&self) -> bool {
         let is_area = |area: &str| {
             let is_word = !area.is_empty() && area.bytes().all(|b| b.is_ascii_lowercase());
             area == "*" || is_word && area != Scope::ADMIN.0
         };
-        match self.0.split_once(':') {
+        match self.parts().0.split_once(':') {
             Some((area, verb)) => {
-                is_area(area) && area != verb && ["read", "write", "*"].contains(&verb)
+                let is_verb = ["read", "write", "*"].contains(&verb);
+                is_area(area) && area != verb && is_verb && self.has_plain_prefix()
             }
             None => self.0 == "*" || self.0 == Scope::ADMIN.0,
         }
@@ -193,6 +228,11 @@ impl Grants {
     /// Whether they are enough for what asks for `scope`.
     pub fn cover(&self, scope: Scope) -> bool {
         self.0.iter().any(|grant| grant.covers(scope))
+    }
+
+    /// The prefixes of the keys for which they grant `scope`. An empty one stands for all.
+    pub fn prefixes_for(&self, scope: Scope) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(move |one| one.prefix_for(scope))
     }
 
     /// Whether one of them [includes](Grant::includes) `grant`.
@@ -265,6 +305,31 @@ mod tests {
         // Everything that there is now is not everything that there will be.
         let every = Scope::ALL.map(Scope::as_str);
         assert_eq!(included(&every), "kv:read kv:write admin");
+    }
+
+    #[test]
+    fn a_prefix_limits_a_grant() {
+        let own = grants(&["kv:*:app/", "kv:read:a:b"]);
+        assert!(!own.cover(Scope::KV_READ) && !own.cover(Scope::KV_WRITE));
+        let prefixes = |scope| own.prefixes_for(scope).collect::<Vec<_>>();
+        assert_eq!(prefixes(Scope::KV_READ), ["app/", "a:b"]);
+        assert_eq!(prefixes(Scope::KV_WRITE), ["app/"]);
+        assert!(prefixes(Scope::ADMIN).is_empty());
+        let includes = |own: &Grants, text: &str| own.include(&text.parse().expect("a scope"));
+        assert!(includes(&own, "kv:write:app/x") && includes(&own, "kv:*:app/"));
+        for more in ["kv:read", "kv:read:app", "kv:write:a:b", "kv:*:a:b", "*"] {
+            assert!(!includes(&own, more), "{more}");
+        }
+        assert!(includes(&grants(&["*:read"]), "kv:read:app/"));
+        for wrong in [
+            "kv:read:",
+            "kv:read:app/*",
+            "kv:reed:a",
+            "links:read:a",
+            "*:read:a",
+        ] {
+            assert!(wrong.parse::<Grant>().is_err(), "{wrong}");
+        }
     }
 
     #[test]

@@ -1,18 +1,24 @@
 //! TLS (RFC 8446) around a host's streams, with the settings of [`holdfast_http::tls`].
 
+use crate::Problem;
 use holdfast_host::{BoxFuture, Host, RawStream, Stream};
-use holdfast_http::tls::{self, Roots};
+use holdfast_http::tls::{self, Roots, TlsReason};
 use std::{
     fmt, io,
     net::SocketAddr,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, Mutex},
     task::{Context, Poll},
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_rustls::rustls::pki_types::ServerName;
+use tokio::io::{
+    AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
+};
+use tokio_rustls::rustls::{Error, pki_types::ServerName};
 
 pub use holdfast_http::tls::TlsError;
+
+/// Most bytes that are read of a request without TLS.
+const REFUSED_BYTES: u64 = 1 << 20;
 
 /// What a connection goes through before HTTP is spoken on it.
 pub trait Acceptor: Send + Sync + 'static {
@@ -25,7 +31,7 @@ pub trait Acceptor: Send + Sync + 'static {
 }
 
 /// The server's side of TLS 1.3 and 1.2.
-pub struct TlsAcceptor(tokio_rustls::TlsAcceptor);
+pub struct TlsAcceptor(Mutex<tokio_rustls::TlsAcceptor>);
 
 impl TlsAcceptor {
     /// A server with the certificate chain (its own certificate first) and the private key in these PEM texts.
@@ -36,7 +42,16 @@ impl TlsAcceptor {
         // PEM is ASCII (RFC 7468), but what stands around it in a file may be in any encoding.
         let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
         let config = tls::server(host, &chain, &key)?;
-        Ok(TlsAcceptor(config.into()))
+        Ok(TlsAcceptor(Mutex::new(config.into())))
+    }
+
+    /// Shows new connections the certificate of `newer`. Those that are open go on.
+    pub fn renew(&self, newer: &TlsAcceptor) {
+        *self.0.lock().expect("no panic under this lock") = newer.current();
+    }
+
+    fn current(&self) -> tokio_rustls::TlsAcceptor {
+        self.0.lock().expect("no panic under this lock").clone()
     }
 }
 
@@ -44,10 +59,44 @@ impl Acceptor for TlsAcceptor {
     fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
         Box::pin(async move {
             let (local, peer) = (stream.local_addr(), stream.peer_addr());
-            let inner = self.0.accept(stream).await?;
+            let (first, stream) = peek(stream).await?;
+            // The names of HTTP's methods.
+            if first.is_ascii_uppercase() {
+                refuse_plain(stream).await?;
+                return Err(io::Error::other("the client speaks HTTP without TLS"));
+            }
+            let inner = self.current().accept(stream).await?;
             Ok(Stream::new(Secured { inner, local, peer }))
         })
     }
+}
+
+/// Reads the first byte of a stream. Returns it, and the stream, which still has it.
+pub(crate) async fn peek(stream: Stream) -> io::Result<(u8, Stream)> {
+    let (local, peer) = (stream.local_addr(), stream.peer_addr());
+    // Larger reads pass the buffer by.
+    let mut inner = BufReader::with_capacity(1, stream);
+    let first = inner.fill_buf().await?.first().copied();
+    let first = first.ok_or(io::ErrorKind::UnexpectedEof)?;
+    Ok((first, Stream::new(Secured { inner, local, peer })))
+}
+
+/// Tells a client that has forgotten `https://` so, in words that it can read.
+async fn refuse_plain(mut stream: Stream) -> io::Result<()> {
+    let problem = Problem::bad_request("this port speaks TLS: write https:// before its address");
+    let body = serde_json::to_string(&problem.document()).expect("it encodes");
+    let answer = format!(
+        "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}\n",
+        body.len() + 1
+    );
+    // A client takes no answer before it has sent the head of its request.
+    let (mut head, mut rest) = (Vec::new(), BufReader::new(&mut stream).take(REFUSED_BYTES));
+    while !head.ends_with(b"\r\n\r\n") && rest.read_until(b'\n', &mut head).await? > 0 {}
+    rest.get_mut().write_all(answer.as_bytes()).await?;
+    rest.get_mut().shutdown().await?;
+    // Closing with unread bytes would reset the connection, and the answer could be lost.
+    tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
+    Ok(())
 }
 
 /// The client's side of TLS, which trusts certain roots and speaks HTTP/1.1.
@@ -80,12 +129,19 @@ impl TlsConnector {
     pub async fn connect(&self, name: &str, stream: Stream) -> io::Result<Stream> {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let (local, peer) = (stream.local_addr(), stream.peer_addr());
-        let inner = self.0.connect(name, stream).await?;
+        let inner = self.0.connect(name, stream).await.map_err(|error| {
+            match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+                Some(cause @ Error::InvalidCertificate(_)) => {
+                    io::Error::new(error.kind(), TlsReason::from(cause))
+                }
+                _ => error,
+            }
+        })?;
         Ok(Stream::new(Secured { inner, local, peer }))
     }
 }
 
-/// A stream inside TLS, at the addresses of the one outside.
+/// A stream around another one, at the same addresses.
 struct Secured<S> {
     inner: S,
     local: SocketAddr,

@@ -3,12 +3,13 @@
 use serde::{Deserializer, de};
 use std::{fmt, time::Duration};
 
-const TIMES: [(&str, f64); 5] = [
+const TIMES: [(&str, f64); 6] = [
     ("us", 1e-6),
     ("ms", 1e-3),
     ("s", 1.0),
     ("m", 60.0),
     ("h", 3600.0),
+    ("d", 86_400.0),
 ];
 const SIZES: [(&str, u64); 7] = [
     ("B", 1),
@@ -30,7 +31,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
         .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     seconds.ok_or_else(|| {
         format!(
-            "`{text}` is no duration: write a number and one of us, ms, s, m, h, such as \"150ms\""
+            "`{text}` is no duration: write a number and one of us, ms, s, m, h, d, such as \"150ms\""
         )
     })
 }
@@ -38,12 +39,18 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Reads a size such as `64MiB` or `500 kB`; says what one looks like when it is none.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = split(text);
+    let bytes = |scale: u64| match number.parse::<u64>() {
+        Ok(whole) => whole.checked_mul(scale),
+        Err(_) => Some(number.parse::<f64>().ok()? * scale as f64)
+            .filter(|bytes| *bytes < 1e18)
+            .map(|bytes| bytes as u64),
+    };
     SIZES
         .iter()
-        .find(|(name, _)| *name == unit)
-        .and_then(|(_, scale)| number.parse::<u64>().ok()?.checked_mul(*scale))
+        .find(|(name, _)| name.eq_ignore_ascii_case(unit))
+        .and_then(|(_, scale)| bytes(*scale))
         .ok_or_else(|| {
-            format!("`{text}` is no size: write a whole number and one of B, kB, MB, GB, KiB, MiB, GiB, such as \"64MiB\"")
+            format!("`{text}` is no size: write a number and one of B, kB, MB, GB, KiB, MiB, GiB, such as \"64MiB\"")
         })
 }
 
@@ -55,6 +62,15 @@ pub fn format_duration(duration: Duration) -> String {
         format!("{}ms", duration.as_secs_f64() * 1e3)
     } else {
         format!("{}s", duration.as_secs_f64())
+    }
+}
+
+/// A size for people, such as `1.5 GiB`.
+pub fn format_bytes(bytes: u64) -> String {
+    let mut binary = SIZES.iter().rev().filter(|(name, _)| name.contains('i'));
+    match binary.find(|(_, scale)| bytes >= *scale) {
+        Some((name, scale)) => format!("{:.1} {name}", bytes as f64 / *scale as f64),
+        None => format!("{bytes} bytes"),
     }
 }
 
@@ -129,7 +145,15 @@ mod tests {
         }
         assert_eq!(parse_bytes("64MiB"), Ok(64 << 20));
         assert_eq!(parse_bytes("5 kB"), Ok(5000));
-        for bad in ["", "5", "1.5MiB", "99999999999GiB", "5mib"] {
+        assert_eq!(parse_bytes("1.5mib"), Ok(3 << 19));
+        for bad in [
+            "",
+            "5",
+            "1..5MiB",
+            "99999999999GiB",
+            "99999999999.5GiB",
+            "5M",
+        ] {
             assert!(parse_bytes(bad).is_err(), "{bad}");
         }
     }

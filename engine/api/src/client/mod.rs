@@ -382,7 +382,12 @@ impl Client {
                         ClientError::Unreachable { .. } => refused.unwrap_or(error),
                         error => error,
                     };
-                    return Err(overall(error, unknown));
+                    // A quota is checked before the session could tell of an earlier attempt.
+                    let is_full = error.refusal() == Some(ProblemKind::QuotaReached);
+                    return Err(match unknown {
+                        Some(unknown) if is_full && ticket.is_some() => unknown,
+                        unknown => overall(error, unknown),
+                    });
                 }
                 if shared.host.now() >= delayed
                     && let Some(tell) = on_delay.take()

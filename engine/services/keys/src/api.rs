@@ -1,8 +1,8 @@
 //! The operations for clients: make, list, read and revoke keys.
 
 use crate::{
-    ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysReply, NewKey,
-    NewKeyRequest, Outcome, Refusal, query,
+    ApiKey, ApiKeyInfo, Command, CreatedKey, KeyId, KeyRecord, Keys, KeysReply, MAX_SCOPE_BYTES,
+    NewKey, NewKeyRequest, Outcome, Refusal, query, spelling,
 };
 use holdfast_api::{
     Answer, Asked, Carrying, Consistency, Grant, Grants, Problem, ProblemKind as P, Scope, Typed,
@@ -152,7 +152,7 @@ impl Typed for Create {
                 id: key.id(),
                 hash: key.hash(),
                 name: request.name,
-                scopes: grants.iter().map(Grant::to_string).collect(),
+                scopes: grants.iter().map(spelling::stored).collect(),
                 expires_at: expires_at
                     .transpose()
                     .map_err(|error| invalid("expires_at", &error.to_string()))?,
@@ -277,6 +277,15 @@ fn granted(asked: &Asked<'_>, scopes: &[String]) -> Result<Grants, Problem> {
     let parsed = scopes.iter().map(|scope| Grant::parse_known(scope, known));
     let parsed: Result<Grants, UnknownScope> = parsed.collect();
     let grants = parsed.map_err(|error| invalid("scopes", &error.to_string()))?;
+    if grants
+        .iter()
+        .any(|grant| spelling::stored(grant).len() > MAX_SCOPE_BYTES)
+    {
+        let reason = format!(
+            "each has at most {MAX_SCOPE_BYTES} bytes; in a prefix, all but lower-case letters, digits, `-` and `:` count three times"
+        );
+        return Err(invalid("scopes", &reason));
+    }
     grants
         .iter()
         .try_for_each(|grant| asked.identity.check_grant(grant))?;
@@ -287,7 +296,11 @@ fn info(record: KeyRecord) -> ApiKeyInfo {
     ApiKeyInfo {
         id: record.id.to_string(),
         name: record.name,
-        scopes: record.scopes,
+        scopes: record
+            .scopes
+            .iter()
+            .map(|scope| spelling::written(scope))
+            .collect(),
         created_at: time::format(record.created_at),
         created_by: record.created_by,
         expires_at: record.expires_at.map(time::format),

@@ -9,6 +9,7 @@ pub mod api;
 mod command;
 pub mod query;
 mod service;
+mod spelling;
 mod store;
 mod types;
 

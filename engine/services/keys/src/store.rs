@@ -31,7 +31,10 @@ impl KeyStore for ReplicatedKeys {
             let found = read.await.map_err(|error| StoreError(error.to_string()))?;
             Ok(found.map(|(record, hash)| {
                 // A scope that only a newer program knows opens nothing here.
-                let scopes = record.scopes.iter().filter_map(|scope| scope.parse().ok());
+                let scopes = record
+                    .scopes
+                    .iter()
+                    .filter_map(|scope| crate::spelling::written(scope).parse().ok());
                 Arc::new(StoredKey {
                     hash,
                     grants: scopes.collect(),

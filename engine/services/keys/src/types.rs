@@ -9,7 +9,8 @@ use std::fmt;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewKeyRequest {
-    /// What it may be used for: scopes, or wildcards such as `kv:*`; nothing that the key that asks may not.
+    /// What it may be used for: scopes, or wildcards such as `kv:*`, or `kv:*:app/` for the keys that begin with `app/`;
+    /// nothing that the key that asks may not.
     #[schemars(with = "Vec<Grant>")]
     pub scopes: Vec<String>,
     /// Whose it is, for people.

@@ -17,6 +17,9 @@ pub const MAX_OUTCOME_BYTES: u64 = 8 << 20;
 /// Most bytes of keys that one command deletes; likewise. Who watches is told all of a revision's changes at once.
 pub const MAX_DELETED_BYTES: u64 = 4 << 20;
 
+/// The smallest value that shares its memory with its entry of the log, which it then keeps alive.
+const SHARED_BYTES: usize = 4 << 10;
+
 /// What changes the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KvCommand {
@@ -43,6 +46,21 @@ impl KvCommand {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (command, rest) = postcard::take_from_bytes(bytes).ok()?;
         rest.is_empty().then_some(command)
+    }
+
+    /// The same, where the large value of a put stays a part of `bytes`: the log and the store then keep it once.
+    pub(crate) fn decode_shared(bytes: &Bytes) -> Option<Self> {
+        let mut command = KvCommand::decode(bytes)?;
+        if let KvCommand::Put(put) = &mut command
+            && put.value.len() >= SHARED_BYTES.max(8 * put.key.len())
+        {
+            // Only `return_previous` follows it, in one byte.
+            let end = bytes.len() - 1;
+            let shared = bytes.slice(end - put.value.len()..end);
+            debug_assert_eq!(shared, put.value);
+            put.value = shared;
+        }
+        Some(command)
     }
 }
 
@@ -274,7 +292,9 @@ pub enum KvError {
         revision: u64,
     },
     /// More than [`MAX_COMMAND_KEYS`].
-    #[error("the command looks at more than {MAX_COMMAND_KEYS} keys; take smaller ranges")]
+    #[error(
+        "the command looks at more than {MAX_COMMAND_KEYS} keys; take smaller ranges, as `engine kv delete --prefix` does"
+    )]
     TooManyKeys,
     /// More than [`MAX_OUTCOME_BYTES`].
     #[error(

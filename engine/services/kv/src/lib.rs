@@ -11,6 +11,7 @@ mod command;
 pub mod model;
 mod mutant;
 mod range;
+mod retention;
 mod snapshot;
 mod store;
 
@@ -21,6 +22,9 @@ pub use command::{
 };
 pub use mutant::Mutant;
 pub use range::KeyRange;
+pub use retention::{KvSection, Retention};
+pub use snapshot::SnapshotPieces;
 pub use store::{
-    Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_ANSWER_BYTES, RangeLimits, RangeResult,
+    Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_ANSWER_BYTES, RangeLimits, RangeResult, Size,
+    VERSION_BYTES,
 };

@@ -70,6 +70,13 @@ impl KeyRange {
         key >= &self.start[..] && self.end.as_ref().is_none_or(|end| key < &end[..])
     }
 
+    /// Whether every key in it begins with `prefix`.
+    pub fn is_under(&self, prefix: &[u8]) -> bool {
+        let all = KeyRange::prefix(Bytes::copy_from_slice(prefix));
+        let ends_within = |limit: &Bytes| self.end.as_ref().is_some_and(|end| end <= limit);
+        self.start >= all.start && all.end.as_ref().is_none_or(ends_within)
+    }
+
     /// Whether no key can be in it.
     pub fn is_empty(&self) -> bool {
         self.end.as_ref().is_some_and(|end| *end <= self.start)

@@ -15,20 +15,56 @@ use std::{
 };
 
 const VERSION: u8 = 1;
+/// Bytes after which a piece ends.
+const PIECE_BYTES: usize = 256 << 10;
+
+/// The bytes of a store's snapshot, in pieces.
+#[derive(Debug)]
+pub struct SnapshotPieces {
+    kv: Kv,
+    /// The revision with which the next piece begins, 0 for the first. `None` after the last.
+    next: Option<u64>,
+}
+
+impl Kv {
+    /// The snapshot of this store, for a reader who takes it at its own pace.
+    pub fn snapshot_pieces(&self) -> SnapshotPieces {
+        SnapshotPieces {
+            kv: self.clone(),
+            next: Some(0),
+        }
+    }
+}
+
+impl Iterator for SnapshotPieces {
+    type Item = Vec<u8>;
+
+    fn next(&mut self) -> Option<Vec<u8>> {
+        let (from, mut piece) = (self.next.take()?, Vec::new());
+        if from == 0 {
+            piece.push(VERSION);
+            piece.extend(self.kv.revision().to_le_bytes());
+            piece.extend(self.kv.compact_revision().to_le_bytes());
+        }
+        for entry in self.kv.changes_from(from) {
+            if piece.len() >= PIECE_BYTES {
+                self.next = Some(entry.0);
+                return Some(piece);
+            }
+            let begin = piece.len() + 8;
+            piece.resize(begin, 0);
+            postcard::to_io(&entry, &mut piece).expect("changes encode");
+            let length = (piece.len() - begin) as u64;
+            piece[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
+        }
+        piece.extend(0_u64.to_le_bytes());
+        Some(piece)
+    }
+}
 
 pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
-    let (revision, compact_revision, changes) = kv.parts();
-    sink.write_all(&[VERSION])?;
-    sink.write_all(&revision.to_le_bytes())?;
-    sink.write_all(&compact_revision.to_le_bytes())?;
-    let mut bytes = Vec::new();
-    for entry in changes {
-        bytes.clear();
-        postcard::to_io(&entry, &mut bytes).expect("changes encode");
-        sink.write_all(&(bytes.len() as u64).to_le_bytes())?;
-        sink.write_all(&bytes)?;
-    }
-    sink.write_all(&0_u64.to_le_bytes())
+    kv.snapshot_pieces()
+        .try_for_each(|piece| sink.write_all(&piece))
 }
 
 pub fn read(source: &mut dyn Read, mutant: Option<Mutant>) -> Result<Kv, CorruptSnapshot> {

@@ -1,3 +1,7 @@
+mod history;
+
+pub use history::{Size, VERSION_BYTES};
+
 use crate::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvError, KvOutcome, Mutant, Put,
     Step, StepOutcome, Txn, budget::Budget,
@@ -126,6 +130,11 @@ pub struct Kv {
     revision: u64,
     compact_revision: u64,
     live: u64,
+    /// The weight of the keys' present versions.
+    live_bytes: u64,
+    /// The number and weight of all changes that are kept.
+    versions: u64,
+    version_bytes: u64,
     /// Every key that has a version: where it stands and where it stood.
     keys: OrdMap<Bytes, Index>,
     /// Every change that is kept, by its revision. Revisions below `compact_revision` lack what was superseded since.
@@ -139,6 +148,9 @@ impl Default for Kv {
             revision: 1,
             compact_revision: 1,
             live: 0,
+            live_bytes: 0,
+            versions: 0,
+            version_bytes: 0,
             keys: OrdMap::new(),
             changes: OrdMap::new(),
             mutant: None,
@@ -443,7 +455,7 @@ impl Kv {
             create_revision: revision,
             version: 1,
         };
-        let (stored, was_live) = match self.keys.get_mut(&put.key) {
+        let (stored, old) = match self.keys.get_mut(&put.key) {
             None => {
                 let index = Index {
                     modified: revision,
@@ -452,7 +464,7 @@ impl Kv {
                 };
                 let stored = index.stored.clone();
                 self.keys.insert(put.key.clone(), index);
-                (stored, false)
+                (stored, None)
             }
             Some(index) => {
                 let next = match &index.stored {
@@ -466,16 +478,15 @@ impl Kv {
                 index.past.push_back(index.modified);
                 index.modified = revision;
                 let old = index.stored.replace(next.clone());
-                (Some(next), old.is_some())
+                (Some(next), old)
             }
         };
-        if !was_live {
-            self.live += 1;
-        }
-        batch.changes.push(Change {
+        let change = Change {
             key: put.key.clone(),
             stored,
-        });
+        };
+        self.count(&change, old.as_ref());
+        batch.changes.push(change);
     }
 
     /// Deletes all keys of a range, or none when they are too many.
@@ -504,15 +515,16 @@ impl Kv {
         }
         for key in &doomed {
             let index = self.keys.get_mut(key).expect("it was just there");
-            index.stored = None;
+            let old = index.stored.take();
             index.past.push_back(index.modified);
             index.modified = batch.revision;
-            batch.changes.push(Change {
+            let change = Change {
                 key: key.clone(),
                 stored: None,
-            });
+            };
+            self.count(&change, old.as_ref());
+            batch.changes.push(change);
         }
-        self.live -= doomed.len() as u64;
         Ok((doomed.len() as u64, previous))
     }
 
@@ -523,71 +535,6 @@ impl Kv {
             self.changes.insert(batch.revision, batch.changes.into());
         }
         self.revision
-    }
-
-    fn compact(&mut self, revision: u64) -> Result<(), KvError> {
-        if revision > self.revision {
-            return Err(KvError::Future {
-                asked: revision,
-                revision: self.revision,
-            });
-        }
-        if revision <= self.compact_revision {
-            return Err(KvError::Compacted {
-                asked: revision,
-                compact_revision: self.compact_revision,
-            });
-        }
-        self.compact_revision = revision;
-        let end = match self.has(Mutant::TombstoneCompacted) {
-            true => revision + 1,
-            false => revision,
-        };
-        let old: Vec<(u64, Arc<[Change]>)> = self
-            .changes
-            .range(..end)
-            .map(|(at, changes)| (*at, changes.clone()))
-            .collect();
-        for (at, changes) in old {
-            let kept: Vec<Change> = changes
-                .iter()
-                .filter(|change| self.outlives(change, at))
-                .cloned()
-                .collect();
-            if kept.is_empty() {
-                self.changes.remove(&at);
-            } else if kept.len() < changes.len() {
-                self.changes.insert(at, kept.into());
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether a change of revision `at`, below the compaction's, is still what a readable revision shows. If not, it
-    /// is dropped from its key's index; changes come here in ascending order.
-    fn outlives(&mut self, change: &Change, at: u64) -> bool {
-        let index = self
-            .keys
-            .get(&change.key)
-            .expect("a kept change has an index");
-        let oldest = index.past.front().copied().unwrap_or(index.modified);
-        assert_eq!(oldest, at, "changes and index name the same versions");
-        let next = match index.past.len() {
-            0 => None,
-            1 => Some(index.modified),
-            _ => index.past.get(1).copied(),
-        };
-        let is_superseded = next.is_some_and(|next| next <= self.compact_revision);
-        if !is_superseded && change.stored.is_some() {
-            return true;
-        }
-        if next.is_none() {
-            self.keys.remove(&change.key);
-        } else {
-            let index = self.keys.get_mut(&change.key).expect("it was just there");
-            index.past.pop_front();
-        }
-        false
     }
 
     fn check_revision(&self, revision: u64) -> Result<(), KvError> {
@@ -626,10 +573,10 @@ impl Kv {
         stored.as_ref().map(|stored| (stored, at))
     }
 
-    /// Everything from which the store can be made again: revision, compaction revision, changes in order.
-    pub(crate) fn parts(&self) -> (u64, u64, impl Iterator<Item = (u64, &[Change])>) {
-        let changes = self.changes.iter().map(|(at, changes)| (*at, &changes[..]));
-        (self.revision, self.compact_revision, changes)
+    /// The changes that are kept, in order, from a revision on.
+    pub(crate) fn changes_from(&self, revision: u64) -> impl Iterator<Item = (u64, &[Change])> {
+        let changes = self.changes.range(revision..);
+        changes.map(|(at, changes)| (*at, &changes[..]))
     }
 
     /// A store at `revision` without any change yet; [`restore`](Kv::restore) adds them.
@@ -647,7 +594,7 @@ impl Kv {
             changes.retain(|change| change.stored.is_some() || self.keys.contains_key(&change.key));
         }
         for change in &changes {
-            let was_live = match self.keys.get_mut(&change.key) {
+            let old = match self.keys.get_mut(&change.key) {
                 None => {
                     let index = Index {
                         modified: at,
@@ -655,17 +602,15 @@ impl Kv {
                         past: Vector::new(),
                     };
                     self.keys.insert(change.key.clone(), index);
-                    false
+                    None
                 }
                 Some(index) => {
                     index.past.push_back(index.modified);
                     index.modified = at;
-                    let old = std::mem::replace(&mut index.stored, change.stored.clone());
-                    old.is_some()
+                    std::mem::replace(&mut index.stored, change.stored.clone())
                 }
             };
-            self.live += u64::from(change.stored.is_some());
-            self.live -= u64::from(was_live);
+            self.count(change, old.as_ref());
         }
         self.changes.insert(at, changes.into());
     }
@@ -690,7 +635,7 @@ impl Batch {
 
 impl StateMachine for Kv {
     fn apply(&mut self, command: Command<'_>) -> Bytes {
-        let outcome = match KvCommand::decode(command.payload) {
+        let outcome = match KvCommand::decode_shared(command.payload) {
             Some(command) => self.execute(&command),
             None => KvOutcome::Refused {
                 revision: self.revision,

@@ -1,5 +1,5 @@
 use super::{
-    KvApi, check_read, check_size, convert,
+    KvApi, check_change, check_scope, check_size, convert,
     types::{DeleteReply, GetReply, PutReply},
 };
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_api::{
-    Problem, ProblemKind, Query, ReplyBody,
+    Problem, ProblemKind, Query, ReplyBody, Scope,
     call::{consistency, json_reply},
     conditional::{Conditions, EntityTag, Tags, Verdict},
     session::session,
@@ -22,6 +22,7 @@ impl KvApi {
     /// Reads a key.
     pub(super) async fn get(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let (key, head) = (self.key(&call)?, call.head);
+        check_scope(&call, Scope::KV_READ, &KeyRange::key(key.clone()))?;
         let mut query = Query::parse(head.uri.query())?;
         let consistency = consistency(&mut query)?;
         let revision = query.number("revision")?;
@@ -65,9 +66,7 @@ impl KvApi {
     pub(super) async fn put(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let (key, head) = (self.key(&call)?, call.head);
         let (return_previous, session) = command_options(head)?;
-        if return_previous {
-            check_read(&call)?;
-        }
+        check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let value = call.read_body().await?;
         let put = Put {
@@ -98,9 +97,7 @@ impl KvApi {
     pub(super) async fn delete(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let (key, head) = (self.key(&call)?, call.head);
         let (return_previous, session) = command_options(head)?;
-        if return_previous {
-            check_read(&call)?;
-        }
+        check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let delete = Delete {
             keys: KeyRange::key(key),
@@ -172,6 +169,9 @@ impl KvApi {
         command.check().map_err(convert::refusal)?;
         let bytes = command.encode();
         check_size("the command", bytes.len(), self.limits.command_bytes)?;
+        if let Some(keeper) = &self.keeper {
+            keeper.admit(command).await?;
+        }
         let bytes = self.propose(session, bytes).await?;
         match KvOutcome::decode(&bytes) {
             Some(KvOutcome::Refused { error, .. }) => Err(convert::refusal(error)),

@@ -1,6 +1,7 @@
 //! The operations for clients: keys, ranges, transactions, watches.
 
 mod convert;
+mod keeper;
 mod keys;
 mod range;
 mod table;
@@ -9,9 +10,10 @@ pub mod types;
 mod watch;
 
 pub use holdfast_api::session::SESSION_HEADER;
+pub use keeper::{Keeper, full};
 pub use table::SERVICE;
 
-use crate::Kv;
+use crate::{KeyRange, Kv};
 use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, table::Call,
@@ -39,6 +41,7 @@ pub struct KvApi {
     replica: ReplicaHandle<Kv>,
     limits: KvLimits,
     watches: Watches,
+    keeper: Option<Keeper>,
 }
 
 /// The state behind the service's operations.
@@ -46,10 +49,22 @@ fn kv<'a>(call: &Call<'a>) -> &'a KvApi {
     call.parts.get().expect("the node brings its store")
 }
 
-/// Refuses (403) a client that may not read, where the answer would tell it what is stored.
-fn check_read(call: &Call<'_>) -> Result<(), Problem> {
+/// Refuses (403) a client that lacks `scope` for any of these keys. Every operation asks: the dispatcher lets a client in that has
+/// the scope for some prefix.
+fn check_scope(call: &Call<'_>, scope: Scope, keys: &KeyRange) -> Result<(), Problem> {
     let identity = call.identity.as_ref();
-    identity.map_or(Ok(()), |identity| identity.check(Scope::KV_READ))
+    identity.map_or(Ok(()), |identity| {
+        identity.check_keys(scope, |prefix| keys.is_under(prefix))
+    })
+}
+
+/// The same for a change. If its answer `tells` what was there, the client must be allowed to read that.
+fn check_change(call: &Call<'_>, keys: &KeyRange, tells: bool) -> Result<(), Problem> {
+    check_scope(call, Scope::KV_WRITE, keys)?;
+    match tells {
+        true => check_scope(call, Scope::KV_READ, keys),
+        false => Ok(()),
+    }
 }
 
 impl KvApi {
@@ -61,7 +76,15 @@ impl KvApi {
             replica,
             limits,
             watches,
+            keeper: None,
         }
+    }
+
+    /// The same, within the quota of `keeper`.
+    #[must_use]
+    pub fn kept_by(mut self, keeper: Keeper) -> KvApi {
+        self.keeper = Some(keeper);
+        self
     }
 
     /// A snapshot of the store with the given consistency.

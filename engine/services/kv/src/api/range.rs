@@ -1,12 +1,12 @@
 use super::{
-    KvApi, check_read, check_size, convert,
+    KvApi, check_change, check_scope, check_size, convert,
     keys::unexpected,
     types::{CompactReply, CompactRequest, DeleteReply},
 };
 use crate::{Delete, KeyRange, KvCommand, KvOutcome, MAX_COUNTED, Mutant, RangeLimits};
 use bytes::Bytes;
 use holdfast_api::{
-    Problem, Query, ReplyBody,
+    Problem, Query, ReplyBody, Scope,
     call::{consistency, json_reply},
     page::{PageRequest, Position, invalid_cursor, next_link},
     session::session,
@@ -62,6 +62,7 @@ impl KvApi {
     pub(super) async fn read_range(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let mut query = Query::parse(call.head.uri.query())?;
         let keys = self.keys(&mut query)?;
+        check_scope(&call, Scope::KV_READ, &keys)?;
         let consistency = consistency(&mut query)?;
         let revision = query.number("revision")?;
         let page = PageRequest::<RangePosition>::take(&mut query, self.limits.range_keys)?;
@@ -123,9 +124,7 @@ impl KvApi {
         let keys = self.keys(&mut query)?;
         let return_previous = query.switch("prev_kv")?;
         query.finish()?;
-        if return_previous {
-            check_read(&call)?;
-        }
+        check_change(&call, &keys, return_previous)?;
         let session = session(&call.head.headers)?;
         let command = KvCommand::Delete(Delete {
             keys,
@@ -148,6 +147,7 @@ impl KvApi {
     /// Forgets what was before a revision.
     pub(super) async fn compact(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Query::parse(call.head.uri.query())?.finish()?;
+        check_scope(&call, Scope::KV_WRITE, &KeyRange::all())?;
         let session = session(&call.head.headers)?;
         let CompactRequest { revision } = call.json().await?;
         match self

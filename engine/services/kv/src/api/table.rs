@@ -117,6 +117,8 @@ const COMMAND: &[P] = &[
     P::SequenceReused,
     P::UnknownSession,
 ];
+/// Why a put may be refused when the store is full.
+const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
 /// What may be wrong with a revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];
 
@@ -159,7 +161,7 @@ const PUT: Operation = Operation {
         headers: &[ETAG],
         ..Reply::json::<PutReply>("It was put.")
     },
-    refusals: &[&[P::PreconditionFailed], COMMAND],
+    refusals: &[&[P::PreconditionFailed], QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).put(call)),
 };
 
@@ -242,7 +244,7 @@ const TXN: Operation = Operation {
         about: "Conditions, and what to do when they hold and when they do not.",
     }),
     reply: Reply::json::<TxnReply>("One of the branches was done."),
-    refusals: &[COMMAND],
+    refusals: &[QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).txn(call)),
 };
 

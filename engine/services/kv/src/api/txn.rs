@@ -1,5 +1,5 @@
 use super::{
-    KvApi, check_read, check_size, convert,
+    KvApi, check_change, check_scope, check_size, convert,
     keys::unexpected,
     types::{
         self, CompareTarget, DeleteReply, Operator, PutReply, TxnOp, TxnReply, TxnRequest,
@@ -7,22 +7,31 @@ use super::{
     },
 };
 use crate::{
-    Compare, CompareWith, Comparison, Delete, KvCommand, KvOutcome, Put, RangeRead, Step,
+    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvOutcome, Put, RangeRead, Step,
     StepOutcome, Txn,
 };
-use holdfast_api::{Problem, Query, ReplyBody, call::json_reply, session::session, table::Call};
+use holdfast_api::{
+    Problem, Query, ReplyBody, Scope, call::json_reply, session::session, table::Call,
+};
 use http::Response;
 
-/// Whether the answer to a transaction reveals stored values.
-fn tells(request: &TxnRequest) -> bool {
-    let mut steps = request.success.iter().chain(&request.failure);
-    let mut compared = request.compare.iter().map(|one| &one.target);
-    let is_read = steps.any(|step| match step {
-        TxnOp::Put(put) => put.prev_kv,
-        TxnOp::Delete(delete) => delete.prev_kv,
-        TxnOp::Range(_) => true,
-    });
-    is_read || compared.any(|target| matches!(target, CompareTarget::Value(_)))
+/// Refuses (403) a client that may not do all that either branch does, or may not know what a comparison tells.
+fn check_scopes(call: &Call<'_>, txn: &Txn) -> Result<(), Problem> {
+    for compare in &txn.compare {
+        let key = KeyRange::key(compare.key.clone());
+        let read = check_scope(call, Scope::KV_READ, &key);
+        match compare.with {
+            CompareWith::Value(_) => read?,
+            // A put tells revisions, too.
+            _ => read.or_else(|_| check_scope(call, Scope::KV_WRITE, &key))?,
+        }
+    }
+    let mut steps = txn.success.iter().chain(&txn.failure);
+    steps.try_for_each(|step| match step {
+        Step::Put(put) => check_change(call, &KeyRange::key(put.key.clone()), put.return_previous),
+        Step::Delete(delete) => check_change(call, &delete.keys, delete.return_previous),
+        Step::Range(read) => check_scope(call, Scope::KV_READ, &read.keys),
+    })
 }
 
 impl KvApi {
@@ -31,10 +40,9 @@ impl KvApi {
         Query::parse(call.head.uri.query())?.finish()?;
         let session = session(&call.head.headers)?;
         let request: TxnRequest = call.json().await?;
-        if tells(&request) {
-            check_read(&call)?;
-        }
-        let command = KvCommand::Txn(self.transaction(request)?);
+        let txn = self.transaction(request)?;
+        check_scopes(&call, &txn)?;
+        let command = KvCommand::Txn(txn);
         match self.carry_out(session, &command).await? {
             KvOutcome::Txn {
                 revision,

@@ -3,11 +3,11 @@
 //! A watcher keeps no queue of events: it remembers the revision to go on from, and reads what came after out of the
 //! store, which keeps every change down to the last compaction. What waits for a slow client is a few encoded pieces.
 
-use super::{KvApi, convert, types::WatchLine};
+use super::{KvApi, check_scope, convert, types::WatchLine};
 use crate::{KeyRange, Kv, KvError};
 use bytes::Bytes;
 use holdfast_api::{
-    Consistency, Listener, Listeners, Problem, Query, ReplyBody,
+    Consistency, Listener, Listeners, Problem, Query, ReplyBody, Scope,
     events::{EVENT_STREAM, Event, last_event_id, wants_events},
     metrics::Metrics,
     table::Call,
@@ -81,6 +81,7 @@ impl KvApi {
         let mut query = Query::parse(head.uri.query())?;
         let keys = convert::key_range(convert::key_set(&mut query))?;
         self.check_range(&keys)?;
+        check_scope(&call, Scope::KV_READ, &keys)?;
         let from = query.number("from_revision")?;
         query.finish()?;
         let format = Format::asked_for(&head.headers);

@@ -2,6 +2,7 @@
 
 mod bytes;
 mod random;
+mod retention;
 mod rules;
 
 use holdfast_kv::{Kv, KvCommand, KvOutcome};

@@ -211,6 +211,14 @@ fn run(actions: &[Action], ranges: &[KeyRange]) {
         check(&kv, &model, ranges);
         let again = restored(&kv);
         assert_eq!(again.digest(), kv.digest());
+        assert_eq!(again.size(), kv.size());
+        let mut compacted = kv.clone();
+        compacted.skip(1);
+        let (size, bytes) = (compacted.size(), kv.size().bytes);
+        assert_eq!(
+            (size.bytes, size.old_versions, size.old_bytes),
+            (bytes, 0, 0)
+        );
         check(&again, &model, &ranges[..1]);
     }
     for (kv, model) in kept {

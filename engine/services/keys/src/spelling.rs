@@ -1,0 +1,39 @@
+//! The spelling of scopes in the tables. Every version applies the same commands alike, so the letters that the tables take
+//! are fixed. In a prefix of keys, any other byte is written as `_` and two hexadecimal digits. A version that knows no prefixes
+//! ignores such a scope.
+
+use holdfast_api::{Grant, percent_decode};
+
+/// The scope as the tables keep it.
+pub fn stored(grant: &Grant) -> String {
+    let spell = |byte: u8| match byte {
+        b'a'..=b'z' | b'0'..=b'9' | b':' | b'*' | b'-' => char::from(byte).to_string(),
+        _ => format!("_{byte:02x}"),
+    };
+    grant.as_str().bytes().map(spell).collect()
+}
+
+/// The scope as it was written.
+pub fn written(stored: &str) -> String {
+    match percent_decode(&stored.replace('_', "%")) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(_) => stored.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_prefix_comes_back_as_it_was() {
+        for (text, kept) in [
+            ("kv:read", "kv:read"),
+            ("kv:*:app/", "kv:*:app_2f"),
+            ("kv:read:A_b %ä", "kv:read:_41_5fb_20_25_c3_a4"),
+        ] {
+            assert_eq!(stored(&text.parse().expect("a scope")), kept);
+            assert_eq!(written(kept), text);
+        }
+    }
+}

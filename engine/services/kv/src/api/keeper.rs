@@ -1,0 +1,136 @@
+//! Keeps the store within its bounds: compacts old versions, and refuses puts beyond the quota.
+
+use crate::{Kv, KvCommand, KvSection, Put, Retention, Step};
+use holdfast_api::{Problem, ProblemKind, backend::unread, units::format_bytes};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_replica::{Consistency, ReplicaHandle, RequestError};
+use std::{
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+/// The pause between two looks at a store that changes, and at one that does not.
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+const QUIET_PAUSE: Duration = Duration::from_secs(1);
+/// Within so many bytes of the quota, each put looks at the store itself.
+const NEAR_BYTES: u64 = 64 << 20;
+
+/// Keeps the store of one node within its bounds. Clones share them.
+#[derive(Clone)]
+pub struct Keeper {
+    host: Host,
+    replica: ReplicaHandle<Kv>,
+    bounds: Arc<Mutex<KvSection>>,
+    /// The weight of the keys at the last look.
+    seen: Arc<AtomicU64>,
+}
+
+impl Keeper {
+    /// A keeper that does not [run](Keeper::run) yet.
+    pub fn new(host: &Host, replica: ReplicaHandle<Kv>, bounds: KvSection) -> Keeper {
+        Keeper {
+            host: host.clone(),
+            replica,
+            bounds: Arc::new(Mutex::new(bounds)),
+            seen: Arc::default(),
+        }
+    }
+
+    /// The bounds that hold.
+    pub fn bounds(&self) -> KvSection {
+        *self.bounds.lock().expect("no panic under this lock")
+    }
+
+    /// Changes the bounds.
+    pub fn set_bounds(&self, bounds: KvSection) {
+        *self.bounds.lock().expect("no panic under this lock") = bounds;
+    }
+
+    /// Watches the store, and compacts it while this node leads. Ends with the replica.
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (mut retention, mut applied) = (Retention::default(), self.replica.applied());
+            loop {
+                applied.mark_unchanged();
+                match self.look(&mut retention).await {
+                    Ok(true) => continue,
+                    Err(RequestError::Stopped) => return,
+                    Ok(false) | Err(_) => self.host.sleep(BUSY_PAUSE).await,
+                }
+                let _ = self.host.timeout(QUIET_PAUSE, applied.changed()).await;
+            }
+        })
+    }
+
+    /// Returns true if it has compacted.
+    async fn look(&self, retention: &mut Retention) -> Result<bool, RequestError> {
+        let store = self.replica.read(Consistency::Stale).await?;
+        self.seen.store(store.size().bytes, Ordering::Relaxed);
+        let now = Duration::from_nanos(self.host.now().as_nanos());
+        let due = retention.due(&self.bounds(), &store, now);
+        // A state that is held makes every change copy what it shares.
+        drop(store);
+        let leads = self.replica.disk().standing().borrow().leads;
+        let Some(revision) = due.filter(|_| leads) else {
+            return Ok(false);
+        };
+        let command = KvCommand::Compact { revision }.encode();
+        self.replica.propose(None, command).await?;
+        tracing::debug!(revision, "compacted");
+        Ok(true)
+    }
+
+    /// Refuses a command that may add a key or make a value longer while the store is full.
+    pub(super) async fn admit(&self, command: &KvCommand) -> Result<(), Problem> {
+        let quota = self.bounds().quota_bytes;
+        if quota == 0 || self.seen.load(Ordering::Relaxed) + NEAR_BYTES < quota {
+            return Ok(());
+        }
+        let puts = puts_of(command);
+        if puts.is_empty() {
+            return Ok(());
+        }
+        // A deletion that was acknowledged makes room at once, also at a node that is behind.
+        for consistency in [Consistency::Stale, Consistency::Linearizable] {
+            let store = self.replica.read(consistency).await.map_err(unread)?;
+            let grows = |put: &&Put| {
+                store
+                    .get(&put.key)
+                    .is_none_or(|old| old.value.len() < put.value.len())
+            };
+            if store.size().bytes < quota || !puts.iter().any(grows) {
+                return Ok(());
+            }
+        }
+        let detail = format!("{}. This request changed nothing", full(quota));
+        Err(Problem::new(ProblemKind::QuotaReached, detail).with("limit", quota))
+    }
+}
+
+/// The puts of a command, in either branch.
+fn puts_of(command: &KvCommand) -> Vec<&Put> {
+    match command {
+        KvCommand::Put(put) => vec![put],
+        KvCommand::Txn(txn) => {
+            let steps = txn.success.iter().chain(&txn.failure);
+            let puts = steps.filter_map(|step| match step {
+                Step::Put(put) => Some(put),
+                Step::Delete(_) | Step::Range(_) => None,
+            });
+            puts.collect()
+        }
+        KvCommand::Delete(_) | KvCommand::Compact { .. } => Vec::new(),
+    }
+}
+
+/// Says that the store is full, and what helps.
+pub fn full(quota: u64) -> String {
+    format!(
+        "the key-value store has reached its quota of {}, and does not grow. Delete keys, or raise kv.quota_bytes on all nodes \
+         (SIGHUP reloads it)",
+        format_bytes(quota)
+    )
+}

@@ -1,0 +1,89 @@
+//! Decides when the store forgets old versions. The leader asks, and proposes an ordinary compaction: so replicas stay equal
+//! whatever their settings and versions are.
+
+use crate::Kv;
+use holdfast_api::units;
+use serde::Deserialize;
+use std::{collections::VecDeque, time::Duration};
+
+/// The number of changes that one compaction looks at, about. All other commands wait for it.
+const STEP_CHANGES: usize = 10_000;
+/// The number of times within `history_age` at which the revision is noted.
+const NOTES: u32 = 64;
+
+/// `[kv]`: bounds on the key-value store. Zero is no bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct KvSection {
+    /// The most earlier versions and deletions that are kept.
+    pub history_versions: u64,
+    /// The most that they weigh.
+    #[serde(deserialize_with = "units::bytes")]
+    pub history_bytes: u64,
+    /// How long a revision stays readable after the next one was made.
+    #[serde(deserialize_with = "units::duration")]
+    pub history_age: Duration,
+    /// The weight of the present keys from which puts are refused.
+    #[serde(deserialize_with = "units::bytes")]
+    pub quota_bytes: u64,
+}
+
+impl Default for KvSection {
+    fn default() -> Self {
+        KvSection {
+            history_versions: 100_000,
+            history_bytes: 32 << 20,
+            history_age: Duration::ZERO,
+            quota_bytes: 2 << 30,
+        }
+    }
+}
+
+/// Watches a store, and says what to compact.
+#[derive(Clone, Debug, Default)]
+pub struct Retention {
+    /// Times, and the store's revision then. A restart forgets them, so that history is kept longer, never shorter.
+    notes: VecDeque<(Duration, u64)>,
+}
+
+impl Retention {
+    /// The revision to compact now, if a bound is exceeded. `now` is of a monotonic clock. Ask again after the compaction: a large
+    /// one goes in steps.
+    pub fn due(&mut self, bounds: &KvSection, store: &Kv, now: Duration) -> Option<u64> {
+        let size = store.size();
+        // An eighth more than the excess, so that not every write needs a compaction.
+        let excess = |have: u64, bound: u64| match bound > 0 && have > bound {
+            true => have - bound + bound / 8,
+            false => 0,
+        };
+        let mean = size.old_bytes / size.old_versions.max(1);
+        let by_bytes = excess(size.old_bytes, bounds.history_bytes).div_ceil(mean.max(1));
+        let versions = by_bytes.max(excess(size.old_versions, bounds.history_versions));
+        let aged = self.aged(bounds.history_age, store.revision(), now);
+        if versions == 0 && aged <= store.compact_revision() {
+            return None;
+        }
+        let revision = store.revision_freeing(versions, aged, STEP_CHANGES);
+        (revision > store.compact_revision()).then_some(revision)
+    }
+
+    /// The revision that the store had `age` ago, or an earlier one.
+    fn aged(&mut self, age: Duration, revision: u64, now: Duration) -> u64 {
+        if age.is_zero() {
+            self.notes.clear();
+            return 0;
+        }
+        if self
+            .notes
+            .back()
+            .is_none_or(|(at, _)| now >= *at + age / NOTES)
+        {
+            self.notes.push_back((now, revision));
+        }
+        let is_old = |(at, _): &&(Duration, u64)| now.saturating_sub(*at) >= age;
+        while self.notes.get(1).is_some_and(|note| is_old(&note)) {
+            self.notes.pop_front();
+        }
+        self.notes.front().filter(is_old).map_or(0, |note| note.1)
+    }
+}
