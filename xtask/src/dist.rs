@@ -49,7 +49,13 @@ pub fn pack(
     let name = format!("{NAME}-{version}-{}-linux", std::env::consts::ARCH);
     let folder = work.path().join(&name);
     install(&stripped, &folder.join("engine"), 0o755)?;
-    for file in ["holdfast.service", "node.toml", "README.md"] {
+    for file in [
+        "holdfast.service",
+        "node.toml",
+        "README.md",
+        "UPGRADE.md",
+        "dashboard.json",
+    ] {
         install(&deploy.join(file), &folder.join(file), 0o644)?;
     }
     install(&root.join("LICENSE"), &folder.join("LICENSE"), 0o644)?;
@@ -85,6 +91,8 @@ fn debian(root: &Path, engine: &Path, work: &Path, out: &Path) -> Result<PathBuf
         ),
         ("node.toml", "etc/holdfast/node.toml"),
         ("README.md", "usr/share/doc/holdfast/README.md"),
+        ("UPGRADE.md", "usr/share/doc/holdfast/UPGRADE.md"),
+        ("dashboard.json", "usr/share/doc/holdfast/dashboard.json"),
         ("../../LICENSE", "usr/share/doc/holdfast/copyright"),
         ("debian/conffiles", "DEBIAN/conffiles"),
     ] {

@@ -66,7 +66,7 @@ fn answers(engine: &Path, configuration: &Path, work: &Path) {
         assert!(Instant::now() < deadline, "it does not serve");
         std::thread::sleep(Duration::from_millis(50));
     }
-    assert_eq!(kv(&["get", "greeting"]).stdout, b"hello\n");
+    assert_eq!(kv(&["get", "greeting"]).stdout, b"hello");
 }
 
 #[test]

@@ -10,6 +10,7 @@
 //! <data>/dht/        what the node knows of the DHT
 //! <data>/peers       the members' addresses as they were told last (TOML)
 //! <data>/roster      where the members are, as last found through the DHT; signed
+//! <data>/restoring   there while `engine restore` fills the folder
 //! ```
 
 use crate::lineage::Lineage;
@@ -26,6 +27,8 @@ const FORMAT: u32 = 2;
 /// Largest identity file that is read.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 const CHECKSUM: &str = "crc32c = ";
+/// The name of the file that marks an unfinished restore.
+pub(crate) const RESTORING: &str = "restoring";
 
 /// Whose data a folder holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,6 +253,12 @@ pub enum FolderError {
         /// The file.
         file: PathBuf,
     },
+    /// A restore has begun to fill it, and has not finished.
+    #[error("`engine restore` has not finished filling the data folder {folder}: run it again")]
+    HalfRestored {
+        /// The folder.
+        folder: PathBuf,
+    },
     /// The disk refused.
     #[error("{path}: {error}")]
     Disk {
@@ -294,11 +303,12 @@ impl DataFolder {
         };
         let file = path.join("identity");
         let checked = match read_file(disk, &file, MAX_IDENTITY_BYTES) {
-            Ok(text) => folder.compare(&text, identity).map(|found| {
+            Ok(text) => compare(path, &text, identity).map(|found| {
                 folder.identity = found;
             }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                folder.identify(disk, identity.clone())
+                refuse_half_restored(disk, path)
+                    .and_then(|()| folder.identify(disk, identity.clone()))
             }
             Err(error) => Err(failed(&file)(error)),
         };
@@ -308,6 +318,22 @@ impl DataFolder {
                 folder.close(disk);
                 Err(error)
             }
+        }
+    }
+
+    /// Checks that the folder is missing, new, or belongs to `identity`. Changes nothing, and takes no lock.
+    pub(crate) fn check(
+        disk: &mut dyn Disk,
+        path: &Path,
+        identity: &Identity,
+    ) -> Result<(), FolderError> {
+        let file = path.join("identity");
+        match read_file(disk, &file, MAX_IDENTITY_BYTES) {
+            Ok(text) => compare(path, &text, identity).map(drop),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                refuse_half_restored(disk, path)
+            }
+            Err(error) => Err(FolderError::Disk { path: file, error }),
         }
     }
 
@@ -347,38 +373,6 @@ impl DataFolder {
     /// Returns the identity that the folder has: its cluster, its node and the founders.
     pub(crate) fn identity(&self) -> &Identity {
         &self.identity
-    }
-
-    fn compare(&self, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
-        let folder = self.path.clone();
-        let Some(found) = Identity::decode(text) else {
-            return Err(FolderError::Damaged {
-                file: folder.join("identity"),
-            });
-        };
-        if found.format != FORMAT {
-            return Err(FolderError::OtherFormat {
-                folder,
-                found: found.format,
-            });
-        }
-        if found.cluster_id != expected.cluster_id {
-            return Err(FolderError::OtherCluster {
-                folder,
-                found: found.cluster,
-                found_id: found.cluster_id,
-                expected: expected.cluster.clone(),
-                expected_id: expected.cluster_id.clone(),
-            });
-        }
-        if found.node != expected.node {
-            return Err(FolderError::OtherNode {
-                folder,
-                found: found.node,
-                expected: expected.node,
-            });
-        }
-        Ok(found)
     }
 
     /// The members of the cluster when the folder was made. They vote until an entry of the log changes the members,
@@ -433,6 +427,52 @@ impl DataFolder {
     }
 }
 
+/// Reads the identity file of a folder, and checks that it is of the expected cluster and node.
+fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
+    let folder = folder.to_owned();
+    let Some(found) = Identity::decode(text) else {
+        return Err(FolderError::Damaged {
+            file: folder.join("identity"),
+        });
+    };
+    if found.format != FORMAT {
+        return Err(FolderError::OtherFormat {
+            folder,
+            found: found.format,
+        });
+    }
+    if found.cluster_id != expected.cluster_id {
+        return Err(FolderError::OtherCluster {
+            folder,
+            found: found.cluster,
+            found_id: found.cluster_id,
+            expected: expected.cluster.clone(),
+            expected_id: expected.cluster_id.clone(),
+        });
+    }
+    if found.node != expected.node {
+        return Err(FolderError::OtherNode {
+            folder,
+            found: found.node,
+            expected: expected.node,
+        });
+    }
+    Ok(found)
+}
+
+/// A restore writes the identity last. Without one, a node would take the parts that are there for its own.
+fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+    match disk
+        .list(folder)
+        .is_ok_and(|names| names.iter().any(|name| name == RESTORING))
+    {
+        true => Err(FolderError::HalfRestored {
+            folder: folder.to_owned(),
+        }),
+        false => Ok(()),
+    }
+}
+
 /// Where a data folder keeps what was last found of the members.
 pub(crate) fn roster_file(folder: &Path) -> PathBuf {
     folder.join("roster")
@@ -450,7 +490,7 @@ pub(crate) fn members_of(
 }
 
 /// Removes all files below `folder`, and keeps the folders.
-fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
     for name in disk.list(folder).unwrap_or_default() {
         let path = folder.join(name);
         match disk.remove(&path) {

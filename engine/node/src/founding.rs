@@ -35,11 +35,9 @@ impl Founding {
     /// Returns the members that answer. Others join the group when they are back.
     async fn founders(&self) -> Result<Vec<u64>, String> {
         let Starter {
-            host,
-            first,
-            settings,
-            ..
+            first, settings, ..
         } = &self.starter;
+        let host = first.host();
         let (own, members, mut founders) = (
             settings.raft.id,
             first.cluster().borrow().members.clone(),

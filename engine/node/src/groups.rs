@@ -1,14 +1,16 @@
 //! The groups of a node beside the first: each replicates a service of its own, with a log and snapshots in `<data>/groups`.
 
 use crate::{
+    backup::Taken,
+    http::{Problem, ProblemKind},
     node::{Node, NodeError},
     wire::GroupReply,
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_replica::{
-    Cluster, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings, StartError,
-    StateMachine, Status,
+    Cluster, Consistency, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings,
+    StartError, StateMachine, Status,
 };
 use std::{
     collections::BTreeMap,
@@ -61,12 +63,25 @@ impl Default for Groups {
 /// A running replica, whatever its state is.
 trait Group: Send + Sync {
     fn status(&self) -> BoxFuture<'_, Result<Status, RequestError>>;
+    fn capture(
+        &self,
+        consistency: Consistency,
+        spare: PathBuf,
+    ) -> BoxFuture<'_, Result<Taken, Problem>>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
 }
 
 impl<S: StateMachine> Group for ReplicaHandle<S> {
     fn status(&self) -> BoxFuture<'_, Result<Status, RequestError>> {
         Box::pin(ReplicaHandle::status(self))
+    }
+
+    fn capture(
+        &self,
+        consistency: Consistency,
+        spare: PathBuf,
+    ) -> BoxFuture<'_, Result<Taken, Problem>> {
+        Box::pin(async move { Ok(Taken::of(self, consistency, spare).await?.0) })
     }
 
     fn shutdown(&self) -> BoxFuture<'_, ()> {
@@ -89,6 +104,34 @@ impl Groups {
             }
         }
         known
+    }
+
+    /// Takes the data of a group for a backup. `None`: the node is not to have this group.
+    pub(crate) async fn capture(
+        &self,
+        name: &str,
+        consistency: Consistency,
+    ) -> Option<Result<Taken, Problem>> {
+        let wanted = self
+            .wanted
+            .lock()
+            .expect("no panic under this lock")
+            .contains_key(name);
+        if !wanted {
+            return None;
+        }
+        let group = self.lock().get(name).cloned();
+        Some(match group.filter(|_| !self.faults().contains_key(name)) {
+            // Machines that keep segments copy nothing.
+            Some(group) => group.capture(consistency, PathBuf::new()).await,
+            None => Err(Problem::new(
+                ProblemKind::Unavailable,
+                format!(
+                    "the group `{name}` of this node is starting or damaged: `engine status` says more. A service that is switched \
+                     off is left out of a backup"
+                ),
+            )),
+        })
     }
 
     /// Says that the node is to have a group, and is not ready without it.

@@ -19,7 +19,9 @@
 //! data = "/var/lib/holdfast"
 //! listen = "10.0.0.1:7480"
 //! peer_listen = "10.0.0.1:7481"
-//! insecure_peers = true      # peers are not authenticated: the network must keep strangers out of that port
+//!
+//! [peer_tls]
+//! cluster_key = "/etc/holdfast/cluster.key"      # `engine cluster key FILE` makes it; the same on all members
 //!
 //! [cluster]
 //! name = "demo"
@@ -64,10 +66,12 @@ pub mod auth {
     };
     pub use holdfast_keys::ReplicatedKeys;
 }
+pub mod backup;
 pub mod blobs;
 pub mod client;
 mod columns;
 pub mod config;
+mod credentials;
 pub mod discovery;
 mod disk_group;
 mod embedded;
@@ -84,6 +88,7 @@ mod recover;
 mod rig;
 mod search;
 mod services;
+mod upkeep;
 pub mod wire;
 
 pub use embedded::Embedded;
@@ -92,7 +97,7 @@ pub use holdfast_api::{audit, metrics};
 pub use holdfast_host::race;
 pub use ledger::LedgerRig;
 pub use mutant::Mutant;
-pub use node::{Node, NodeError};
+pub use node::{Node, NodeError, advice_on_storage, replica_settings};
 pub use recover::{Alone, RecoverError, data_of, groups_of, recover_alone};
 pub use rig::Rig;
 pub use services::OFFERED;

@@ -20,11 +20,20 @@ fn main() -> ExitCode {
         ),
         cli::Command::Serve(serve) => {
             production::start_logs(&serve.log, serve.log_format);
-            production::stop_on_panic();
+            production::stop_on_panic(serve.log_format);
             production::run(|host| cli::serve::run(host, serve))
         }
         cli::Command::Status(status) => {
             production::run(|host| cli::status::run(host, status, connection))
+        }
+        cli::Command::Backup(backup) => {
+            production::run(|host| cli::backup::run(host, backup, connection))
+        }
+        cli::Command::Restore(_) if connection.is_for_nodes() => {
+            conflict("`restore` fills a folder of this machine and asks no node")
+        }
+        cli::Command::Restore(restore) => {
+            production::run(|host| cli::restore::run(host, restore, connection))
         }
         cli::Command::Cluster(cluster) => match cluster.conflict(&connection) {
             Some(message) => conflict(message),

@@ -1,4 +1,4 @@
-/// A bug of the zoo, planted in the node itself: in how it finds its cluster, and announces its blobs. Has an effect
+/// A bug of the zoo, planted in the node itself: in how it finds its cluster, announces its blobs, and serves its operators. Has an effect
 /// only where debug assertions are on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mutant {
@@ -16,6 +16,16 @@ pub enum Mutant {
     UnsignedBelieved,
     /// Where the item says that peers are is not told to who connects to them.
     HintsForgotten,
+    /// A backup has what its node has, without asking the others.
+    BackupStale,
+    /// The log of a restored group may begin before the last entry that its data on the disk have.
+    RestoredLogBehind,
+    /// A restore does not sync the files of tables and groups.
+    RestoreUnsynced,
+    /// A peer without TLS is let in although TLS is required.
+    PlainPeerLetIn,
+    /// A cluster key that was changed is not read again.
+    FilesReadOnce,
 }
 
 impl Mutant {

@@ -1,16 +1,22 @@
+mod error;
+
+pub use error::{NodeError, advice_on_storage};
+
 use crate::{
     Mutant as NodeMutant,
     api::Api,
     blobs::{BlobsParts, NodeBlobs},
-    config::{ConfigError, NodeConfig, RaftSection},
-    discovery::{self, DiscoveryError, DiscoveryHandle, Keeper, KeeperParts},
+    config::{NodeConfig, RaftSection},
+    credentials::Credentials,
+    discovery::{self, DiscoveryHandle, Keeper, KeeperParts},
     folder::{DataFolder, FolderError, Identity},
     groups::{Groups, Starter},
-    http::{Acceptor, HttpLimits, Server, ServerStats, TlsAcceptor},
+    http::{HttpLimits, Server, ServerStats},
     known_peers, ledger,
     lineage::{Lineage, confirm, keep_birth, kin, lineage},
     race::{First, first},
     rig::Rig,
+    upkeep::Upkeep,
 };
 use holdfast_host::{BoxFuture, Host, Listener, TaskHandle, read_file};
 use holdfast_kv::Kv;
@@ -19,18 +25,11 @@ use holdfast_peers::{Dht, DhtHandle};
 use holdfast_raft::{Config, Membership};
 use holdfast_replica::{
     ENVELOPE_BYTES, Extras, Mutant, ReplicaConfig, ReplicaHandle, SNAPSHOT_CHUNK_BYTES, Settings,
-    StartError, StoreOptions, left_behind, lowest_version,
+    StoreOptions, lowest_version,
 };
 use holdfast_tables::{AskVersion, Tables, TablesHandle, TablesOptions};
 use rand_chacha::rand_core::RngCore;
-use std::{
-    io,
-    net::SocketAddr,
-    num::NonZeroU16,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{convert::Infallible, io, net::SocketAddr, num::NonZeroU16, sync::Arc, time::Duration};
 
 /// Largest command of the replicated log. A limit of the cluster, equal on all nodes, whatever a node is told to accept
 /// of its clients: a follower takes what its leader took.
@@ -46,8 +45,6 @@ pub(crate) const VERSION_PATIENCE: Duration = Duration::from_secs(1);
 const TABLES_CACHE_KIB: u32 = 16 << 10;
 /// Largest file of trusted certificates.
 const MAX_ROOTS_BYTES: u64 = 16 << 20;
-/// Largest file with certificates or a key that is read.
-const MAX_PEM_BYTES: u64 = 1 << 20;
 /// How long an unanswered piece of a snapshot is waited for before it is sent again.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
 /// For a follower that it hears from, a leader keeps log of as many bytes as it takes so many snapshots after.
@@ -73,145 +70,8 @@ pub struct Node {
     starter: Starter,
     /// The tasks that start and tend other groups.
     group_tasks: Vec<TaskHandle>,
+    upkeep: Upkeep,
     lame_duck: Duration,
-}
-
-/// Why a node does not start. The folder is as it was, and nothing listens.
-#[derive(Debug, thiserror::Error)]
-pub enum NodeError {
-    /// It was told something that cannot work.
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    /// Its data folder cannot be used.
-    #[error(transparent)]
-    Folder(#[from] FolderError),
-    /// The clients' address cannot be listened on.
-    #[error("cannot listen for clients on {address}: {error}")]
-    Listen {
-        /// The address.
-        address: SocketAddr,
-        /// Why.
-        error: io::Error,
-    },
-    /// The address of the ledger cannot be listened on.
-    #[error("ledger.listen: cannot listen on {address}: {error}")]
-    Ledger {
-        /// The address.
-        address: SocketAddr,
-        /// Why.
-        error: io::Error,
-    },
-    /// An address for the clients of another system cannot be listened on.
-    #[error("{key}: cannot listen on {address}: {error}")]
-    Door {
-        /// The key of the configuration that has it.
-        key: &'static str,
-        /// The address.
-        address: SocketAddr,
-        /// Why.
-        error: io::Error,
-    },
-    /// The certificate or its key cannot be used.
-    #[error("{}: {detail}", file.display())]
-    Tls {
-        /// The file.
-        file: PathBuf,
-        /// Why.
-        detail: String,
-    },
-    /// Other members were recovered without this node's data.
-    #[error("{}", left_behind(others))]
-    LeftBehind {
-        /// The numbers of those members.
-        others: Vec<u64>,
-    },
-    /// Other members work with the data of another cluster that has the same name and the same founders.
-    #[error(
-        "this data folder belongs to another cluster than nodes {others:?}, which has the same name and founders. To join those \
-         nodes, start with an empty data folder. To tell such clusters apart, give each its own --cluster-name (cluster.name)"
-    )]
-    OtherData {
-        /// The numbers of those members.
-        others: Vec<u64>,
-    },
-    /// This folder began a cluster of one node, and the peers that the node was told work in another cluster.
-    #[error(
-        "this data folder began a cluster of its own, and nodes {others:?} work in another one: was a lost disk replaced, and the \
-         node then started without --peer? To join those nodes, move this folder away and start with an empty one. To keep both \
-         clusters, name no other node with --peer"
-    )]
-    BeganAnew {
-        /// The numbers of those nodes.
-        others: Vec<u64>,
-    },
-    /// This node has no data and was told no peers, and a member of a cluster calls it by its number.
-    #[error(
-        "node {by} belongs to a cluster that has this node as a member, and this data folder is empty: was the disk lost? Start with \
-         the present members (--peer NUMBER=HOST:PORT for each, this node included)"
-    )]
-    Called {
-        /// The number of the member that called.
-        by: u64,
-    },
-    /// This node was recovered, but the other members still have a leader.
-    #[error(
-        "the cluster still works on nodes {others:?}, and this node went on without them after `engine cluster recover`. To join \
-         them, move this data folder away and start with an empty one. Where the recovery was right, stop them and say \
-         `engine cluster recover` again"
-    )]
-    StillThere {
-        /// The numbers of those members.
-        others: Vec<u64>,
-    },
-    /// This node was recovered, and other members were, too.
-    #[error(
-        "nodes {others:?} were recovered, too, and only one node can go on. To join them, move this data folder away, start with \
-         an empty one, and say `engine cluster add` there. Where this node has the newer data, stop them and say `engine \
-         cluster recover` here again"
-    )]
-    RecoveredToo {
-        /// The numbers of those members.
-        others: Vec<u64>,
-    },
-    /// This node was just recovered, and other members have newer data.
-    #[error(
-        "nodes {others:?} have newer data than this node, which was recovered. To keep them, stop those nodes, say `engine cluster \
-         recover` at the one with the highest entry, and give this one an empty data folder. To give them up, stop those nodes \
-         and say `engine cluster recover` here again"
-    )]
-    NewerData {
-        /// The numbers of those members.
-        others: Vec<u64>,
-    },
-    /// At the first start after the recovery of this node, other members still worked or had been recovered.
-    #[error(
-        "this node was recovered by mistake, as its first start after that showed. To join the other members, move this data \
-         folder away and start with an empty one. Where they are lost by now, say `engine cluster recover` again"
-    )]
-    RecoveryRefused,
-    /// The replica did not start.
-    #[error(transparent)]
-    Replica(#[from] StartError),
-    /// The link checker cannot start.
-    #[error("{0}")]
-    Links(String),
-    /// The node of the DHT did not start.
-    #[error(transparent)]
-    Dht(#[from] holdfast_peers::StartError),
-    /// The members were not found, or cannot be told.
-    #[error(transparent)]
-    Discovery(#[from] Box<DiscoveryError>),
-    /// The blobs cannot be used.
-    #[error(transparent)]
-    Blobs(#[from] holdfast_blobs::StoreError),
-    /// The tables of the services cannot be used.
-    #[error("{path}: {error}")]
-    Tables {
-        /// Where they are.
-        path: String,
-        /// What is wrong.
-        error: holdfast_tables::DatabaseError,
-    },
 }
 
 impl Node {
@@ -243,10 +103,12 @@ impl Node {
 
     async fn start_here(host: Host, config: NodeConfig, rig: Rig) -> Result<Node, NodeError> {
         config.validate()?;
+        let credentials = Credentials::load(&host, &config, rig.node_mutant).await?;
+        let among_peers = credentials.among_peers();
         let told = config.cluster.peers.keys().copied().collect();
         let config = discovery::completed_rigged(&host, config, rig.node_mutant).await;
         let config = known_peers::recall(&host, config.map_err(Box::new)?).await;
-        let start = lineage(&host, &config, rig.mutant).await?;
+        let start = lineage(&among_peers, &config, rig.mutant).await?;
         let (path, identity) = (config.node.data.clone(), identity(&config, start.lineage));
         let id = host.rng("folder").next_u64();
         let mut tries = 0;
@@ -271,7 +133,7 @@ impl Node {
                 opened => break opened?,
             }
         };
-        let folder = match confirm(&host, &config, folder, rig.mutant).await {
+        let folder = match confirm(&among_peers, &config, folder, rig.mutant).await {
             Ok(folder) => folder,
             Err((folder, error)) => {
                 host.blocking(move |disk| folder.close(disk)).await;
@@ -284,7 +146,7 @@ impl Node {
             is_settled: start.is_settled,
             has_begun: start.has_begun,
         };
-        match serve(&host, &config, &folder, met, rig).await {
+        match serve(&host, &config, &folder, met, credentials, rig).await {
             Ok(Parts {
                 replica,
                 birth,
@@ -298,6 +160,7 @@ impl Node {
                 columns_drain,
                 starter,
                 group_tasks,
+                upkeep,
             }) => Ok(Node {
                 host,
                 folder,
@@ -313,6 +176,7 @@ impl Node {
                 columns_drain,
                 starter,
                 group_tasks,
+                upkeep,
                 lame_duck: config.node.lame_duck,
             }),
             Err(error) => {
@@ -320,6 +184,47 @@ impl Node {
                 Err(error)
             }
         }
+    }
+
+    /// Compacts old versions of keys, watches their quota, takes up renewed certificates, and logs alarms. The future never completes. Whoever runs a node
+    /// for long runs it beside the node, and drops it before the shutdown.
+    pub fn tend(&self) -> BoxFuture<'static, Infallible> {
+        Box::pin(self.upkeep.clone().run())
+    }
+
+    /// Takes over what a running node can change of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
+    /// read again.
+    pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
+        self.upkeep.keeper.set_bounds(config.kv);
+        Box::pin(self.upkeep.credentials.reload(config))
+    }
+
+    /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
+    /// and whose data the folder holds. Another process may use the folder meanwhile. Returns warnings.
+    ///
+    /// # Errors
+    /// What the start would fail with.
+    pub fn check<'a>(
+        host: &'a Host,
+        config: &'a NodeConfig,
+    ) -> BoxFuture<'a, Result<Vec<String>, NodeError>> {
+        Box::pin(async move {
+            config.validate()?;
+            let credentials = Credentials::load(host, config, None).await?;
+            credentials.flaw().map_or(Ok(()), Err)?;
+            let address = config.node.listen;
+            if address == config.node.peer_listen && address.port() != 0 {
+                let error = io::Error::other("peers are to connect there, too");
+                return Err(NodeError::Listen { address, error });
+            }
+            links_settings(host, config).await?;
+            discovery::secret_of(host, config).await.map_err(Box::new)?;
+            let (cluster, path) = (&config.cluster, config.node.data.clone());
+            let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
+            host.blocking(move |disk| DataFolder::check(disk, &path, &own))
+                .await?;
+            Ok(credentials.warnings())
+        })
     }
 
     /// What talks to its node of the DHT, if it has one.
@@ -441,13 +346,14 @@ async fn serve(
     config: &NodeConfig,
     folder: &DataFolder,
     met: Meeting,
+    credentials: Credentials,
     rig: Rig,
 ) -> Result<Parts, NodeError> {
     let mut links_settings = links_settings(host, config).await?;
     links_settings.tables_mutant = rig.tables_mutant;
     links_settings.mutant = rig.planted.get();
     links_settings.bounds = rig.outbox;
-    let acceptor = acceptor(host, config).await?;
+    let (acceptor, among_peers) = (credentials.acceptor(), credentials.among_peers());
     let secret = discovery::secret_of(host, config).await;
     let secret = secret.map_err(Box::new)?;
     let listener = listen(host, config.node.listen).await?;
@@ -478,7 +384,7 @@ async fn serve(
         kin: Some(kin(config)),
     };
     let store = Kv::new().with_mutant(rig.kv_mutant);
-    let replica = ReplicaHandle::start_with(host.clone(), replica, store, extras).await?;
+    let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
         let is_member = |node: &&u64| status.members.iter().any(|member| member.id == **node);
         let strangers: Vec<u64> = met.told.into_iter().filter(|n| !is_member(&n)).collect();
@@ -504,7 +410,8 @@ async fn serve(
     )
     .await?;
     let birth = keep_birth(host, folder, replica.disk().standing());
-    let tables = TablesHandle::new(replica.disk(), changed).asking(ask_version(host, &replica));
+    let tables =
+        TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
     let links = match config.links.enabled {
         true => {
             let worker = LinksWorker::start(host, tables.clone(), &links_settings);
@@ -554,15 +461,8 @@ async fn serve(
         false => None,
     };
     let stats = Arc::new(ServerStats::default());
-    let api = Api::new(
-        host,
-        config,
-        replica.clone(),
-        tables.clone(),
-        stats.clone(),
-        &rig.planted,
-        &groups,
-    );
+    let upkeep = Upkeep::new(&starter, config, credentials, rig.node_mutant);
+    let api = Api::new(config, &upkeep, tables.clone(), stats.clone(), &rig.planted);
     let api = api
         .with_audit(rig.audit)
         .with_dht(dht.clone())
@@ -612,6 +512,7 @@ async fn serve(
         columns_drain,
         starter,
         group_tasks,
+        upkeep,
     })
 }
 
@@ -649,6 +550,7 @@ struct Parts {
     starter: Starter,
     /// The tasks that start and tend other groups.
     group_tasks: Vec<TaskHandle>,
+    upkeep: Upkeep,
 }
 
 /// The service's settings, with the certificates that it is to trust.
@@ -688,35 +590,6 @@ pub(crate) async fn open_tables(
         .map_err(|error| NodeError::Tables { path, error })
 }
 
-/// What clients' connections go through first.
-async fn acceptor(
-    host: &Host,
-    config: &NodeConfig,
-) -> Result<Option<Arc<dyn Acceptor>>, NodeError> {
-    let (Some(cert), Some(key)) = (&config.tls.cert, &config.tls.key) else {
-        return Ok(None);
-    };
-    let (chain, secret) = (read_pem(host, cert).await?, read_pem(host, key).await?);
-    match TlsAcceptor::from_pem(host, &chain, &secret) {
-        Ok(acceptor) => Ok(Some(Arc::new(acceptor))),
-        Err(error) => Err(NodeError::Tls {
-            file: if error.is_of_key() { key } else { cert }.clone(),
-            detail: error.to_string(),
-        }),
-    }
-}
-
-async fn read_pem(host: &Host, file: &Path) -> Result<Vec<u8>, NodeError> {
-    let path = file.to_owned();
-    let read = host
-        .blocking(move |disk| read_file(disk, &path, MAX_PEM_BYTES))
-        .await;
-    read.map_err(|error| NodeError::Tls {
-        file: file.to_owned(),
-        detail: error.to_string(),
-    })
-}
-
 async fn listen(host: &Host, address: SocketAddr) -> Result<Listener, NodeError> {
     let listener = host.network.listen(address).await;
     listener.map_err(|error| NodeError::Listen { address, error })
@@ -730,7 +603,7 @@ pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, rig: &Rig
         directory: folder.replica(),
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
-        settings: settings(config, folder, rig),
+        settings: replica_settings(config, folder.members(), rig),
     }
 }
 
@@ -746,14 +619,15 @@ pub(crate) fn store_options(group: u64, node: u64) -> StoreOptions {
     }
 }
 
-fn settings(config: &NodeConfig, folder: &DataFolder, rig: &Rig) -> Settings {
+/// The timing and limits of a node's replica, in a cluster of these founders.
+pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Settings {
     let nanos = |duration: Duration| duration.as_nanos() as u64;
     let (raft, limits) = (&config.raft, &config.limits);
     Settings {
         raft: Config {
             id: config.node.id,
             membership: Membership {
-                voters: folder.members().to_vec(),
+                voters: founders.to_vec(),
                 learners: Vec::new(),
             },
             election_timeout: nanos(raft.election_timeout),

@@ -1,9 +1,9 @@
 //! The one place that knows it runs on an operating system: runtime, logs, signals.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
-#[cfg(any(feature = "columns", feature = "search"))]
 #[cfg_attr(not(all(feature = "columns", feature = "search")), expect(dead_code))]
 pub mod files;
+pub mod service;
 
 use crate::cli::LogFormat;
 use holdfast_host::{Host, tokio_host};
@@ -98,14 +98,14 @@ pub fn scratch_folder() -> io::Result<tempfile::TempDir> {
 
 /// Where a command writes what it was asked for.
 pub struct Output {
-    writer: BufWriter<Box<dyn Write>>,
+    writer: BufWriter<Box<dyn Write + Send>>,
     is_coloured: bool,
 }
 
 impl Output {
     /// A file, which is created or written anew; without one, standard output.
     pub fn open(file: Option<&Path>) -> io::Result<Output> {
-        let wrap = |writer: Box<dyn Write>, is_coloured| Output {
+        let wrap = |writer: Box<dyn Write + Send>, is_coloured| Output {
             writer: BufWriter::new(writer),
             is_coloured,
         };
@@ -202,11 +202,11 @@ pub fn environment(name: &str) -> Option<String> {
 }
 
 /// The keys of the configuration that variables of the environment set. Tells of variables that look as if they did.
-pub fn settings() -> Vec<Setting> {
+pub fn settings(warn: impl Fn(&str)) -> Vec<Setting> {
     let variables: BTreeMap<_, _> = std::env::vars_os().collect();
     for name in variables.keys().map(|name| name.to_string_lossy()) {
         if let Some(meant) = Setting::meant_by(&name) {
-            eprintln!("warning: {name} sets nothing; {meant} would");
+            warn(&format!("{name} sets nothing; {meant} would"));
         }
     }
     let settings = variables.iter().map(|(name, value)| {
@@ -228,6 +228,8 @@ pub fn start_logs(filter: &str, format: LogFormat) {
     let filter = EnvFilter::try_new(filter).expect("the command line was checked");
     let logs = tracing_subscriber::fmt()
         .with_env_filter(filter)
+        // Reporting that standard error cannot be written, on standard error, would end the process.
+        .log_internal_errors(false)
         .with_ansi(std::io::stderr().is_terminal())
         .with_writer(std::io::stderr);
     match format {
@@ -238,12 +240,14 @@ pub fn start_logs(filter: &str, format: LogFormat) {
 
 /// Makes a panic on any thread the end of the process: an invariant is broken, and down is better than wrong. Work that is
 /// [contained](holdfast_host::contained) only fails.
-pub fn stop_on_panic() {
+pub fn stop_on_panic(format: LogFormat) {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
+        if format == LogFormat::Text {
+            report(panic);
+        }
         if holdfast_host::is_contained() {
-            return;
+            return tracing::error!(%panic, "a request failed");
         }
         tracing::error!(%panic, "a broken invariant; the node stops");
         std::process::abort();

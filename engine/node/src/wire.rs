@@ -75,6 +75,24 @@ pub struct StatusReply {
     /// The groups that replicate services of their own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<GroupReply>,
+    /// The mark of the cluster's data, hexadecimal; empty until it is known. A restored cluster has another one.
+    #[serde(default)]
+    pub data_id: String,
+    /// What the keys weigh, as the quota counts them.
+    #[serde(default)]
+    pub bytes: u64,
+    /// What an operator should look at.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alarms: Vec<Alarm>,
+}
+
+/// Something that is wrong with a node or its cluster. It ends by itself when its cause does.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Alarm {
+    /// Its kind, such as `quota` or `member-down`.
+    pub name: String,
+    /// What is wrong, and what helps.
+    pub detail: String,
 }
 
 /// A group beside the first, as the node that answers has it.

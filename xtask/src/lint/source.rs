@@ -62,7 +62,7 @@ const LIFTED: [(&str, &str); 16] = [
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
     ("engine/node/src/production.rs", "*"),
-    ("engine/node/src/production/files.rs", "*"),
+    ("engine/node/src/production/", "*"),
     ("engine/node/src/main.rs", "*"),
     // Hyper's timer trait speaks of `Instant`: the anchor between its time and the host's.
     ("engine/http/src/rt.rs", "Instant::now"),

@@ -2,15 +2,13 @@ use super::{Call, Problem, ProblemKind, State, json_reply, json_response};
 use crate::{
     groups,
     http::{Query, ReplyBody, backend::unread, openapi},
-    metrics::{Kind, Page},
     services,
     wire::{GroupReply, StatusReply, TransferRequest},
 };
 use holdfast_kv::Kv;
 use holdfast_raft::Role;
-use holdfast_replica::{Consistency, DiskMachine, MemberStatus, RequestError, Status};
+use holdfast_replica::{Consistency, DiskMachine, RequestError};
 use http::{HeaderValue, Response, StatusCode, header};
-use std::sync::atomic::Ordering;
 
 impl State {
     pub(super) async fn status(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
@@ -28,6 +26,7 @@ impl State {
             Some(_) => Some(self.digest_of_tables().await?),
             None => None,
         };
+        let birth = self.replica.disk().standing().borrow().birth;
         Ok(json_reply(&StatusReply {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.about.cluster.clone(),
@@ -53,6 +52,12 @@ impl State {
             tables_digest: tables_digest.map(|digest| format!("{digest:016x}")),
             failed: self.backend.failure(),
             groups: self.group_replies().await,
+            data_id: match birth {
+                0 => String::new(),
+                birth => format!("{birth:016x}"),
+            },
+            bytes: store.size().bytes,
+            alarms: self.upkeep.alarms().await,
         }))
     }
 
@@ -129,85 +134,8 @@ impl State {
         Ok(text_reply("ok\n", "text/plain; charset=utf-8"))
     }
 
-    pub(super) async fn metrics_page(&self) -> Result<Response<ReplyBody>, Problem> {
-        let mut page = Page::new();
-        self.backend.metrics.write(&mut page);
-        self.write_connections(&mut page);
-        page.gauge(
-            "holdfast_failed",
-            "1 when storage has failed for good.",
-            f64::from(u8::from(self.backend.failure().is_some())),
-        );
-        // A replica that has stopped has no numbers; the others still tell something.
-        if let Ok(status) = self.replica.status().await {
-            write_replica(&mut page, &status);
-        }
-        write_groups(&mut page, &self.groups.status().await);
-        page.gauge(
-            "holdfast_groups_damaged",
-            "Groups whose data on this node are damaged in a way that it cannot mend.",
-            self.groups.faults().len() as f64,
-        );
-        if let Ok(store) = self.store().await {
-            page.gauge(
-                "holdfast_kv_revision",
-                "The store's revision.",
-                store.revision() as f64,
-            );
-            page.gauge(
-                "holdfast_kv_compact_revision",
-                "The oldest readable revision.",
-                store.compact_revision() as f64,
-            );
-            page.gauge(
-                "holdfast_kv_keys",
-                "Keys in the store.",
-                store.key_count() as f64,
-            );
-        }
-        self.write_overlay(&mut page).await;
-        Ok(text_reply(
-            page.into_text(),
-            "text/plain; version=0.0.4; charset=utf-8",
-        ))
-    }
-
-    fn write_connections(&self, page: &mut Page) {
-        let http = &self.http;
-        page.gauge(
-            "holdfast_http_connections",
-            "Client connections that are open.",
-            http.open.load(Ordering::Relaxed) as f64,
-        );
-        page.counter(
-            "holdfast_http_connections_total",
-            "Client connections accepted.",
-            http.accepted.load(Ordering::Relaxed) as f64,
-        );
-        page.counter(
-            "holdfast_http_connections_broken_total",
-            "Client connections that ended with a protocol error.",
-            http.broken.load(Ordering::Relaxed) as f64,
-        );
-        page.counter(
-            "holdfast_tls_handshakes_failed_total",
-            "Client connections that ended before their TLS handshake was over.",
-            http.unshaken.load(Ordering::Relaxed) as f64,
-        );
-        page.counter(
-            "holdfast_audit_records_total",
-            "Changes that were asked for, carried out or refused.",
-            self.backend.audit_log.records() as f64,
-        );
-        page.gauge(
-            "holdfast_watches",
-            "Watches that are open.",
-            self.backend.listeners.open() as f64,
-        );
-    }
-
     /// The store as this node has it.
-    async fn store(&self) -> Result<Kv, Problem> {
+    pub(super) async fn store(&self) -> Result<Kv, Problem> {
         let read = self.replica.read(Consistency::Stale);
         read.await.map_err(unread)
     }
@@ -223,7 +151,10 @@ impl State {
     }
 }
 
-fn text_reply(text: impl Into<bytes::Bytes>, media_type: &'static str) -> Response<ReplyBody> {
+pub(super) fn text_reply(
+    text: impl Into<bytes::Bytes>,
+    media_type: &'static str,
+) -> Response<ReplyBody> {
     let mut response = Response::new(ReplyBody::full(text));
     let media_type = HeaderValue::from_static(media_type);
     response
@@ -232,7 +163,7 @@ fn text_reply(text: impl Into<bytes::Bytes>, media_type: &'static str) -> Respon
     response
 }
 
-const ROLES: [(Role, &str); 4] = [
+pub(super) const ROLES: [(Role, &str); 4] = [
     (Role::Leader, "leader"),
     (Role::Follower, "follower"),
     (Role::PreCandidate, "pre-candidate"),
@@ -242,153 +173,4 @@ const ROLES: [(Role, &str); 4] = [
 fn role_name(role: Role) -> &'static str {
     let named = ROLES.iter().find(|(one, _)| *one == role);
     named.expect("every role has a name").1
-}
-
-fn write_replica(page: &mut Page, status: &Status) {
-    page.family(
-        "holdfast_raft_role",
-        Kind::Gauge,
-        "1 for what the node is in its term.",
-    );
-    for (role, name) in ROLES {
-        page.sample(&[("role", name)], f64::from(u8::from(role == status.role)));
-    }
-    write_members(page, status);
-    let storage = &status.storage;
-    let gauges = [
-        ("holdfast_raft_term", "The term.", status.term),
-        (
-            "holdfast_raft_leader",
-            "The leader's number, 0 when unknown.",
-            status.leader.unwrap_or(0),
-        ),
-        (
-            "holdfast_raft_commit_index",
-            "The commit index known here.",
-            status.commit,
-        ),
-        (
-            "holdfast_raft_applied_index",
-            "The last index applied here.",
-            status.applied,
-        ),
-        (
-            "holdfast_raft_first_index",
-            "The first index in the log.",
-            status.first_index,
-        ),
-        (
-            "holdfast_raft_last_index",
-            "The last index in the log.",
-            status.last_index,
-        ),
-        (
-            "holdfast_raft_snapshot_index",
-            "The index of the newest snapshot.",
-            status.snapshot_index,
-        ),
-        (
-            "holdfast_pending_requests",
-            "Requests that wait for their outcome.",
-            status.pending as u64,
-        ),
-        (
-            "holdfast_sessions",
-            "Client sessions remembered.",
-            status.sessions as u64,
-        ),
-    ];
-    for (name, help, value) in gauges {
-        page.gauge(name, help, value as f64);
-    }
-    let counters = [
-        (
-            "holdfast_log_syncs_total",
-            "Group commits.",
-            storage.syncs as f64,
-        ),
-        (
-            "holdfast_log_commands_total",
-            "Store commands that group commits carried.",
-            storage.commands as f64,
-        ),
-        (
-            "holdfast_log_sync_seconds_total",
-            "Time that group commits took.",
-            storage.sync_time.as_secs_f64(),
-        ),
-    ];
-    for (name, help, value) in counters {
-        page.counter(name, help, value);
-    }
-    page.gauge(
-        "holdfast_log_slowest_sync_seconds",
-        "Time that the slowest group commit took.",
-        storage.slowest_sync.as_secs_f64(),
-    );
-    page.family(
-        "holdfast_replica_events_total",
-        Kind::Counter,
-        "What happened to the replica, by kind.",
-    );
-    for (event, count) in &status.counters {
-        page.sample(&[("event", event)], *count as f64);
-    }
-}
-
-/// Writes how the groups beside the first stand.
-fn write_groups(page: &mut Page, groups: &[(String, Status)]) {
-    let mut write = |name, help, value: &dyn Fn(&Status) -> u64| {
-        if !groups.is_empty() {
-            page.family(name, Kind::Gauge, help);
-        }
-        for (group, status) in groups {
-            page.sample(&[("group", group)], value(status) as f64);
-        }
-    };
-    write("holdfast_group_term", "The term of a group.", &|status| {
-        status.term
-    });
-    write(
-        "holdfast_group_leader",
-        "The number of a group's leader, 0 when unknown.",
-        &|status| status.leader.unwrap_or(0),
-    );
-    write(
-        "holdfast_group_commit_index",
-        "The commit index of a group known here.",
-        &|status| status.commit,
-    );
-    write(
-        "holdfast_group_applied_index",
-        "The last index of a group applied here.",
-        &|status| status.applied,
-    );
-    write(
-        "holdfast_group_rests",
-        "1 while nothing is asked of a group.",
-        &|status| status.is_resting.into(),
-    );
-}
-
-/// Writes what a leader knows of the other members. Other nodes know nothing of them.
-fn write_members(page: &mut Page, status: &Status) {
-    let mut write = |name, help, value: &dyn Fn(&MemberStatus) -> Option<u64>| {
-        page.family(name, Kind::Gauge, help);
-        for member in &status.members {
-            if let Some(value) = value(member) {
-                page.sample(&[("node", &member.id.to_string())], value as f64);
-            }
-        }
-    };
-    write(
-        "holdfast_member_answers",
-        "1 for each member that answers the leader, 0 for each that does not. Only the leader has it.",
-        &|member| member.answers.map(u64::from),
-    );
-    write(
-        "holdfast_member_behind",
-        "Entries of the log that a member has yet to acknowledge. Only the leader has it.",
-        &|member| Some(status.last_index.saturating_sub(member.matched?)),
-    );
 }

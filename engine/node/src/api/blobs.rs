@@ -196,7 +196,7 @@ impl State {
         Ok(response)
     }
 
-    fn blobs(&self) -> Result<&NodeBlobs, Problem> {
+    pub(super) fn blobs(&self) -> Result<&NodeBlobs, Problem> {
         self.blobs.as_ref().ok_or_else(|| {
             let detail =
                 "this node has no blobs: its configuration does not say `blobs.enabled = true`";

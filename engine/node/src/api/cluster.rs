@@ -42,7 +42,7 @@ impl State {
             is_known && member.address != address && member.answers == Some(true)
         };
         if let Some(member) = status.members.iter().find(moves) {
-            let call = meet(&self.host, status.id, node, &address);
+            let call = meet(self.replica.host(), status.id, node, &address);
             if !matches!(self.host.timeout(MEETING, call).await, Ok(Ok(_))) {
                 let detail = format!(
                     "node {node} answers at {}, and nobody answers for it at {address}. Start it there first; the address is the one \

@@ -42,6 +42,7 @@
 //! | `/v1/outbox/dead-letters` | GET, HEAD | `limit`, `cursor`, `consistency` | [`DeadLettersReply`](crate::wire::links::DeadLettersReply) |
 //! | `/v1/outbox/dead-letters/<id>/revive` | POST | | 204 |
 //! | `/v1/status` | GET, HEAD | `digest` | [`StatusReply`](crate::wire::StatusReply) |
+//! | `/v1/backup` | GET | `blobs`, `consistency` | a [backup](crate::backup) |
 //! | `/v1/cluster/transfer` | POST | [`TransferRequest`](crate::wire::TransferRequest) | 202 |
 //! | `/healthz`, `/readyz` | GET, HEAD | | 200 or 503 |
 //! | `/metrics` | GET, HEAD | | Prometheus' text format |
@@ -72,11 +73,13 @@
 //! `text/event-stream`, which `Last-Event-ID` resumes.
 
 mod admin;
+mod backup;
 mod blobs;
 mod cluster;
 mod console;
 mod discovery;
 mod health;
+mod metrics;
 mod overlay;
 pub(crate) mod table;
 
@@ -96,6 +99,7 @@ use crate::{
         table::{Call, scopes},
     },
     services,
+    upkeep::Upkeep,
 };
 use bytes::Bytes;
 use health::Readiness;
@@ -136,6 +140,9 @@ struct State {
     limits: LimitsSection,
     http: Arc<ServerStats>,
     readiness: Readiness,
+    upkeep: Upkeep,
+    /// Held while a backup is sent.
+    backing_up: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// What a node tells of itself that never changes.
@@ -177,17 +184,16 @@ pub(crate) fn dispatcher(
 }
 
 impl Api {
-    /// The interface of the node that `config` describes and `replica` runs, with its `tables` and further `groups`. `planted` are a
+    /// The interface of the node that `config` describes and `upkeep` looks after, with its `tables`. `planted` are a
     /// simulator's bugs.
     pub(crate) fn new(
-        host: &Host,
         config: &NodeConfig,
-        replica: ReplicaHandle<Kv>,
+        upkeep: &Upkeep,
         tables: TablesHandle,
         http: Arc<ServerStats>,
         planted: &Planted,
-        groups: &Groups,
     ) -> Self {
+        let (host, replica, groups) = (&upkeep.host, upkeep.replica.clone(), &upkeep.groups);
         let limits = &config.limits;
         let listeners = Listeners::new(limits.watches);
         let backend = Arc::new(Backend {
@@ -217,7 +223,8 @@ impl Api {
             range_keys: limits.range_keys,
             range_bytes: limits.range_bytes,
         };
-        parts.insert(KvApi::new(backend.clone(), replica.clone(), kv));
+        let kv = KvApi::new(backend.clone(), replica.clone(), kv);
+        parts.insert(kv.kept_by(upkeep.keeper.clone()));
         let readiness = Readiness::new(&backend, &replica, groups);
         let mut grpc = health::grpc_services(readiness.clone());
         for begin in services::OFFERED.iter().filter_map(|service| service.begin) {
@@ -247,6 +254,8 @@ impl Api {
             groups: groups.clone(),
             http,
             readiness,
+            upkeep: upkeep.clone(),
+            backing_up: Arc::default(),
         });
         Api(Dispatcher {
             grpc,

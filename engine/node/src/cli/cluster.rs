@@ -1,4 +1,5 @@
 use super::{Connection, Failure, finish, print_json};
+use crate::production::write_secret;
 use clap::{Args, Subcommand};
 use holdfast_host::Host;
 use holdfast_node::{
@@ -8,7 +9,7 @@ use holdfast_node::{
 use rand_chacha::rand_core::RngCore;
 use std::{
     io::{self, Write},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
 };
@@ -29,8 +30,19 @@ pub enum Cluster {
     Remove(Number),
     /// Put a new node in the place of a member, dead or alive, as soon as it has the data
     Replace(Replace),
+    /// Ask the leader to hand its office to this member
+    Lead(Number),
     /// Go on with one node alone when a majority of the members is lost for good
     Recover(Recover),
+    /// Write a new cluster key into a file, for `engine serve --cluster-key` on all members
+    Key(KeyFile),
+}
+
+/// The file for a new cluster key.
+#[derive(Debug, Args)]
+pub struct KeyFile {
+    /// It must not exist yet; only you can read it afterwards
+    file: PathBuf,
 }
 
 /// A node and where it is.
@@ -80,9 +92,14 @@ pub struct Recover {
 impl Cluster {
     /// Returns the reason if these arguments cannot be used together.
     pub fn conflict(&self, connection: &Connection) -> Option<&'static str> {
-        let is_here = matches!(self, Cluster::Recover(_));
-        (is_here && connection.is_for_nodes())
-            .then_some("`cluster recover` works on a folder of this machine and asks no node")
+        let message = match self {
+            Cluster::Recover(_) => {
+                "`cluster recover` works on a folder of this machine and asks no node"
+            }
+            Cluster::Key(_) => "`cluster key` writes a file on this machine and asks no node",
+            _ => return None,
+        };
+        connection.is_for_nodes().then_some(message)
     }
 }
 
@@ -92,8 +109,10 @@ pub async fn run(host: Host, cluster: Cluster, connection: Connection) -> ExitCo
 }
 
 async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Result<(), Failure> {
-    if let Cluster::Recover(recover) = cluster {
-        return recover_here(host, recover, connection).await;
+    match cluster {
+        Cluster::Recover(recover) => return recover_here(host, recover, connection).await,
+        Cluster::Key(KeyFile { file }) => return write_key(host, &file),
+        _ => {}
     }
     let client = connection.client(host).await?;
     let reply = match cluster {
@@ -117,8 +136,9 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
             };
             client.add_member(&request).await?
         }
+        Cluster::Lead(Number { node }) => return hand_over(host, &client, node, connection).await,
         Cluster::Remove(Number { node }) => client.remove_member(node).await?,
-        Cluster::Recover(_) => unreachable!("it asks no node"),
+        Cluster::Recover(_) | Cluster::Key(_) => unreachable!("they ask no node"),
     };
     let reply = wait(host, &client, reply, connection).await;
     print(connection, &reply)?;
@@ -128,6 +148,41 @@ async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Re
         }
         eprintln!("under way; `engine cluster status` shows how far it is");
     }
+    Ok(())
+}
+
+async fn hand_over(
+    host: &Host,
+    client: &Client,
+    node: u64,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    client.transfer_leader(node).await?;
+    let until = host
+        .now()
+        .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
+    while host.now() < until {
+        match ask(client).await {
+            Ok(reply) if reply.leader == Some(node) => return print(connection, &reply),
+            _ => host.sleep(LOOK_EVERY).await,
+        }
+    }
+    Err(Failure::Incomplete(format!(
+        "node {node} does not lead: does it answer, and has it caught up?"
+    )))
+}
+
+fn write_key(host: &Host, file: &Path) -> Result<(), Failure> {
+    let mut secret = [0; 32];
+    host.rng("cluster-key").fill_bytes(&mut secret);
+    write_secret(
+        file,
+        &format!("{}\n", data_encoding::HEXLOWER.encode(&secret)),
+    )?;
+    eprintln!(
+        "wrote {0}: copy it to every member, and start them with --cluster-key {0}",
+        file.display()
+    );
     Ok(())
 }
 

@@ -37,7 +37,8 @@ impl Keys {
 /// found.
 #[derive(Debug, Args)]
 pub struct New {
-    /// What the key may be used for, such as kv:read; repeat for several. `kv:*`, `*:read` and `*` stand for many
+    /// What the key may be used for, such as kv:read; repeat for several. `kv:*`, `*:read` and `*` stand for many;
+    /// `kv:*:app/` is only for the keys that begin with app/
     #[arg(long = "scope", value_name = "SCOPE", required = true, value_parser = parse_grant)]
     scopes: Vec<Grant>,
     /// Whose it is, for people

@@ -1,18 +1,25 @@
+mod lines;
+mod records;
+
 use super::{Connection, Failure, finish, print_json, readable};
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Client, Condition, RangeQuery, WatchItem, after_prefix},
+    http::ProblemKind,
     wire::{Consistency, KeySet, KeyValue, RangeReply, WatchEvent, WatchLine},
 };
 use std::{
-    io::{self, Read, Write},
+    io::{self, IsTerminal, Read, Write},
     process::ExitCode,
+    time::Duration,
 };
 
 /// Most pairs asked for at once by `list`; it goes on until it has all.
 const PAGE: u64 = 1000;
+/// The time between two lines that say how far a long command is.
+const TELL: Duration = Duration::from_secs(2);
 
 /// Read and change keys.
 #[derive(Debug, Subcommand)]
@@ -30,6 +37,8 @@ pub enum Kv {
     Watch(Watch),
     /// Forget what was before a revision
     Compact(Compact),
+    Export(lines::Export),
+    Import(lines::Import),
 }
 
 /// Put a key.
@@ -59,7 +68,7 @@ pub struct Get {
     /// Take what the node has, without asking the others
     #[arg(long)]
     stale: bool,
-    /// Write exactly the stored bytes, without adding a newline
+    /// Add no newline on a terminal either; files and pipes always get exactly the stored bytes
     #[arg(long, conflicts_with = "prefix")]
     raw: bool,
 }
@@ -69,7 +78,7 @@ pub struct Get {
 pub struct Delete {
     /// The key, or with --prefix what the keys begin with
     key: String,
-    /// All keys that begin with KEY
+    /// All keys that begin with KEY; over 100,000 of them in pieces, each at a revision of its own
     #[arg(long)]
     prefix: bool,
 }
@@ -110,6 +119,8 @@ pub async fn run(host: Host, kv: Kv, connection: Connection) -> ExitCode {
         Kv::List(list) => list.run(host, connection).await,
         Kv::Watch(watch) => watch.run(host, connection).await,
         Kv::Compact(compact) => compact.run(host, connection).await,
+        Kv::Export(export) => export.run(host, connection).await,
+        Kv::Import(import) => import.run(host, connection).await,
     })
 }
 
@@ -177,7 +188,7 @@ impl Get {
         let mut out = io::stdout().lock();
         let value = reply.pair.value.unwrap_or_default();
         out.write_all(&value.0)?;
-        if !self.raw && !value.0.ends_with(b"\n") {
+        if out.is_terminal() && !self.raw && !value.0.ends_with(b"\n") {
             out.write_all(b"\n")?;
         }
         out.flush()?;
@@ -189,8 +200,14 @@ impl Delete {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let client = connection.client(host).await?;
         let reply = if self.prefix {
-            let keys = KeySet::prefix(self.key.clone().into_bytes());
-            client.delete_range(&keys).await?
+            let mut told_at = host.now();
+            let tell = |deleted| {
+                if host.now().since(told_at) >= TELL {
+                    told_at = host.now();
+                    eprintln!("deleted {deleted} so far");
+                }
+            };
+            client.delete_prefix(self.key.as_bytes(), tell).await?
         } else {
             client.delete(self.key.as_bytes(), Condition::None).await?
         };
@@ -237,9 +254,19 @@ async fn all_pages(
     mut print: impl FnMut(&RangeReply) -> io::Result<()>,
 ) -> Result<(), Failure> {
     query.limit = Some(PAGE);
+    let mut has_begun = false;
     let prefix = query.keys.prefix.clone().unwrap_or_default();
     loop {
-        let page = client.range(&query).await?;
+        let page = match client.range(&query).await {
+            Err(error) if has_begun && error.refusal() == Some(ProblemKind::Compacted) => {
+                return Err(Failure::Incomplete(format!(
+                    "the output is incomplete: {error}. Read it faster, take a smaller prefix, or raise kv.history_bytes and \
+                     kv.history_versions. `engine backup` needs no history"
+                )));
+            }
+            page => page?,
+        };
+        has_begun = true;
         print(&page)?;
         let last = page.kvs.last();
         let (true, Some(last)) = (page.more, last) else {

@@ -1,5 +1,6 @@
 //! The command line.
 
+pub mod backup;
 pub mod cluster;
 #[cfg(feature = "columns")]
 pub mod columns;
@@ -8,6 +9,7 @@ pub mod keys;
 pub mod kv;
 pub mod links;
 pub mod operations;
+pub mod restore;
 #[cfg(feature = "search")]
 pub mod search;
 pub mod serve;
@@ -56,6 +58,8 @@ pub struct Arguments {
 pub enum Command {
     Serve(serve::Serve),
     Status(status::Status),
+    Backup(backup::Backup),
+    Restore(restore::Restore),
     /// See and change who belongs to the cluster
     #[command(subcommand)]
     Cluster(cluster::Cluster),
@@ -139,7 +143,8 @@ const MAX_CREDENTIAL_BYTES: u64 = 1 << 20;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Talking to nodes")]
 pub struct Connection {
-    /// A node's client address; give several to go on when one is down [default: 127.0.0.1:7480]
+    /// A node's client address; give several to go on when one is down [default: HOLDFAST_ENDPOINT of the
+    /// environment, with commas between several; else 127.0.0.1:7480]
     #[arg(long = "endpoint", value_name = "HOST:PORT", global = true)]
     endpoints: Vec<String>,
     /// How long to go on trying, such as 5s [default: 15s]
@@ -150,6 +155,7 @@ pub struct Connection {
     #[arg(long, value_name = "FILE", global = true)]
     api_key_file: Option<PathBuf>,
     /// A PEM file with the certificates by which nodes at https:// are known: their own, or that of who signed them
+    /// [default: HOLDFAST_CA_FILE of the environment]
     #[arg(long, value_name = "FILE", global = true)]
     ca_file: Option<PathBuf>,
     /// Answer in JSON
@@ -183,13 +189,16 @@ impl Connection {
     async fn client_for(&self, host: &Host, patience: Option<Duration>) -> Result<Client, Failure> {
         let mut endpoints = self.endpoints.clone();
         if endpoints.is_empty() {
-            endpoints.push(ENDPOINT.to_owned());
+            let listed = environment("HOLDFAST_ENDPOINT").unwrap_or_else(|| ENDPOINT.to_owned());
+            endpoints.extend(listed.split(',').map(|one| one.trim().to_owned()));
         }
+        let ca_file = self.ca_file.clone();
+        let ca_file = ca_file.or_else(|| environment("HOLDFAST_CA_FILE").map(PathBuf::from));
         for endpoint in &endpoints {
             check_endpoint(endpoint).map_err(Failure::Invalid)?;
         }
         let secure = endpoints.iter().find(|one| one.starts_with("https://"));
-        if let (Some(endpoint), None) = (secure, &self.ca_file) {
+        if let (Some(endpoint), None) = (secure, &ca_file) {
             // To try again would not help.
             return Err(Failure::Client(ClientError::Unreachable {
                 endpoint: endpoint.clone(),
@@ -206,7 +215,7 @@ impl Connection {
         config.connect_timeout = timeout.min(config.connect_timeout);
         config.on_delay = Some(tell_delay);
         config.api_key = self.api_key(host).await?;
-        if let Some(file) = &self.ca_file {
+        if let Some(file) = &ca_file {
             let roots = read_credential(host, file).await?;
             let tls = TlsConnector::from_pem(host, &roots);
             let fault = |error| Failure::Credential(format!("{}: {error}", file.display()));
@@ -296,6 +305,12 @@ fn tell_delay(error: &ClientError) {
         // TLS answers a plain request with what is no HTTP.
         error if error.to_string().contains("invalid HTTP version") => {
             " Does the node speak TLS? Then write https:// before its address"
+        }
+        error if error.to_string().contains("InvalidContentType") => {
+            " Does the node speak plain HTTP? Then leave https:// out"
+        }
+        error if error.to_string().contains("certificate") => {
+            " --ca-file must have the node's certificate or its issuer's, and the endpoint must be a name in it"
         }
         ClientError::Unreachable { .. } => " Is `engine serve` running there?",
         _ => "",

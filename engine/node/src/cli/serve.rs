@@ -1,23 +1,22 @@
+mod life;
+
+pub use life::run;
+
 use super::LogFormat;
-use crate::production::{parse_log_filter, settings, stop_signal, without_parents};
+use crate::production::{environment, exists, parse_log_filter, settings, without_parents};
 use clap::Args;
-use holdfast_host::{Host, read_file, tokio_host::raise_open_files};
+use holdfast_host::{Host, read_file};
 use holdfast_node::{
-    Node,
     config::{ConfigError, NodeConfig, Setting},
     discovery::ClusterKey,
-    race::{First, first},
 };
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
     path::{Path, PathBuf},
-    process::ExitCode,
     time::Duration,
 };
 
-/// The number of open files that a node keeps for its data, its peers and what it asks of others.
-const OWN_FILES: u64 = 512;
 /// Largest configuration file that is read.
 const MAX_CONFIG_BYTES: u64 = 1 << 20;
 
@@ -29,6 +28,9 @@ pub struct Serve {
     /// The configuration file (TOML); options given here go before what it says
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
+    /// Check the configuration, the certificates and whose data folder it is, and end. Changes nothing; the node may run meanwhile
+    #[arg(long)]
+    pub check: bool,
     /// A key of the configuration, such as raft.election_timeout=2s; repeat for several. Variables of the environment such
     /// as HOLDFAST_RAFT__ELECTION_TIMEOUT do the same
     #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = Setting::parse)]
@@ -65,6 +67,9 @@ pub struct Serve {
     /// Listen for peers beyond loopback although they are not authenticated
     #[arg(long)]
     pub insecure_peers: bool,
+    /// A file with the secret by which members know each other and encrypt; `engine cluster key FILE` makes it
+    #[arg(long, value_name = "FILE")]
+    pub cluster_key: Option<PathBuf>,
     /// A PEM file with the node's certificate and those that lead to a root: clients connect by TLS
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     pub tls_cert: Option<PathBuf>,
@@ -95,7 +100,7 @@ impl Serve {
             Some(file) => (read_config(host, file).await?, file.as_path()),
             None => (String::new(), Path::new("")),
         };
-        let settings = [settings(), self.set.clone()].concat();
+        let settings = [settings(|warning| self.warn(warning)), self.set.clone()].concat();
         let mut config = NodeConfig::parse_with(&text, file, &settings)?;
         self.apply_to(&mut config)?;
         config.validate()?;
@@ -104,11 +109,33 @@ impl Serve {
             &mut config.tls.cert,
             &mut config.tls.key,
             &mut config.discovery.key_file,
+            &mut config.links.roots,
+            &mut config.peer_tls.cluster_key,
+            &mut config.peer_tls.cert,
+            &mut config.peer_tls.key,
+            &mut config.peer_tls.ca,
         ];
         for file in files {
             *file = file.as_deref().map(resolved).transpose()?;
         }
         Ok(config)
+    }
+
+    /// Tells of something that does not keep the node from working, in the format of the log.
+    fn warn(&self, warning: &str) {
+        match self.log_format {
+            LogFormat::Text => eprintln!("warning: {warning}"),
+            LogFormat::Json => tracing::warn!("{warning}"),
+        }
+    }
+
+    /// Tells why the process ends, and what helps, in the format of the log.
+    fn fail(&self, error: &str, advice: Option<String>) {
+        let told = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
+        match self.log_format {
+            LogFormat::Text => eprintln!("error: {told}"),
+            LogFormat::Json => tracing::error!("{told}"),
+        }
     }
 
     fn apply_to(&self, config: &mut NodeConfig) -> Result<(), ConfigError> {
@@ -125,6 +152,9 @@ impl Serve {
         if self.tls_cert.is_some() {
             config.tls.cert.clone_from(&self.tls_cert);
             config.tls.key.clone_from(&self.tls_key);
+        }
+        if self.cluster_key.is_some() {
+            config.peer_tls.cluster_key.clone_from(&self.cluster_key);
         }
         if self.discover.is_some() {
             config.discovery.key = self.discover;
@@ -161,6 +191,18 @@ async fn read_config(host: &Host, file: &Path) -> Result<String, ConfigError> {
 
 /// A path as an operator wrote it, in a form that the host's disk takes.
 fn resolved(path: &Path) -> Result<PathBuf, ConfigError> {
+    // A folder that is really called `~` stays usable.
+    if let Ok(rest) = path.strip_prefix("~")
+        && !exists(path)
+    {
+        let home = environment("HOME").unwrap_or_else(|| "/home/NAME".to_owned());
+        let meant = Path::new(&home).join(rest);
+        let message = format!(
+            "only a shell knows `~`: write the whole path, such as {}",
+            meant.display()
+        );
+        return Err(fault(Some(path), message));
+    }
     without_parents(path).map_err(|error| fault(Some(path), error.to_string()))
 }
 
@@ -169,80 +211,5 @@ fn fault(file: Option<&Path>, message: String) -> ConfigError {
         file: file.map(Path::to_owned),
         line: None,
         message,
-    }
-}
-
-/// Takes fewer clients than it was told to, if the system allows the process so few open files that none would be left for its data
-/// and its peers.
-fn keep_files(config: &mut NodeConfig, open_files: u64) {
-    let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
-    if config.limits.connections > room {
-        tracing::warn!(
-            open_files,
-            "the system allows this process few open files, so it takes only {room} connections of clients at a time, not {}; \
-             raise the limit (ulimit -n, LimitNOFILE of systemd)",
-            config.limits.connections
-        );
-        config.limits.connections = room;
-    }
-}
-
-/// Runs a node until a signal or a fatal error.
-pub async fn run(host: Host, serve: Serve) -> ExitCode {
-    let mut config = match serve.load(&host).await {
-        Ok(config) => config,
-        Err(error) => {
-            eprintln!("error: {error}");
-            return ExitCode::from(2);
-        }
-    };
-    keep_files(&mut config, raise_open_files());
-    // From here on a signal is not the end of the process, but the beginning of an orderly one.
-    let mut stop = std::pin::pin!(stop_signal());
-    let node = loop {
-        // A node that looks for its members may do so for long.
-        let starting = Node::start(host.clone(), config.clone());
-        let node = match first(starting, stop.as_mut()).await {
-            First::One(Ok(node)) => node,
-            First::One(Err(error)) => {
-                eprintln!("error: {error}");
-                return ExitCode::FAILURE;
-            }
-            First::Other(signal) => {
-                tracing::info!(signal, "stopped before it served");
-                return ExitCode::SUCCESS;
-            }
-        };
-        let failed = async {
-            match first(node.failed(), node.folder_lost()).await {
-                First::One(failure) | First::Other(failure) => failure,
-            }
-        };
-        match first(failed, stop.as_mut()).await {
-            First::One(failure) if node.starts_again() => {
-                tracing::warn!(%failure, "starting again");
-                // Where the system chose the port, clients know that one.
-                config.node.listen = node.address();
-                node.shutdown(Duration::ZERO).await;
-            }
-            First::One(failure) => {
-                eprintln!("error: {failure}");
-                return ExitCode::FAILURE;
-            }
-            First::Other(signal) => {
-                tracing::info!(signal, "stopping");
-                break node;
-            }
-        }
-    };
-    match first(node.shutdown(serve.drain), stop_signal()).await {
-        First::One(()) => {
-            tracing::info!("stopped");
-            ExitCode::SUCCESS
-        }
-        First::Other(signal) => {
-            eprintln!("error: {signal} again: stopped before everything was in order");
-            ExitCode::FAILURE
-        }
     }
 }

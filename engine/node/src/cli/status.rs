@@ -1,7 +1,10 @@
 use super::{Connection, Failure, finish, print_json};
 use clap::Args;
 use holdfast_host::Host;
-use holdfast_node::{client::ClientError, wire::StatusReply};
+use holdfast_node::{
+    client::{Client, ClientError},
+    wire::StatusReply,
+};
 use std::{
     io::{self, Write},
     process::ExitCode,
@@ -13,6 +16,12 @@ pub struct Status {
     /// Include hashes over the keys and the tables: nodes that applied the same entries have the same
     #[arg(long)]
     digest: bool,
+    /// First wait until each of these nodes is ready, for up to --timeout; fails if one is not
+    #[arg(long)]
+    ready: bool,
+    /// Fail if a node has an alarm
+    #[arg(long)]
+    healthy: bool,
 }
 
 /// Asks every endpoint once; fails when one does not answer.
@@ -21,6 +30,13 @@ pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode
         Ok(client) => client,
         Err(failure) => return finish(Err(failure)),
     };
+    for endpoint in client.endpoints().iter().filter(|_| status.ready) {
+        let mut config = client.config().clone();
+        config.endpoints = vec![endpoint.clone()];
+        if let Err(error) = Client::new(&host, config).ready().await {
+            return finish(Err(error.into()));
+        }
+    }
     let mut answers = Vec::new();
     for endpoint in client.endpoints() {
         let answer = if status.digest {
@@ -33,13 +49,46 @@ pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode
     let printed = if connection.json {
         print_as_json(&answers)
     } else {
-        print_table(&answers)
+        print_table(&answers).and_then(|()| print_alarms(&answers))
     };
     if let Err(error) = printed {
         return finish(Err(Failure::Io(error)));
     }
-    let first_error = answers.into_iter().find_map(|(_, answer)| answer.err());
-    finish(first_error.map_or(Ok(()), |error| Err(Failure::Client(error))))
+    finish(status.judge(answers))
+}
+
+impl Status {
+    fn judge(
+        &self,
+        answers: Vec<(String, Result<StatusReply, ClientError>)>,
+    ) -> Result<(), Failure> {
+        let all: Vec<StatusReply> = answers
+            .into_iter()
+            .map(|(_, answer)| answer)
+            .collect::<Result<_, _>>()?;
+        let known = || all.iter().filter(|status| !status.data_id.is_empty());
+        let is_split = |one: &StatusReply| {
+            known().any(|other| other.cluster_id == one.cluster_id && other.data_id != one.data_id)
+        };
+        if known().any(is_split) {
+            let why = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a restore, \
+                       stop the members of the old one";
+            if self.ready || self.healthy {
+                return Err(Failure::Incomplete(why.to_owned()));
+            }
+            eprintln!("warning: {why}");
+        }
+        match all
+            .iter()
+            .find(|status| self.healthy && !status.alarms.is_empty())
+        {
+            Some(status) => Err(Failure::Incomplete(format!(
+                "node {} has an alarm",
+                status.node
+            ))),
+            None => Ok(()),
+        }
+    }
 }
 
 type Answers = [(String, Result<StatusReply, ClientError>)];
@@ -124,6 +173,24 @@ fn print_table(answers: &Answers) -> io::Result<()> {
     for (node, group) in groups {
         if let Some(fault) = &group.fault {
             println!("group {} on node {node}: {fault}", group.name);
+        }
+    }
+    Ok(())
+}
+
+fn print_alarms(answers: &Answers) -> io::Result<()> {
+    for status in answers
+        .iter()
+        .filter_map(|(_, answer)| answer.as_ref().ok())
+    {
+        for alarm in &status.alarms {
+            writeln!(
+                io::stdout(),
+                "alarm {} on node {}: {}",
+                alarm.name,
+                status.node,
+                alarm.detail
+            )?;
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! A client of the REST interface, over a [`Host`].
 
+mod backup;
 mod blobs;
 mod cluster;
 mod dht;
@@ -7,6 +8,7 @@ mod keys;
 mod links;
 mod watch;
 
+pub use backup::{BackupQuery, BackupSink};
 pub use links::{JobEvents, LinksReport};
 pub use watch::{Watch, WatchItem};
 
@@ -29,6 +31,9 @@ use bytes::Bytes;
 use holdfast_host::Host;
 use http::Method;
 use std::{fmt::Write, ops::Deref};
+
+/// Most keys in one piece of a large deletion.
+const DELETED_AT_ONCE: u64 = 10_000;
 
 /// What must hold for a put or a deletion to happen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -147,6 +152,60 @@ impl Client {
             .await
     }
 
+    /// Deletes any number of keys that begin with `prefix`: at once if the cluster allows that, otherwise in pieces, each at a revision
+    /// of its own. `tell` is called after each piece, with what is deleted so far.
+    pub async fn delete_prefix(
+        &self,
+        prefix: &[u8],
+        mut tell: impl FnMut(u64),
+    ) -> Result<DeleteReply, ClientError> {
+        let is_too_much = |error: &ClientError| error.refusal() == Some(ProblemKind::TooLarge);
+        let mut query = RangeQuery {
+            keys: KeySet::prefix(prefix.to_vec()),
+            keys_only: true,
+            ..RangeQuery::default()
+        };
+        match self.delete_range(&query.keys).await {
+            Err(error) if is_too_much(&error) => {}
+            done => return done,
+        }
+        let (mut deleted, mut most) = (0, DELETED_AT_ONCE);
+        loop {
+            query.limit = Some(most);
+            let page = self.range(&query).await?;
+            let (Some(first), Some(last)) = (page.kvs.first(), page.kvs.last()) else {
+                let (revision, prev_kvs) = (page.revision, Vec::new());
+                return Ok(DeleteReply {
+                    revision,
+                    deleted,
+                    prev_kvs,
+                });
+            };
+            let after = [&last.key.0[..], &[0]].concat();
+            let piece = KeySet {
+                start: Some(first.key.clone()),
+                end: Some(after.clone().into()),
+                ..KeySet::default()
+            };
+            match self.delete_range(&piece).await {
+                // The keys are long, or many deleted ones are still kept between them.
+                Err(error) if is_too_much(&error) && page.kvs.len() > 1 => {
+                    most = page.kvs.len() as u64 / 2
+                }
+                done => {
+                    deleted += done?.deleted;
+                    most = (most * 2).min(DELETED_AT_ONCE);
+                    tell(deleted);
+                    query.keys = KeySet {
+                        start: Some(after.into()),
+                        end: after_prefix(prefix).map(Into::into),
+                        ..KeySet::default()
+                    };
+                }
+            }
+        }
+    }
+
     /// Reads many keys.
     pub async fn range(&self, query: &RangeQuery) -> Result<RangeReply, ClientError> {
         let mut target = format!(
@@ -199,6 +258,12 @@ impl Client {
     /// The same with a digest of the whole replicated state, which takes time in proportion to it.
     pub async fn status_with_digest(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
         self.ask_one(endpoint, "/v1/status?digest=true").await
+    }
+
+    /// Succeeds when a node says that it is ready.
+    pub async fn ready(&self) -> Result<(), ClientError> {
+        let call = Call::new(Method::GET, "/readyz", Effect::Read);
+        self.send(&call).await.map(drop)
     }
 
     /// Asks the leader to hand its office to node `to`; whether it happens is seen in the status.

@@ -189,7 +189,7 @@ pub struct AuditSection {
 #[serde(default, deny_unknown_fields)]
 pub struct TlsSection {
     /// A PEM file with the node's certificate, and behind it those that lead to a root. With it and `key`, clients
-    /// connect by TLS, and in no other way. Read at the start.
+    /// connect by TLS, and in no other way. Read again when it changes.
     pub cert: Option<PathBuf>,
     /// A PEM file with the certificate's private key.
     pub key: Option<PathBuf>,

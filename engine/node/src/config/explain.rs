@@ -33,7 +33,9 @@ pub(super) fn explain(text: &str, file: &Path, error: &toml::de::Error) -> Confi
                 .and_then(|line| text.lines().nth(line - 1))
                 .and_then(|line| line.split_once('='))
                 .map(|(key, _)| format!("`{}`{in_section}: ", key.trim()));
-            format!("{}{}", key.unwrap_or_default(), error.message().trim())
+            let written = line.and_then(|line| text.lines().nth(line - 1));
+            let why = written.and_then(slip).unwrap_or(error.message().trim());
+            format!("{}{why}", key.unwrap_or_default())
         }
     };
     ConfigError {
@@ -41,6 +43,38 @@ pub(super) fn explain(text: &str, file: &Path, error: &toml::de::Error) -> Confi
         line,
         message: without_secrets(&message),
     }
+}
+
+/// Names a common slip in a line that cannot be read, where the TOML reader would only say what it expected.
+fn slip(line: &str) -> Option<&'static str> {
+    let line = line.trim();
+    if line.parse::<toml::Table>().is_ok() {
+        return None;
+    }
+    let value = line.split_once('=').map(|(_, value)| value.trim());
+    Some(match value {
+        _ if line.contains(['“', '”', '„', '‘', '’', '«', '»']) => {
+            "the line has curly quotes, as word processors and chat programs make them. Write straight ones: \""
+        }
+        _ if line.contains('\u{a0}') => {
+            "the line has a no-break space, as text from a web page may. Write an ordinary space"
+        }
+        _ if line.starts_with('[') && line.trim_matches(['[', ']', ' ']).is_empty() => {
+            "a section needs a name between its brackets, such as [node]"
+        }
+        _ if line.starts_with("//") || line.starts_with(';') => "a comment begins with #",
+        Some(value) if value.starts_with('"') && value.contains('\\') => {
+            "a backslash in double quotes begins an escape. Write the text in single quotes"
+        }
+        Some("") => "the value is missing",
+        Some(value) if !value.contains(['"', '\'', '[', '{']) => {
+            "texts, paths, addresses, sizes and durations need quotes, such as \"10s\"; true and false are in lower case"
+        }
+        None if line.contains(':') && !line.contains(['"', '[']) => {
+            "the file is TOML, not YAML: write [section] in a line, and key = \"value\" below it"
+        }
+        _ => return None,
+    })
 }
 
 /// The text with the ids of API keys that stand in it, and not their secrets.
@@ -69,6 +103,29 @@ fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn common_slips_are_named() {
+        for (text, expected) in [
+            ("[]\nid = 1", "a.toml:1: a section needs a name"),
+            (
+                "[node]\ndata = “x”",
+                "a.toml:2: `data` in [node]: the line has curly quotes",
+            ),
+            ("[node]\ndata = ~/x", "need quotes"),
+            ("[node]\nlame_duck = 1s", "need quotes"),
+            ("[node]\nid\u{a0}= 1", "no-break space"),
+            ("[node]\n// the number", "begins with #"),
+            ("[node]\ndata = \"C:\\data\"", "single quotes"),
+            ("[node]\nid =", "is missing"),
+            ("node:\n  id: 1", "not YAML"),
+            ("[node]\ndata = \"“x”\"\nid = \"1\"", "expected u64"),
+        ] {
+            let error = crate::config::NodeConfig::parse(text, Path::new("a.toml"));
+            let message = error.expect_err(text).to_string();
+            assert!(message.contains(expected), "{message}");
+        }
+    }
 
     #[test]
     fn secrets_are_not_told() {

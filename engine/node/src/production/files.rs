@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Read, Write},
+    io::{self, Read, Seek, Write},
     path::{Path, PathBuf},
 };
 
@@ -102,4 +102,62 @@ pub fn link_new(path: &Path, unique: u128, content: &[u8]) -> io::Result<()> {
         .and_then(|()| file.flush())
         .and_then(|()| fs::hard_link(&unfinished, path));
     fs::remove_file(&unfinished).and(linked)
+}
+
+/// A file that appears under its name only when it is complete, and that only its owner may read.
+pub struct Draft {
+    file: tempfile::NamedTempFile,
+    path: PathBuf,
+}
+
+impl Draft {
+    /// Begins a file beside `path`, which is removed unless it is finished.
+    pub fn begin(path: &Path) -> io::Result<Draft> {
+        let mut name = path.file_name().unwrap_or_default().to_owned();
+        name.push(".");
+        let file = tempfile::Builder::new()
+            .prefix(&name)
+            .suffix(".partial")
+            .tempfile_in(folder_of(path));
+        // The error would name the draft, which nobody has asked for.
+        let file = file.map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => io::Error::other("its folder does not exist"),
+            kind => kind.into(),
+        })?;
+        let path = path.to_owned();
+        Ok(Draft { file, path })
+    }
+
+    /// Writes on.
+    pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.as_file_mut().write_all(bytes)
+    }
+
+    /// Forgets what was written.
+    pub fn clear(&mut self) -> io::Result<()> {
+        self.file.rewind()?;
+        self.file.as_file().set_len(0)
+    }
+
+    /// Gives the file its name, durably, in place of any that has it.
+    pub fn finish(self) -> io::Result<()> {
+        self.file.as_file().sync_all()?;
+        self.file.persist(&self.path)?;
+        File::open(folder_of(&self.path))?.sync_all()
+    }
+}
+
+/// True unless a file is there that has other bytes at its beginning than `magic`.
+pub fn may_replace(path: &Path, magic: &[u8]) -> bool {
+    let mut begin = Vec::new();
+    let read =
+        File::open(path).and_then(|file| file.take(magic.len() as u64).read_to_end(&mut begin));
+    read.is_err() || magic.starts_with(&begin)
+}
+
+fn folder_of(path: &Path) -> &Path {
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty());
+    folder.unwrap_or(Path::new("."))
 }

@@ -143,6 +143,56 @@ fn a_key_grants_no_more_than_its_creator_may() {
 }
 
 #[test]
+fn a_prefix_limits_every_operation() {
+    let node = start(&[&["*"]], LONG);
+    let scopes = json!(["keys:write", "kv:*:App/", "kv:read:all/"]);
+    let made = create(&node, key(0).reveal(), json!({"scopes": scopes}));
+    assert_eq!(made["scopes"], scopes);
+    let own = text(&made["key"]);
+    let put = |key: &str| format!(r#"{{"put": {{"key": "{key}", "value": ""}}}}"#);
+    let compares =
+        |key: &str| format!(r#"{{"compare": [{{"key": "{key}", "op": "=", "version": 0}}]}}"#);
+    let (both, reads) = (
+        format!(
+            r#"{{"success": [{}], "failure": [{}]}}"#,
+            put("App/a"),
+            put("all/a")
+        ),
+        r#"{"success": [{"range": {"prefix": "a"}}]}"#,
+    );
+    for (method, target, body, expected) in [
+        ("PUT", "kv/keys/App/a?prev_kv=true", "1", 200),
+        ("GET", "kv/keys/all/a", "", 404),
+        ("GET", "kv/range?prefix=App/", "", 200),
+        ("GET", "kv/range?start=App/a&end=App/z", "", 200),
+        ("POST", "kv/txn", &compares("all/a"), 200),
+        ("DELETE", "kv/range?prefix=App/", "", 200),
+        ("PUT", "kv/keys/all/a", "1", 403),
+        ("PUT", "kv/keys/app/a", "1", 403),
+        ("GET", "kv/keys/App", "", 403),
+        ("DELETE", "kv/keys/all/a", "", 403),
+        ("GET", "kv/range?prefix=App", "", 403),
+        ("GET", "kv/range?start=App/", "", 403),
+        ("GET", "kv/range?start=App/&end=App00", "", 403),
+        ("GET", "kv/watch?prefix=", "", 403),
+        ("DELETE", "kv/range?prefix=", "", 403),
+        ("POST", "kv/txn", &both, 403),
+        ("POST", "kv/txn", reads, 403),
+        ("POST", "kv/txn", &compares("other"), 403),
+        ("POST", "kv/compact", r#"{"revision": 2}"#, 403),
+        ("GET", "backup", "", 403),
+        ("POST", "keys", r#"{"scopes": ["kv:read"]}"#, 403),
+        ("POST", "keys", r#"{"scopes": ["kv:write:App/own/"]}"#, 201),
+    ] {
+        let answer = ask(&node, own, method, &format!("/v1/{target}"), body);
+        assert_eq!(
+            answer.status, expected,
+            "{method} {target} {body}: {answer:?}"
+        );
+    }
+}
+
+#[test]
 fn a_repeated_request_makes_one_key_and_tells_it_once() {
     let node = start(&[&["*"], &["*"]], LONG);
     let post = |seed: u64, body: Value| {

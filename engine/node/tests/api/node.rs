@@ -232,6 +232,18 @@ impl Answer {
         // To HEAD, the length is told of what is left out.
         let mut body = vec![0; if method == "HEAD" { 0 } else { len }];
         reader.read_exact(&mut body).expect("the announced body");
+        let mut is_chunked = headers
+            .get("transfer-encoding")
+            .is_some_and(|coding| coding == "chunked");
+        while is_chunked {
+            let mut line = String::new();
+            reader.read_line(&mut line).expect("a chunk");
+            let len = usize::from_str_radix(line.trim(), 16).expect("its length");
+            let mut chunk = vec![0; len + 2];
+            reader.read_exact(&mut chunk).expect("the announced chunk");
+            body.extend(&chunk[..len]);
+            is_chunked = len > 0;
+        }
         assert_eq!(reader.read(&mut [0]).ok(), Some(0), "nothing follows");
         Answer {
             status,

@@ -279,6 +279,9 @@ impl Judge<'_> {
             Some(media_type) => {
                 let value = match media_type.starts_with("text/plain") {
                     true => String::from_utf8(answer.body.clone()).expect("text").into(),
+                    false if media_type == "application/octet-stream" => {
+                        String::from_utf8_lossy(&answer.body).into()
+                    }
                     false => answer.json(),
                 };
                 self.see_value(id, answer.status, media_type, &value);
@@ -437,6 +440,7 @@ fn answers_are_as_described() {
     judge.see("ready", &node.get("/readyz"));
     judge.see("metrics", &node.get("/metrics"));
     judge.see("openapi", &node.get("/openapi.json"));
+    judge.see("backup", &node.get("/v1/backup"));
     let all: BTreeSet<String> = operations(&document)
         .iter()
         .map(|one| text(&one.item["operationId"]).expect("an id").to_owned())

@@ -140,7 +140,15 @@ fn whatever_is_no_tls_is_turned_away() {
         b"",
     ] {
         let answer = raw(node.address, bytes);
-        assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
+        let answer = String::from_utf8_lossy(&answer);
+        // Only HTTP is told why.
+        let is_http = bytes.first().is_some_and(u8::is_ascii_uppercase);
+        assert_eq!(
+            answer.starts_with("HTTP/1.1 400") && answer.contains("write https://"),
+            is_http,
+            "{answer}"
+        );
+        assert!(is_http || !answer.starts_with("HTTP"), "{answer}");
     }
     // One that says nothing is not waited for.
     let mut silent = connect(node.address);

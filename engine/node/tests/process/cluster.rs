@@ -66,7 +66,7 @@ fn a_cluster_of_three_files_goes_on_when_its_leader_is_stopped() {
     let mut nodes = start(&files);
     nodes[0].kv_out(&["put", "a", "1", "--timeout", "60s"]);
     for node in &nodes {
-        assert_eq!(node.kv_out(&["get", "a", "--timeout", "60s"]), "1\n");
+        assert_eq!(node.kv_out(&["get", "a", "--timeout", "60s"]), "1");
     }
     let stopped = wait_for("a leader", || leader(&nodes[0]));
     nodes.remove(stopped as usize - 1).stop();
@@ -84,7 +84,7 @@ fn a_cluster_of_three_files_goes_on_when_its_leader_is_stopped() {
         Engine::start_file(&files[stopped as usize - 1]),
     );
     for node in &nodes {
-        assert_eq!(node.kv_out(&["get", "a", "--timeout", "60s"]), "2\n");
+        assert_eq!(node.kv_out(&["get", "a", "--timeout", "60s"]), "2");
     }
     for node in nodes {
         node.stop();

@@ -131,7 +131,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     };
     let third = Engine::start_file(&three.write(folder));
     one.kv_out(&["put", "a", "1", "--timeout", "60s"]);
-    assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "1\n");
+    assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "1");
     wait_for("the third to have the list", || {
         show(&third.address, &[])["sequence"].is_number()
     });
@@ -168,7 +168,7 @@ fn a_node_finds_its_cluster_by_a_key_and_is_found_where_it_moves_to() {
     // Two and three are a quorum only if two reaches three there.
     one.kill();
     two.kv_out(&["put", "a", "2", "--timeout", "60s"]);
-    assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "2\n");
+    assert_eq!(third.kv_out(&["get", "a", "--timeout", "60s"]), "2");
     third.stop();
     two.stop();
 }
@@ -226,7 +226,7 @@ fn a_member_that_was_added_later_finds_its_cluster_by_the_key() {
     let file = two.write(folder);
     for _ in 0..2 {
         let two = Engine::start_file(&file);
-        assert_eq!(two.kv_out(&["get", "a", "--timeout", "60s"]), "1\n");
+        assert_eq!(two.kv_out(&["get", "a", "--timeout", "60s"]), "1");
         two.stop();
     }
     one.kill();

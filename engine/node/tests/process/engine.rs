@@ -2,12 +2,13 @@
 
 use serde_json::Value;
 use std::{
-    io::{BufRead, BufReader, Read},
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
     path::Path,
     process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio},
     sync::mpsc,
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 /// The binary.
@@ -58,7 +59,8 @@ impl Engine {
         Engine::spawn(command)
     }
 
-    fn spawn(mut command: Command) -> Engine {
+    /// Starts a command that ends in `engine serve` and its arguments, and waits until it serves.
+    pub fn spawn(mut command: Command) -> Engine {
         command
             .args(["--log-format", "json"])
             .stdout(Stdio::null())
@@ -101,6 +103,51 @@ impl Engine {
         let output = self.kv(arguments);
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).expect("text")
+    }
+
+    /// Runs any command against it, which must succeed; its standard output.
+    #[track_caller]
+    pub fn out(&self, arguments: &[&str]) -> String {
+        let connection = ["--endpoint", &self.address, "--timeout", "60s"];
+        succeed(Command::new(ENGINE).args(arguments).args(connection))
+    }
+
+    /// The names of its alarms, but for those that a busy or full machine raises.
+    pub fn alarms(&self) -> Vec<String> {
+        let alarms = self.status()["alarms"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        let names = alarms.iter().filter_map(|alarm| alarm["name"].as_str());
+        let names = names.filter(|name| !["slow-disk", "disk-space"].contains(name));
+        names.map(str::to_owned).collect()
+    }
+
+    /// The number of the sample that begins like this in its metrics.
+    pub fn metric(&self, sample: &str) -> f64 {
+        let page = self.metrics();
+        let value = page
+            .lines()
+            .find_map(|line| line.strip_prefix(sample)?.trim().parse().ok());
+        value.unwrap_or_else(|| panic!("no {sample} in\n{page}"))
+    }
+
+    /// Its metrics, after the head of the answer.
+    pub fn metrics(&self) -> String {
+        let (mut stream, mut page) = (
+            TcpStream::connect(&self.address).expect("it listens"),
+            String::new(),
+        );
+        stream
+            .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
+            .expect("it reads");
+        stream.read_to_string(&mut page).expect("it answers");
+        page
+    }
+
+    /// The id of the process that was started.
+    pub fn process(&self) -> u32 {
+        self.child.id()
     }
 
     /// What it says of itself.
@@ -157,6 +204,32 @@ fn read_rest(mut log: BufReader<ChildStderr>) -> String {
 
 /// The longest time that a command takes, on a busy machine, too. Then it is killed.
 const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Addresses that the system chooses.
+pub const ANY_PORTS: [&str; 4] = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
+
+/// Runs a command that must succeed; its standard output.
+#[track_caller]
+pub fn succeed(command: &mut Command) -> String {
+    let output = command.output().expect("it runs");
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+/// Waits until something is so.
+#[track_caller]
+pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !is_so() {
+        assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// A path in a folder, as an argument.
+pub fn within(folder: &tempfile::TempDir, name: &str) -> String {
+    folder.path().join(name).display().to_string()
+}
 
 /// Runs `engine` to its end: exit code and standard error.
 pub fn run(arguments: &[&str]) -> (Option<i32>, String) {

@@ -45,7 +45,7 @@ fn other_peers_do_not_change_who_decides() {
     let more = ["--peer", "1=127.0.0.1:1", "--peer", "2=127.0.0.1:2"];
     let ports = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
     let engine = Engine::start_with(folder.path(), &[&ports[..], &more].concat());
-    assert_eq!(engine.kv_out(&["get", "colour"]), "green\n");
+    assert_eq!(engine.kv_out(&["get", "colour"]), "green");
     engine.stop();
 }
 
@@ -88,10 +88,7 @@ fn damage_in_the_middle_of_the_log_is_named_and_nothing_is_deleted() {
         }
         fs::write(&log, &bytes).expect("written");
         let engine = Engine::start(folder.path());
-        assert_eq!(
-            engine.kv_out(&["get", "key-19"]),
-            format!("{}\n", "v".repeat(200))
-        );
+        assert_eq!(engine.kv_out(&["get", "key-19"]), "v".repeat(200));
         assert_eq!(engine.kv_out(&["list", "key-"]).lines().count(), 20);
     }
 }

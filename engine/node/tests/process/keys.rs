@@ -74,7 +74,7 @@ fn a_key_is_made_put_into_a_configuration_and_taken() {
         Some("hf_nonsense"),
         &["get", "a", "--api-key-file", file],
     );
-    assert_eq!(String::from_utf8_lossy(&got.stdout), "1\n", "{got:?}");
+    assert_eq!(String::from_utf8_lossy(&got.stdout), "1", "{got:?}");
     let misspelt = kv(&engine, Some("hf_nonsense"), &["get", "a"]);
     assert_eq!(misspelt.status.code(), Some(2), "{misspelt:?}");
     assert!(

@@ -30,14 +30,14 @@ fn the_command_line_reads_and_changes_keys() {
     let engine = Engine::start(folder.path());
     engine.kv_out(&["put", "a/1", "one"]);
     engine.kv_out(&["put", "a/2", "two"]);
-    assert_eq!(engine.kv_out(&["get", "a/1"]), "one\n");
+    assert_eq!(engine.kv_out(&["get", "a/1"]), "one");
     assert_eq!(
         engine.kv_out(&["get", "a/", "--prefix"]),
         "a/1\tone\na/2\ttwo\n"
     );
     assert_eq!(engine.kv_out(&["delete", "a/1"]), "deleted 1, revision 4\n");
     assert_eq!(engine.kv_out(&["list"]), "a/2\tversion 1\trevision 3\n");
-    assert_eq!(engine.kv_out(&["get", "a/1", "--revision", "2"]), "one\n");
+    assert_eq!(engine.kv_out(&["get", "a/1", "--revision", "2"]), "one");
     let missing = engine.kv(&["get", "a/1"]);
     assert_eq!(missing.status.code(), Some(1));
     assert_eq!(
@@ -246,7 +246,7 @@ fn what_was_acknowledged_survives_stop_and_kill() {
         let engine = Engine::start(folder.path());
         for before in 0..round {
             let key = format!("k{before}");
-            assert_eq!(engine.kv_out(&["get", &key]), format!("v{before}\n"));
+            assert_eq!(engine.kv_out(&["get", &key]), format!("v{before}"));
         }
         engine.kv_out(&["put", &format!("k{round}"), &format!("v{round}")]);
         if round % 2 == 0 {
@@ -287,7 +287,7 @@ fn an_orderly_stop_ends_watches_and_lets_requests_finish() {
     let (status, log) = engine.wait();
     assert_eq!(status.code(), Some(0), "{log}");
     let engine = Engine::start(folder.path());
-    assert_eq!(engine.kv_out(&["get", "a"]), "hello\n");
+    assert_eq!(engine.kv_out(&["get", "a"]), "hello");
 }
 
 #[test]

@@ -2,20 +2,26 @@
 // These tests start processes and look into their files.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod backup;
 mod blobs;
+mod bounds;
 mod cluster;
 mod curl;
+mod deploy;
 mod dht;
 mod discovery;
 mod doors;
+mod encryption;
 mod engine;
 mod folder;
 mod keys;
 mod life;
 mod links;
+mod load;
 mod members;
 mod people;
 mod readme;
 mod released;
 mod schemathesis;
+mod service;
 mod site;

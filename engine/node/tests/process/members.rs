@@ -66,7 +66,7 @@ impl Cluster {
     /// Adds node 2 to the cluster of `first`, and waits until it has the data.
     fn add_second(&self, first: &Engine, second: &Engine) {
         told(&cluster(&[first, second], &["add", "2", &self.peer(2)]));
-        assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+        assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     }
 
     /// Three members that serve.
@@ -111,7 +111,7 @@ fn a_dead_member_is_replaced_by_one_command() {
     // The old one is not needed any more, and one of the others may go.
     nodes.remove(1).kill();
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
-    assert_eq!(nodes[1].kv_out(&[&["get", "a"], &LONG[..]].concat()), "2\n");
+    assert_eq!(nodes[1].kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
     let last = cluster(&[&nodes[0]], &["remove", "9"]);
     assert_eq!(last.status.code(), Some(1), "{last:?}");
 }
@@ -123,7 +123,7 @@ fn a_member_that_has_lost_its_disk_is_filled_again() {
     nodes.remove(2).kill();
     std::fs::remove_dir_all(place.data(3)).expect("removed");
     nodes.push(place.start(3, &[1, 2, 3]));
-    assert_eq!(nodes[2].kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(nodes[2].kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     nodes.remove(1).kill();
     nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
 }
@@ -145,7 +145,7 @@ fn one_node_goes_on_when_the_others_are_lost_for_good() {
     let words = told(&recover(&place.data(1), &["--accept-loss"]));
     assert!(words.contains("node 1 is the only member"), "{words}");
     let alone = place.start(1, &[1, 2, 3]);
-    assert_eq!(alone.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(alone.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     std::fs::remove_dir_all(place.data(2)).expect("removed");
     let second = place.start(2, &[1, 2]);
     place.add_second(&alone, &second);
@@ -181,17 +181,17 @@ fn founders_may_lose_their_disks_and_leave() {
     first.kill();
     std::fs::remove_dir_all(place.data(1)).expect("removed");
     let first = place.start(1, &[1, 2, 3]);
-    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     // The new node is told only of those that stay.
     let fourth = place.start(4, &[2, 3, 4]);
     let all = [&first, &second, &third, &fourth];
     told(&cluster(&all, &["replace", "1", "4", &place.peer(4)]));
-    assert_eq!(fourth.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(fourth.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
     first.kill();
     third.kill();
     std::fs::remove_dir_all(place.data(3)).expect("removed");
     let third = place.start(3, &[2, 3, 4]);
-    assert_eq!(third.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(third.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 /// The two old members are a majority of the cluster as it was before the recovery.
@@ -221,7 +221,7 @@ fn data_that_a_cluster_went_on_without_are_not_served() {
     let first = place.start(1, &[1, 2, 3]);
     told(&cluster(&[&alone], &["add", "1", &place.peer(1)]));
     let read = first.kv_out(&[&["get", "a"], &LONG[..]].concat());
-    assert_eq!(read, "alone\n");
+    assert_eq!(read, "alone");
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn a_start_without_peers_uses_those_of_the_last_one() {
     let mut nodes = place.three();
     nodes.remove(1).stop();
     let second = place.start(2, &[]);
-    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 /// Its disk was replaced, and its configuration was forgotten.
@@ -255,7 +255,7 @@ fn a_member_does_not_begin_a_cluster_of_its_own() {
     let words = place.refusal(2, &[]);
     assert!(words.contains("was the disk lost?"), "{words}");
     let second = place.start(2, &[1, 2, 3]);
-    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1\n");
+    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
 }
 
 #[test]
@@ -309,7 +309,7 @@ fn a_recovery_by_mistake_does_not_harm_the_others() {
     let others = [place.start(2, &[1, 2, 3]), place.start(3, &[1, 2, 3])];
     std::fs::remove_dir_all(place.data(1)).expect("removed");
     let first = place.start(1, &[1, 2, 3]);
-    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2\n");
+    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
     drop(others);
 }
 
@@ -343,7 +343,7 @@ fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
         assert!(words.contains("nodes [1] were recovered, too"), "{words}");
         newer.join().expect("it starts")
     });
-    assert_eq!(newer.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2\n");
+    assert_eq!(newer.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
 }
 
 /// Its first start names two founders, for the cluster of one is down.

@@ -50,5 +50,5 @@ fn the_cluster_of_the_readme_comes_up_as_written() {
     let output = output.expect("there is bash");
     let told = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{script}\n{output:?}");
-    assert_eq!(told, "revision 2\nhello\n", "{script}");
+    assert_eq!(told, "revision 2\nhello", "{script}");
 }

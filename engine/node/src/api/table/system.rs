@@ -50,6 +50,12 @@ pub(crate) static SERVICE: Service = Service {
             operations: &[TRANSFER],
         },
         Path {
+            template: "/v1/backup",
+            label: "backup",
+            parameters: &[],
+            operations: &[BACKUP],
+        },
+        Path {
             template: "/healthz",
             label: "healthz",
             parameters: &[],
@@ -190,6 +196,24 @@ const TRANSFER: Operation = Operation {
     },
     refusals: &[MUTE],
     run: |call| Box::pin(state(&call).transfer(call)),
+};
+
+const BACKUP: Operation = Operation {
+    method: Method::GET,
+    head: Head::No,
+    id: "backup",
+    summary: "A backup of the data of all services",
+    access: Access::Scope(Scope::ADMIN),
+    effect: Effect::Read,
+    types: None,
+    parameters: &[
+        Parameter::CONSISTENCY,
+        Parameter::query("blobs", Kind::Switch, "Include this node's blobs."),
+    ],
+    request: None,
+    reply: Reply::text("application/octet-stream", "The file for `engine restore`."),
+    refusals: &[MUTE, &[P::NotFound]],
+    run: |call| Box::pin(state(&call).backup(call)),
 };
 
 const HEALTH: Operation = Operation {

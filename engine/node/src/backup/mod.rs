@@ -1,0 +1,121 @@
+//! Backups: one file with the data of all services, taken from a running node, and a new data folder made of it.
+//!
+//! ```text
+//! "HFBACKUP" | format u32 = 1 | frames...
+//! frame: kind u8 | length u32 | bytes | checksum u32
+//!   kind 1  the head, JSON; the first frame
+//!        2  a part begins, with its name: tables, groups/<name>, blobs/<id>, and keys as the last
+//!        3  bytes of that part
+//!        4  the end, empty
+//! ```
+//! Integers are little-endian. A checksum is the CRC-32C of everything before it but the other checksums, so a frame that is
+//! missing or in another place is noticed, too. The parts are what a replica would be sent in a snapshot.
+
+mod format;
+mod restore;
+mod take;
+
+pub use format::{Decoder, Frame, MAGIC};
+pub use restore::{Target, check, restore};
+pub(crate) use take::{Backup, Origin, Taken};
+
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, io, path::PathBuf};
+
+/// The names of parts, and how those of groups and blobs begin.
+const KEYS: &str = "keys";
+const TABLES: &str = "tables";
+const GROUP: &str = "groups/";
+const BLOB: &str = "blobs/";
+
+/// What a backup says of itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    /// The version of the program that took it.
+    pub version: String,
+    /// That program's [data version](holdfast_replica::DATA_VERSION).
+    pub data_version: u32,
+    /// When it was taken (RFC 3339).
+    pub taken_at: String,
+    /// The cluster's name.
+    pub cluster: String,
+    /// The cluster's identity, hexadecimal.
+    pub cluster_id: String,
+    /// The node that took it.
+    pub node: u64,
+    /// The revision of the key-value store.
+    pub revision: u64,
+    /// The number of its keys.
+    pub keys: u64,
+    /// The entry of the first group's log as of which keys and tables are.
+    pub main: Place,
+    /// The other groups, by name.
+    pub groups: BTreeMap<String, Place>,
+    /// The cluster's groups that were switched off at that node, and are not in the backup.
+    pub left_out: Vec<String>,
+    /// Whether the node's blobs were asked for.
+    pub has_blobs: bool,
+    /// True if it was taken without asking a majority, and may lack acknowledged writes.
+    pub is_stale: bool,
+    /// In a stale backup, the number of entries in that node's first log that it did not know to be committed.
+    pub unconfirmed: u64,
+    /// Whether that node asked its clients for API keys.
+    pub has_auth: bool,
+}
+
+/// The entry of a group's log as of which its data are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    /// The group's number; the first has 0.
+    pub number: u64,
+    /// The entry's index.
+    pub index: u64,
+    /// Its term.
+    pub term: u64,
+    /// The time of the last command, nanoseconds since the epoch.
+    pub time: u64,
+    /// The last entry that changed the data on the disk.
+    pub on_disk: u64,
+}
+
+/// Why a backup cannot be used, or not be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// The file is something else.
+    #[error("this is no backup{0}. `engine backup FILE` takes one")]
+    NoBackup(&'static str),
+    /// A later version wrote it.
+    #[error(
+        "the backup has {0}, which this program does not know. Restore it with the version that took it, or a later one"
+    )]
+    Later(String),
+    /// Its bytes are not those that were written.
+    #[error(
+        "the backup is damaged at byte {at}: {why}. Use another copy of it, or an earlier backup"
+    )]
+    Damaged {
+        /// Where the frame begins that is wrong.
+        at: u64,
+        /// What is wrong.
+        why: String,
+    },
+    /// Its end is missing.
+    #[error(
+        "the backup is cut short after {0} bytes: was it copied completely? Use another copy of it, or an earlier backup"
+    )]
+    CutShort(u64),
+    /// The folder has something in it.
+    #[error("the folder {0} is not empty. Name a new one with --data, or move this one away")]
+    NotEmpty(PathBuf),
+    /// The backup cannot be read.
+    #[error("{0}")]
+    Read(io::Error),
+    /// The folder cannot be written.
+    #[error("the folder {folder} cannot be filled: {why}")]
+    Write {
+        /// The folder.
+        folder: PathBuf,
+        /// Why.
+        why: String,
+    },
+}

@@ -1,0 +1,188 @@
+//! The life of a node's process: start, reloads, and the end.
+
+use super::Serve;
+use crate::production::{
+    service::{check_writable, hangups, is_public, keep_private, notify},
+    stop_signal,
+};
+use holdfast_host::{
+    Host,
+    tokio_host::{make_files_private, raise_open_files},
+};
+use holdfast_node::{
+    Node, advice_on_storage,
+    config::NodeConfig,
+    race::{First, first},
+};
+use std::{convert::Infallible, process::ExitCode, time::Duration};
+use tokio::signal::unix::Signal;
+
+/// The number of open files that a node keeps for its data, its peers and what it asks of others.
+const OWN_FILES: u64 = 512;
+
+/// Takes fewer clients than it was told to, if the system allows the process so few open files that none would be left for its data
+/// and its peers.
+fn keep_files(config: &mut NodeConfig, open_files: u64) {
+    let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
+    if config.limits.connections > room {
+        tracing::warn!(
+            open_files,
+            "the system allows this process few open files, so it takes only {room} connections of clients at a time, not {}; \
+             raise the limit (ulimit -n, LimitNOFILE of systemd)",
+            config.limits.connections
+        );
+        config.limits.connections = room;
+    }
+}
+
+/// Runs a node until a signal or a fatal error.
+pub async fn run(host: Host, serve: Serve) -> ExitCode {
+    // From here on a signal is not the end of the process, but the beginning of an orderly one.
+    let (mut stop, mut hangups) = (std::pin::pin!(stop_signal()), hangups());
+    let written = match serve.load(&host).await {
+        Ok(config) => config,
+        Err(error) => {
+            serve.fail(&error.to_string(), None);
+            return ExitCode::from(2);
+        }
+    };
+    warn_of_public_keys(&serve, &written);
+    if serve.check {
+        return check(&host, &serve, &written).await;
+    }
+    let mut config = written.clone();
+    keep_files(&mut config, raise_open_files());
+    make_files_private();
+    let node = loop {
+        // A node that looks for its members may do so for long.
+        let starting = Node::start(host.clone(), config.clone());
+        let node = match first(starting, stop.as_mut()).await {
+            First::One(Ok(node)) => node,
+            First::One(Err(error)) => {
+                serve.fail(&error.to_string(), error.advice());
+                return ExitCode::FAILURE;
+            }
+            First::Other(signal) => {
+                tracing::info!(signal, "stopped before it served");
+                return ExitCode::SUCCESS;
+            }
+        };
+        keep_private(&config.node.data);
+        // Not only when there is a leader: the first member of a new cluster would wait for the others to be started.
+        notify(&format!(
+            "READY=1\nSTATUS=serving clients at {}",
+            node.address()
+        ));
+        let reloads = reload(&host, &serve, &written, &node, &mut config, &mut hangups);
+        match first(until_failure(&node, reloads), stop.as_mut()).await {
+            First::One(failure) if node.starts_again() => {
+                tracing::warn!(%failure, "starting again");
+                // Where the system chose the port, clients know that one.
+                config.node.listen = node.address();
+                node.shutdown(Duration::ZERO).await;
+            }
+            First::One(failure) => {
+                serve.fail(&failure, advice_on_storage(&failure));
+                return ExitCode::FAILURE;
+            }
+            First::Other(signal) => {
+                tracing::info!(signal, "stopping");
+                break node;
+            }
+        }
+    };
+    notify("STOPPING=1");
+    match first(node.shutdown(serve.drain), stop_signal()).await {
+        First::One(()) => {
+            tracing::info!("stopped");
+            ExitCode::SUCCESS
+        }
+        First::Other(signal) => {
+            serve.fail(
+                &format!("{signal} again: stopped before everything was in order"),
+                None,
+            );
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Looks after a node until it fails. Returns why.
+async fn until_failure(node: &Node, reloads: impl Future<Output = Infallible>) -> String {
+    let failed = first(node.failed(), node.folder_lost());
+    match first(failed, first(node.tend(), reloads)).await {
+        First::One(First::One(failure) | First::Other(failure)) => failure,
+    }
+}
+
+/// Reads the configuration again at each SIGHUP. `written` is that of the start; `running` is kept up to date.
+async fn reload(
+    host: &Host,
+    serve: &Serve,
+    written: &NodeConfig,
+    node: &Node,
+    running: &mut NodeConfig,
+    hangups: &mut Signal,
+) -> Infallible {
+    loop {
+        hangups.recv().await;
+        match serve.load(host).await {
+            Err(error) => {
+                tracing::error!("SIGHUP: {error}. The node goes on with its settings as they were")
+            }
+            Ok(newer) => {
+                let later = written.needs_restart(&newer);
+                running.take_over(newer);
+                match later.is_empty() {
+                    true => tracing::info!("SIGHUP: the configuration was read again"),
+                    false => {
+                        tracing::warn!(sections = ?later, "SIGHUP: changes in these sections need a restart")
+                    }
+                }
+            }
+        }
+        node.reload(running).await;
+    }
+}
+
+fn warn_of_public_keys(serve: &Serve, config: &NodeConfig) {
+    let cluster_key = config.peer_tls.cluster_key.as_deref();
+    if let Some(file) = cluster_key.filter(|file| is_public(file)) {
+        serve.warn(&format!(
+            "every user of this machine can read the cluster key: chmod o-r {}",
+            file.display()
+        ));
+    }
+    if config.peer_tls.is_on() && !config.peer_tls.required {
+        serve.warn("peer_tls.required is false, so peers without a key are let in. Remove it when all members encrypt");
+    }
+}
+
+async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
+    let folder = &config.node.data;
+    let checked = Node::check(host, config).await;
+    let checked = checked
+        .map_err(|error| (error.to_string(), error.advice()))
+        .and_then(|warnings| {
+            let writable =
+                check_writable(folder).map_err(|error| format!("{}: {error}", folder.display()));
+            writable
+                .map(|()| warnings)
+                .map_err(|error| (error.clone(), advice_on_storage(&error)))
+        });
+    match checked {
+        Ok(warnings) => {
+            warnings.iter().for_each(|warning| serve.warn(warning));
+            let (node, cluster) = (config.node.id, &config.cluster.name);
+            println!(
+                "ok: node {node} of cluster `{cluster}`, data in {}",
+                folder.display()
+            );
+            ExitCode::SUCCESS
+        }
+        Err((error, advice)) => {
+            serve.fail(&error, advice);
+            ExitCode::from(2)
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! What a running node takes over of a changed configuration.
+
+use super::NodeConfig;
+
+impl NodeConfig {
+    /// Takes over from `newer` what [`Node::reload`](crate::Node::reload) can change: the bounds of the key-value store, and the
+    /// files for ports that have TLS.
+    pub fn take_over(&mut self, newer: NodeConfig) {
+        self.kv = newer.kv;
+        if self.tls.is_on() && newer.tls.is_on() {
+            self.tls = newer.tls;
+        }
+        if self.peer_tls.is_on() && newer.peer_tls.is_on() {
+            let required = self.peer_tls.required;
+            self.peer_tls = newer.peer_tls;
+            self.peer_tls.required = required;
+        }
+    }
+
+    /// The sections in which `newer` has changes that a running node cannot take over.
+    pub fn needs_restart(&self, newer: &NodeConfig) -> Vec<&'static str> {
+        let mut own = self.clone();
+        own.take_over(newer.clone());
+        macro_rules! differing {
+            ($($section:ident),+) => {{
+                // Without `..`, so that a new section cannot be forgotten.
+                let NodeConfig { $($section),+ } = own;
+                [$(($section != newer.$section).then_some(stringify!($section))),+]
+            }};
+        }
+        let sections = differing!(
+            node, cluster, raft, limits, http, auth, audit, kv, links, dht, blobs, discovery,
+            ledger, search, columns, tls, peer_tls
+        );
+        sections.into_iter().flatten().collect()
+    }
+}

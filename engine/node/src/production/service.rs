@@ -1,0 +1,107 @@
+//! The engine as a service of its machine: systemd's notifications, SIGHUP, and who may read its data.
+
+use std::{
+    fs, io,
+    os::unix::{
+        fs::{MetadataExt, PermissionsExt, lchown},
+        net::{SocketAddr, UnixDatagram},
+    },
+    path::Path,
+};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// The names in a data folder, by their beginning.
+const OWN_NAMES: [&str; 10] = [
+    "lock",
+    "identity",
+    "replica",
+    "groups",
+    "tables.db",
+    "blobs",
+    "dht",
+    "peers",
+    "roster",
+    "lost+found",
+];
+
+/// Tells systemd how the service stands, if it has asked for that (`Type=notify`, sd_notify(3)).
+pub fn notify(state: &str) {
+    let Some(socket) = super::environment("NOTIFY_SOCKET") else {
+        return;
+    };
+    let sent = address_of(&socket).and_then(|address| {
+        let own = UnixDatagram::unbound()?;
+        own.set_nonblocking(true)?;
+        own.send_to_addr(state.as_bytes(), &address)
+    });
+    if let Err(error) = sent {
+        tracing::warn!(socket, %error, "systemd cannot be notified");
+    }
+}
+
+fn address_of(socket: &str) -> io::Result<SocketAddr> {
+    #[cfg(target_os = "linux")]
+    if let Some(name) = socket.strip_prefix('@') {
+        use std::os::linux::net::SocketAddrExt;
+        return SocketAddr::from_abstract_name(name);
+    }
+    SocketAddr::from_pathname(socket)
+}
+
+/// Catches SIGHUP from this call on.
+pub fn hangups() -> Signal {
+    signal(SignalKind::hangup()).expect("the process may handle its signals")
+}
+
+/// Closes a data folder to other users, if somebody else has made it, or an earlier version. A folder that has other things in it
+/// stays as it is.
+pub fn keep_private(folder: &Path) {
+    let Ok(mode) = folder.metadata().map(|found| found.permissions().mode()) else {
+        return;
+    };
+    if mode & 0o077 == 0 {
+        return;
+    }
+    let is_own = |entry: fs::DirEntry| {
+        let name = entry.file_name();
+        OWN_NAMES
+            .iter()
+            .any(|own| name.as_encoded_bytes().starts_with(own.as_bytes()))
+    };
+    let has_only_data =
+        fs::read_dir(folder).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(is_own)));
+    let private = fs::Permissions::from_mode(mode & !0o077);
+    let folder_name = folder.display();
+    if has_only_data && fs::set_permissions(folder, private).is_ok() {
+        tracing::info!(folder = %folder_name, "the data folder is now closed to other users");
+    } else if mode & 0o007 != 0 {
+        tracing::warn!(folder = %folder_name, "other users may look into the data folder: give the node one of its own, with mode 700");
+    }
+}
+
+/// Whether users beside the owner and the group may read a file.
+pub fn is_public(file: &Path) -> bool {
+    file.metadata()
+        .is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
+}
+
+/// Checks that the process can make files in a data folder, or the folder itself. Leaves nothing behind.
+pub fn check_writable(folder: &Path) -> io::Result<()> {
+    let there = folder.ancestors().find(|folder| folder.is_dir());
+    tempfile::tempfile_in(there.unwrap_or(Path::new("."))).map(drop)
+}
+
+/// Gives everything in a folder to the folder's owner. So root can fill the folder of a service.
+pub fn give_to_owner(folder: &Path) -> io::Result<()> {
+    let owner = folder.metadata()?;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.metadata()?.uid() != owner.uid() && entry.file_name() != "lost+found" {
+            lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
+            if entry.file_type()?.is_dir() {
+                give_to_owner(&entry.path())?;
+            }
+        }
+    }
+    Ok(())
+}
