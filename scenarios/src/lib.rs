@@ -16,6 +16,7 @@ pub mod kademlia;
 pub mod ledger;
 pub mod links;
 mod machine;
+pub mod operations;
 pub mod raft_kv;
 mod record;
 #[cfg(feature = "search")]
@@ -174,6 +175,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &segments::SegmentFiles,
     &flags::Flags,
     &groups::Groups,
+    &operations::Operations,
     &ledger::Ledger,
     #[cfg(feature = "search")]
     &search::FullText,

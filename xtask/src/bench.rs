@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 17] = [
+pub const BENCHES: [(&str, &str); 18] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -37,6 +37,10 @@ pub const BENCHES: [(&str, &str); 17] = [
     (
         "snapshots",
         "tables of five gigabytes: a snapshot, and a new member, beside copying the file",
+    ),
+    (
+        "operations",
+        "a day of rewriting one key: memory and disk; a gigabyte of keys backed up and restored, beside copying the file",
     ),
     (
         "http",
@@ -83,7 +87,7 @@ pub const BENCHES: [(&str, &str); 17] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, flags, search, columns or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -183,7 +187,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],
         // They start a node.
-        "documents" | "job" | "flags" => &["benches", "engine"],
+        "documents" | "job" | "flags" | "operations" => &["benches", "engine"],
         _ => &["benches"],
     };
     let mut programs = Vec::new();

@@ -55,10 +55,7 @@ impl Engine {
 
     /// The most memory that it had resident so far, bytes.
     pub fn peak(&self) -> Result<f64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-        let peak = peak.and_then(|text| text.split_whitespace().next());
-        Ok(peak.ok_or("a status tells the peak")?.parse::<f64>()? * 1024.0)
+        peak_of(self.child.id())
     }
 
     /// As the scheduler counts it: of each thread the nanoseconds on a core, and those in its queue.
@@ -76,4 +73,12 @@ impl Engine {
         }
         Ok(share)
     }
+}
+
+/// The most memory that a process had resident so far, bytes.
+pub fn peak_of(process: u32) -> Result<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+    let peak = peak.and_then(|text| text.split_whitespace().next());
+    Ok(peak.ok_or("a status tells the peak")?.parse::<f64>()? * 1024.0)
 }

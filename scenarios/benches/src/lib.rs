@@ -9,6 +9,7 @@
 
 mod bare;
 mod clocks;
+mod day;
 mod door;
 mod engine;
 mod flags;
@@ -20,6 +21,7 @@ mod links;
 mod log;
 mod loopback;
 mod measure;
+mod operations;
 mod overlay;
 mod page;
 mod raft;
@@ -89,6 +91,8 @@ enum Bench {
     Ledger,
     /// Snapshots of a cluster whose tables weigh five gigabytes, and a new member.
     Snapshots,
+    /// A day of rewriting one key; a gigabyte of keys backed up and restored.
+    Operations,
 }
 
 #[derive(Parser)]
@@ -146,6 +150,10 @@ pub fn benches() -> ExitCode {
         Some(Bench::Groups) => groups::groups(),
         Some(Bench::Ledger) => ledger::rows(),
         Some(Bench::Snapshots) => snapshots::rows(),
+        Some(Bench::Operations) => day::rows().and_then(|mut rows| {
+            rows.extend(operations::rows()?);
+            Ok(rows)
+        }),
         Some(Bench::Raft) => raft::rows(),
         Some(Bench::Http) => http::rows().and_then(|mut rows| {
             rows.extend(door::rows()?);

@@ -1,0 +1,106 @@
+//! A simulated day in which one key is rewritten a hundred times a second. The core and the storage are those of the fast lane, with
+//! a node's default settings. The lane's checkers are left out, since they remember every operation.
+
+use crate::{
+    engine::peak_of,
+    measure::{Result, alone},
+};
+use holdfast_host::{Disk, tokio_host};
+use holdfast_kv::{Kv, KvCommand, Put, Retention};
+use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_record::worker::BenchRow;
+use holdfast_replica::{Output, Replica, SNAPSHOT_CHUNK_BYTES, Session, Store, StoreOptions};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use std::{path::Path, time::Duration};
+
+const STEP_NS: u64 = 10_000_000;
+const STEPS: u64 = 24 * 3600 * 100;
+/// The disk is measured after so many steps.
+const LOOK: u64 = 1_000;
+const VALUE_BYTES: usize = 256;
+
+/// Measures. It runs first in its process, whose memory it reports.
+pub fn rows() -> Result<Vec<BenchRow>> {
+    let folder = tempfile::Builder::new()
+        .prefix("holdfast-benches-")
+        .tempdir()?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    let host = tokio_host::scratch_host(folder.path().to_owned(), runtime.handle().clone());
+    let path = folder.path().to_owned();
+    let on_disk = runtime.block_on(host.blocking(move |disk| live(disk, &path)))?;
+    let note = format!(
+        "one replica, {STEPS} values of {VALUE_BYTES} bytes, default settings; the most at any time"
+    );
+    Ok(vec![
+        alone(
+            "a day of one key: memory",
+            peak_of(std::process::id())? / 1e6,
+            "MB",
+            &note,
+        ),
+        alone("a day of one key: disk", on_disk as f64 / 1e6, "MB", &note),
+    ])
+}
+
+/// Returns the most bytes that the folder had.
+fn live(disk: &mut dyn Disk, folder: &Path) -> Result<u64> {
+    let config = NodeConfig::default();
+    let settings = holdfast_node::replica_settings(&config, &[1], &Rig::default());
+    let options = StoreOptions {
+        segment_bytes: config.raft.segment_bytes,
+        max_entry_bytes: Replica::<Kv>::max_entry_bytes(&settings) as u32,
+        group: 1,
+        node: 1,
+        snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
+        mutant: None,
+    };
+    let (mut store, recovered) = Store::open(disk, folder, options, Kv::new())?;
+    let mut replica = Replica::new(settings, recovered, 1, ChaCha8Rng::seed_from_u64(1), 0)?;
+    let put = KvCommand::Put(Put {
+        key: "state".into(),
+        value: vec![7; VALUE_BYTES].into(),
+        return_previous: false,
+    });
+    let (mut retention, mut most, mut step) = (Retention::default(), 0, 0);
+    while replica.state().machine().revision() <= STEPS {
+        step += 1;
+        let now = step * STEP_NS;
+        replica.handle_timeout(now);
+        let due = retention.due(
+            &config.kv,
+            replica.state().machine(),
+            Duration::from_nanos(now),
+        );
+        let compact = due.map(|revision| KvCommand::Compact { revision }.encode());
+        let commands = compact.into_iter().chain([put.encode()]);
+        replica.propose(now, now, commands.map(|command| (None::<Session>, command)));
+        while let Some(output) = replica.poll_output() {
+            if let Output::Store(command) = output {
+                store.write(disk, command)?;
+                store
+                    .sync(disk)?
+                    .into_iter()
+                    .for_each(|done| replica.handle_stored(now, done));
+            }
+        }
+        if step % LOOK == 0 {
+            most = most.max(weight(folder)?);
+        }
+        if step > 2 * STEPS {
+            return Err("the replica does not take the writes".into());
+        }
+    }
+    Ok(most)
+}
+
+fn weight(folder: &Path) -> Result<u64> {
+    let mut bytes = 0;
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        bytes += match entry.metadata()? {
+            found if found.is_dir() => weight(&entry.path())?,
+            found => found.len(),
+        };
+    }
+    Ok(bytes)
+}

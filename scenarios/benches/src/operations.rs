@@ -1,0 +1,77 @@
+//! A gigabyte of keys: backed up from a running node, restored, and served again.
+
+use crate::{
+    engine::Engine,
+    measure::{Result, alone, beside},
+};
+use holdfast_record::worker::BenchRow;
+use std::{
+    fs::File,
+    io::{BufWriter, Write},
+    path::Path,
+    process::Command,
+    time::Instant,
+};
+
+const KEYS: u64 = 1_000_000;
+const VALUE_BYTES: usize = 1_000;
+
+/// Measures.
+pub fn rows() -> Result<Vec<BenchRow>> {
+    let folder = tempfile::Builder::new()
+        .prefix("holdfast-benches-")
+        .tempdir()?;
+    let folder = folder.path();
+    let mut lines = BufWriter::new(File::create(folder.join("keys.jsonl"))?);
+    for key in 0..KEYS {
+        writeln!(
+            lines,
+            r#"{{"key":"key/{key:08}","value":"{key:0VALUE_BYTES$}"}}"#
+        )?;
+    }
+    lines.flush()?;
+    let engine = Engine::start(&folder.join("data"), &[])?;
+    let endpoint = format!("--endpoint={}", engine.address);
+    let imported = timed(folder, &["kv", "import", "keys.jsonl", &endpoint])?.0;
+    let saved = timed(folder, &["backup", "backup", &endpoint])?.0;
+    drop(engine);
+    let began = Instant::now();
+    std::fs::copy(folder.join("backup"), folder.join("copy"))?;
+    File::open(folder.join("copy"))?.sync_all()?;
+    let copied = ("copying the file durably", began.elapsed().as_secs_f64());
+    let restored = timed(folder, &["restore", "backup", "--data", "restored"])?.0;
+    let engine = Engine::start(&folder.join("restored"), &[])?;
+    let endpoint = format!("--endpoint={}", engine.address);
+    let (ready, status) = timed(
+        folder,
+        &["status", "--ready", "--json", "--timeout=10m", &endpoint],
+    )?;
+    if serde_json::from_str::<serde_json::Value>(&status)?["status"]["keys"] != KEYS {
+        return Err(format!("keys are missing: {status}").into());
+    }
+    let note = format!("{KEYS} keys with values of {VALUE_BYTES} bytes, one node, over loopback");
+    Ok(vec![
+        alone("import of JSON lines", imported, "s", &note),
+        beside("backup", saved, "s", copied, &note),
+        beside("restore", restored, "s", copied, &note),
+        alone("the restored node is ready after", ready, "s", &note),
+        alone("its memory", engine.peak()? / 1e6, "MB", &note),
+    ])
+}
+
+/// Runs a command of the engine in a folder. Returns its seconds and its output.
+fn timed(folder: &Path, arguments: &[&str]) -> Result<(f64, String)> {
+    let program = std::env::current_exe()?.with_file_name("engine");
+    let began = Instant::now();
+    let output = Command::new(program)
+        .current_dir(folder)
+        .args(arguments)
+        .output()?;
+    match output.status.success() {
+        true => Ok((
+            began.elapsed().as_secs_f64(),
+            String::from_utf8(output.stdout)?,
+        )),
+        false => Err(format!("{arguments:?}: {}", String::from_utf8_lossy(&output.stderr)).into()),
+    }
+}

@@ -1,0 +1,280 @@
+//! Writes to keys and tables, backups meanwhile, and what they restore to.
+
+use crate::cluster::{CLIENT_PORT, PEER_PORT, endpoints};
+use holdfast_clocks::api::{Get, GetRequest, Put, PutRequest};
+use holdfast_host::{Disk, Host, write_durably};
+use holdfast_node::{
+    Mutant, Node,
+    backup::{Target, restore},
+    client::{BackupQuery, Client, ClientConfig, ClientError, Condition},
+    config::NodeConfig,
+    wire::Consistency,
+};
+use holdfast_sim::{
+    disk::SimDisk,
+    draw::{Domain, Draws},
+    full::World,
+};
+use std::{net::SocketAddr, path::Path, time::Duration};
+
+/// The longest time of one attempt.
+const ATTEMPT: Duration = Duration::from_secs(2);
+/// The most backups that are restored.
+const RESTORED: usize = 5;
+/// The entities of [`Domain::Workload`] that draw what writers, the operator and the judge do.
+const WRITER: u64 = 1 << 36;
+const OPERATOR: u64 = 1 << 37;
+const JUDGE: u64 = 1 << 38;
+
+/// A name that was written once, as a key or into the tables.
+pub(super) struct Write {
+    name: String,
+    is_row: bool,
+    called: Duration,
+    acknowledged: Option<Duration>,
+}
+
+/// A backup that was handed out.
+pub(super) struct Taken {
+    bytes: Vec<u8>,
+    called: Duration,
+    /// Whether it was taken without asking the others.
+    is_stale: bool,
+    /// Whether the attempt before it failed. Such backups are restored first.
+    is_troubled: bool,
+}
+
+fn client(world: &World, host: &Host) -> Client {
+    let mut config = ClientConfig::single_attempt(endpoints(world.plan().nodes));
+    (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+    Client::new(host, config)
+}
+
+/// Writes until the last fault is over. Each new name is followed by another version of one key.
+pub(super) async fn write(world: World, host: Host, writer: u32) -> Vec<Write> {
+    let mut draws = Draws::new(
+        world.plan().seed,
+        Domain::Workload,
+        WRITER + u64::from(writer),
+    );
+    let (client, mut writes) = (client(&world, &host), Vec::new());
+    while world.now() < world.horizon() {
+        host.sleep(Duration::from_millis(draws.range(5, 600))).await;
+        let (name, called) = (format!("{writer}-{}", writes.len()), world.now());
+        let is_row = draws.range(0, 2) == 0;
+        let is_done = match is_row {
+            true => client.ask::<Put>(&row(&name)).await.is_ok(),
+            false => client
+                .put(name.as_bytes(), "there", Condition::None)
+                .await
+                .is_ok(),
+        };
+        writes.push(Write {
+            name,
+            is_row,
+            called,
+            acknowledged: is_done.then(|| world.now()),
+        });
+        let _ = client.put(b"often", "again", Condition::None).await;
+    }
+    writes
+}
+
+fn row(name: &str) -> PutRequest {
+    PutRequest {
+        key: name.to_owned(),
+        value: "there".to_owned(),
+        is_base64: false,
+        content_type: None,
+        context: None,
+    }
+}
+
+/// Takes backups at one node after another until the last fault is over.
+pub(super) async fn take(world: World, host: Host) -> Vec<Taken> {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, OPERATOR);
+    let (mut taken, mut has_failed) = (Vec::new(), false);
+    let mut config = client(&world, &host).config().clone();
+    for endpoint in config.endpoints.clone().into_iter().cycle() {
+        host.sleep(Duration::from_millis(draws.range(200, 3_000)))
+            .await;
+        if world.now() >= world.horizon() {
+            break;
+        }
+        config.endpoints = vec![endpoint];
+        let (client, called) = (Client::new(&host, config.clone()), world.now());
+        // An operator who is refused takes what the node has.
+        for consistency in [Consistency::Linearizable, Consistency::Stale] {
+            let (mut bytes, is_stale) = (Vec::new(), consistency == Consistency::Stale);
+            let query = BackupQuery {
+                blobs: false,
+                consistency,
+            };
+            if let Ok(Ok(_)) = client.backup(query, &mut bytes).await {
+                let is_troubled = std::mem::take(&mut has_failed);
+                taken.push(Taken {
+                    bytes,
+                    called,
+                    is_stale,
+                    is_troubled,
+                });
+                if is_stale {
+                    world.mark("stale-backup-taken");
+                }
+                break;
+            }
+            world.mark("backup-failed");
+            has_failed = true;
+        }
+    }
+    taken
+}
+
+/// Restores some of the backups on the judge's machine, and compares each with what was written.
+pub(super) async fn judge(
+    world: &World,
+    host: &Host,
+    writes: &[Write],
+    mut taken: Vec<Taken>,
+    mutant: Option<Mutant>,
+) {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, JUDGE);
+    let machine = world.number("judge").expect("this is it");
+    let mut order: Vec<_> = taken
+        .drain(..)
+        .map(|one| (!one.is_troubled, draws.range(0, 1 << 32), one))
+        .collect();
+    order.sort_by_key(|(is_calm, drawn, _)| (*is_calm, *drawn));
+    for (number, (.., backup)) in order.into_iter().take(RESTORED).enumerate() {
+        let mut config = NodeConfig::default();
+        config.node.data = format!("/restored-{number}").into();
+        config.node.listen = SocketAddr::new(World::ip(machine), CLIENT_PORT + 2 * number as u16);
+        config.node.peer_listen =
+            SocketAddr::new(World::ip(machine), PEER_PORT + 2 * number as u16);
+        (config.node.insecure, config.node.id) = (true, 7);
+        (config.search.enabled, config.columns.enabled) = (false, false);
+        let target = Target {
+            folder: config.node.data.clone(),
+            node: config.node.id,
+            cluster: None,
+            skipped_revisions: 0,
+            birth: draws.range(1, u64::MAX),
+            mutant,
+        };
+        let cut = draws.range(1, 200);
+        let checked = match restore_through_cuts(
+            world,
+            host,
+            machine,
+            &backup,
+            (&config, &target),
+            cut,
+        )
+        .await
+        {
+            Ok(()) => check(host, config, &backup, writes).await,
+            Err(why) => Err(why),
+        };
+        match checked {
+            Ok(()) => world.mark("backup-restored"),
+            Err(why) => {
+                return world.fail(
+                    "recall",
+                    format!("the backup of {:?}: {why}", backup.called),
+                    None,
+                );
+            }
+        }
+    }
+}
+
+/// Restores a backup. The power fails after `cut` operations of the disk, and again when the restore has ended.
+async fn restore_through_cuts(
+    world: &World,
+    host: &Host,
+    machine: u32,
+    backup: &Taken,
+    (config, target): (&NodeConfig, &Target),
+    cut: u64,
+) -> Result<(), String> {
+    let attempt = |disk: &mut SimDisk| {
+        let restored = restore(disk, Path::new("/backup"), target);
+        disk.power_cut();
+        restored.map(drop).map_err(|error| error.to_string())
+    };
+    let names = world.disk(machine, |disk| {
+        write_durably(disk, Path::new("/"), "backup", &backup.bytes)
+            .expect("the judge's disk works");
+        disk.cut_after(cut);
+        attempt(disk).err()?;
+        Some(disk.list(&target.folder).unwrap_or_default())
+    });
+    let has = |wanted: &str| names.iter().flatten().any(|name| name == wanted);
+    if names.is_none() || has("identity") {
+        return Ok(());
+    }
+    world.mark("restore-interrupted");
+    if has("replica") && Node::check(host, config).await.is_ok() {
+        return Err("a node would start with half of it".to_owned());
+    }
+    world.disk(machine, attempt)
+}
+
+/// Starts a node with a restored folder. It must take writes. Unless the backup is stale, it must have every write that was acknowledged before the backup began, or before
+/// another one began that it has.
+async fn check(
+    host: &Host,
+    config: NodeConfig,
+    backup: &Taken,
+    writes: &[Write],
+) -> Result<(), String> {
+    let client = Client::new(
+        host,
+        ClientConfig::new(vec![config.node.listen.to_string()]),
+    );
+    let node = Node::start(host.clone(), config)
+        .await
+        .map_err(|error| error.to_string())?;
+    let (mut latest, mut missing) = (backup.called, Vec::new());
+    for write in writes {
+        match is_there(&client, write)
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            true => latest = latest.max(write.called),
+            false => missing.push(write),
+        }
+    }
+    let goes_on = client.ask::<Put>(&row("later")).await;
+    node.shutdown(Duration::ZERO).await;
+    goes_on.map_err(|error| format!("it takes no writes: {error}"))?;
+    if backup.is_stale {
+        return Ok(());
+    }
+    match missing
+        .iter()
+        .find(|write| write.acknowledged.is_some_and(|at| at < latest))
+    {
+        Some(write) => Err(format!(
+            "it lacks `{}`, which was acknowledged before {latest:?}",
+            write.name
+        )),
+        None => Ok(()),
+    }
+}
+
+async fn is_there(client: &Client, write: &Write) -> Result<bool, ClientError> {
+    let consistency = Default::default();
+    if !write.is_row {
+        return Ok(client
+            .get(write.name.as_bytes(), None, consistency)
+            .await?
+            .is_some());
+    }
+    let key = write.name.clone();
+    Ok(!client
+        .ask::<Get>(&GetRequest { key, consistency })
+        .await?
+        .values
+        .is_empty())
+}

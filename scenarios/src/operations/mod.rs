@@ -1,0 +1,264 @@
+//! `operations`: a cluster with a cluster key and a short history. People write, an operator takes backups, and the key is changed.
+//!
+//! Each backup must [restore](backups) to the cluster as it was at one moment. In the end the history is within its bound, and
+//! only the new key opens the port for peers.
+
+mod backups;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster::{self, Life, Nobody, PEER_PORT, endpoints, name},
+    info::lane,
+    raft_kv::settings::choose,
+    record::{full_plan, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use holdfast_host::{Host, race::First, race::first, write_durably};
+use holdfast_http::tls::Mutual;
+use holdfast_node::{
+    Mutant, Node, Rig,
+    client::{Call, Client, ClientConfig, Effect},
+    config::NodeConfig,
+    http::{PeerNetwork, PlainPeers},
+};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_replica::meet;
+use holdfast_sim::{
+    full::{Settings, World},
+    harness::observer,
+    plan::FaultPlan,
+};
+use http::Method;
+use std::{convert::Infallible, path::Path, time::Duration};
+
+/// The scenario.
+pub struct Operations;
+
+const NAME: &str = "operations";
+const SECOND: u64 = 1_000_000_000;
+const WRITERS: u32 = 3;
+const HISTORY_VERSIONS: u64 = 20;
+const OLD_KEY: &str = "the-key-with-which-the-cluster-begins";
+const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
+/// The time between two steps of the key's change. The last one comes after the last fault, so no restart takes it up.
+const KEY_STEP: Duration = Duration::from_secs(11);
+/// The longest time of one request after the last fault.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The last three are the world's own.
+const MARKS: &[&str] = &[
+    "backup-failed",
+    "backup-restored",
+    "history-compacted",
+    "restore-interrupted",
+    "stale-backup-taken",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const MUTANTS: [Mutant; 5] = [
+    Mutant::RestoredLogBehind,
+    Mutant::BackupStale,
+    Mutant::RestoreUnsynced,
+    Mutant::PlainPeerLetIn,
+    Mutant::FilesReadOnce,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "operations" Full {
+        "O1" "backup-stale" "holdfast-node" OfScenario(Mutant::BackupStale as u8),
+            "a classic: a backup from a follower that is behind",
+            "a backup has what its node has, and lacks acknowledged writes";
+        "O2" "restore-unsynced" "holdfast-node" OfScenario(Mutant::RestoreUnsynced as u8),
+            "Pillai et al., OSDI 2014: a rename that is on the disk before the bytes are",
+            "a restore ends before its files are durable";
+        "O3" "plain-peer-let-in" "holdfast-node" OfScenario(Mutant::PlainPeerLetIn as u8),
+            "a classic: TLS is offered, and not required",
+            "a peer without a key is answered";
+        "O4" "files-read-once" "holdfast-node" OfScenario(Mutant::FilesReadOnce as u8),
+            "a classic: certificates that are read only at the start",
+            "a key that was taken out of the file still opens the port";
+        "O5" "restored-log-behind" "holdfast-node" OfScenario(Mutant::RestoredLogBehind as u8),
+            "this project, found by this scenario while it was written",
+            "after a stale backup of a node that has just started, the restored tables skip new commands";
+    }
+};
+
+impl Scenario for Operations {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description:
+                "backups, compaction, and a cluster key that is changed while people write"
+                    .to_owned(),
+            finds: ["backups that lack writes", "strangers that are let in"]
+                .map(str::to_owned)
+                .to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 20, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let plan = full_plan(run, |seed| {
+            FaultPlan::draw(seed, &cluster::menu(NAME, 30 * SECOND, 40 * SECOND))
+        });
+        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
+        // Beside them, the operator and the judge.
+        let settings = Settings::new(plan, WRITERS + 2);
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
+    }
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let plan = world.plan();
+    let chosen = choose(&plan, None);
+    for node in 0..plan.nodes {
+        let mut config = cluster::config(node, plan.nodes, &chosen);
+        config.kv.history_versions = HISTORY_VERSIONS;
+        config.peer_tls.cluster_key = Some("/etc/cluster.key".into());
+        let outside = world.clone();
+        world.machine(&name(node), move |host| {
+            live(outside.clone(), host, node, config.clone(), mutant)
+        });
+    }
+    let writers: Vec<_> = (0..WRITERS)
+        .map(|number| {
+            let outside = world.clone();
+            world.client(&format!("writer-{}", number + 1), move |host| {
+                backups::write(outside, host, number)
+            })
+        })
+        .collect();
+    let outside = world.clone();
+    let operator = world.client("operator", move |host| backups::take(outside, host));
+    let mut writes = Vec::new();
+    for writer in writers {
+        writes.extend(writer.await.unwrap_or_default());
+    }
+    let (taken, outside) = (operator.await.unwrap_or_default(), world.clone());
+    let judge = world.client("judge", move |host| async move {
+        outside.sleep(PATIENCE).await;
+        for node in 0..outside.plan().nodes {
+            check_history(&outside, &host, node).await;
+            check_port(&outside, &host, node).await;
+        }
+        backups::judge(&outside, &host, &writes, taken, mutant).await;
+        writes.len() as u64
+    });
+    judge.await.unwrap_or(0)
+}
+
+/// The file of the cluster key at a time: the new key is first accepted, then used, and then the old one goes.
+fn key_file(now: Duration) -> String {
+    match now.as_nanos() / KEY_STEP.as_nanos() {
+        0 => OLD_KEY.to_owned(),
+        1 => format!("{OLD_KEY}\n{NEW_KEY}"),
+        2 => format!("{NEW_KEY}\n{OLD_KEY}"),
+        _ => NEW_KEY.to_owned(),
+    }
+}
+
+/// Writes the file of the cluster key. Returns its text, unless the disk has failed.
+async fn deploy(world: &World, host: &Host) -> Option<String> {
+    let text = key_file(world.now());
+    let written = host.blocking(move |disk| {
+        let folder = Path::new("/etc");
+        disk.create_dir(folder)?;
+        write_durably(disk, folder, "cluster.key", text.as_bytes()).map(|()| text)
+    });
+    written.await.ok()
+}
+
+async fn keep_deployed(world: &World, host: &Host, mut deployed: Option<String>) -> Infallible {
+    loop {
+        host.sleep(Duration::from_millis(500)).await;
+        if deployed != Some(key_file(world.now())) {
+            deployed = deploy(world, host).await;
+        }
+    }
+}
+
+/// A node's process, as `engine serve` runs it.
+async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: Option<Mutant>) {
+    let life = Life::begin(&world, node);
+    let Some(deployed) = deploy(&world, &host).await else {
+        return;
+    };
+    let rig = Rig {
+        observer: Some(observer(&world, node, Nobody)),
+        node_mutant: mutant,
+        ..Rig::default()
+    };
+    match Node::start_with(host.clone(), config, rig).await {
+        Ok(running) => {
+            let beside = first(running.tend(), keep_deployed(&world, &host, Some(deployed)));
+            let First::One(failure) = first(running.failed(), beside).await;
+            life.end(running, First::One(failure), Duration::ZERO).await;
+        }
+        Err(error) => life.cannot_start(&error),
+    }
+}
+
+async fn check_history(world: &World, host: &Host, node: u32) {
+    let endpoint = endpoints(world.plan().nodes).swap_remove(node as usize);
+    let client = Client::new(host, ClientConfig::new(vec![endpoint]));
+    let metrics = Call::new(Method::GET, "/metrics", Effect::Read);
+    let page = match client.ready().await {
+        Ok(()) => client.send(&metrics).await,
+        Err(error) => Err(error),
+    };
+    let page = match page {
+        Ok(answer) => String::from_utf8_lossy(&answer.body).into_owned(),
+        Err(error) => return world.fail("liveness", error.to_string(), Some(node)),
+    };
+    let metric = |name: &str| {
+        let value = page
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
+        value.expect("a node that is ready has this metric")
+    };
+    if metric("holdfast_kv_compact_revision") > 1 {
+        world.mark("history-compacted");
+    }
+    let kept = metric("holdfast_kv_history_versions");
+    if kept > HISTORY_VERSIONS {
+        world.fail(
+            "storage",
+            format!("{kept} old versions are kept"),
+            Some(node),
+        );
+    }
+}
+
+async fn check_port(world: &World, host: &Host, node: u32) {
+    let address = format!("{}:{PEER_PORT}", name(node));
+    let with = |key| {
+        let mutual = Mutual::from_secrets(host, key).expect("it is long enough");
+        PeerNetwork::new(host, mutual, PlainPeers::Refused).host()
+    };
+    for (caller, who, is_member) in [
+        (with(NEW_KEY), "the new key", true),
+        (with(OLD_KEY), "the old key", false),
+        (host.clone(), "no key", false),
+    ] {
+        let met = host
+            .timeout(PATIENCE, meet(&caller, 99, u64::from(node) + 1, &address))
+            .await;
+        if matches!(met, Ok(Ok(_))) != is_member {
+            world.fail(
+                "refusal",
+                format!("a caller with {who} got {met:?}"),
+                Some(node),
+            );
+        }
+    }
+}
