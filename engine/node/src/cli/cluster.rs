@@ -157,14 +157,17 @@ async fn hand_over(
     node: u64,
     connection: &Connection,
 ) -> Result<(), Failure> {
-    client.transfer_leader(node).await?;
     let until = host
         .now()
         .saturating_add(connection.timeout.unwrap_or(super::TIMEOUT));
     while host.now() < until {
-        match ask(client).await {
-            Ok(reply) if reply.leader == Some(node) => return print(connection, &reply),
-            _ => host.sleep(LOOK_EVERY).await,
+        // A leader gives a handover up that takes too long.
+        client.transfer_leader(node).await?;
+        host.sleep(LOOK_EVERY).await;
+        if let Ok(reply) = ask(client).await
+            && reply.leader == Some(node)
+        {
+            return print(connection, &reply);
         }
     }
     Err(Failure::Incomplete(format!(

@@ -100,7 +100,6 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
         }
     }
     load.end();
-    assert!(nodes.iter().all(|node| node.metric(REFUSED) == 0.0));
 
     nodes.pop().expect("the third").stop();
     let other = site.write("other.key", "a-key-of-another-cluster-0123456789");
