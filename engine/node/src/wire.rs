@@ -75,7 +75,8 @@ pub struct StatusReply {
     /// The groups that replicate services of their own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<GroupReply>,
-    /// The mark of the cluster's data, hexadecimal; empty until it is known. A restored cluster has another one.
+    /// The mark of the cluster's data, hexadecimal. A restored cluster has another one. Empty while it is not known, and in a
+    /// cluster that has always had one member.
     #[serde(default)]
     pub data_id: String,
     /// What the keys weigh, as the quota counts them.

@@ -66,7 +66,12 @@ impl Status {
             .into_iter()
             .map(|(_, answer)| answer)
             .collect::<Result<_, _>>()?;
-        let known = || all.iter().filter(|status| !status.data_id.is_empty());
+        // A cluster that has always had one member has no mark.
+        let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
+        let known = || {
+            all.iter()
+                .filter(|status| !status.data_id.is_empty() || is_alone(status))
+        };
         let is_split = |one: &StatusReply| {
             known().any(|other| other.cluster_id == one.cluster_id && other.data_id != one.data_id)
         };
