@@ -79,13 +79,13 @@ impl Identity {
         }
     }
 
-    /// Refuses (403) who was granted `scope` for no key at all. An operation that is let in so must call
+    /// Refuses (403) a client that has `scope` for no key at all. The operation must then call
     /// [`check_keys`](Identity::check_keys).
     pub(crate) fn check_any_key(&self, scope: Scope) -> Result<(), Problem> {
         self.check_keys(scope, |_| true)
     }
 
-    /// Refuses (403) who was granted `scope` neither wholly, nor for a prefix that `has_all` keys that are asked for.
+    /// Refuses (403) a client unless it has `scope` for all keys, or for a prefix that `has_all` accepts.
     pub fn check_keys(&self, scope: Scope, has_all: impl Fn(&[u8]) -> bool) -> Result<(), Problem> {
         let Some(key) = &self.grants else {
             return Ok(());

@@ -31,7 +31,7 @@ const TELL_AGAIN: Duration = Duration::from_secs(30);
 /// Most machines for which that time is kept.
 const MAX_TOLD: usize = 256;
 
-/// What happens with peers that do not encrypt.
+/// The policy for peers that do not encrypt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainPeers {
     /// They are turned away, and not called.

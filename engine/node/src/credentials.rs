@@ -45,9 +45,9 @@ struct Known {
     /// The files that the configuration names, which may be others.
     wanted: Source,
     texts: Vec<String>,
-    /// Why members refuse the certificate that is in use.
+    /// The reason why others refuse the certificate in use.
     flaw: Option<String>,
-    /// Why the files cannot be used as they are now.
+    /// The error from the last attempt to load the files.
     fault: Option<String>,
 }
 
@@ -129,7 +129,7 @@ impl Source {
 }
 
 impl Built {
-    /// Why others would refuse this certificate, which is the first of `texts`.
+    /// Returns the reason why others would refuse this certificate, which is the first of `texts`.
     fn flaw(&self, host: &Host, texts: &[String]) -> Option<String> {
         match (expiry(texts), self) {
             (Some(end), _) if end < host.unix_time() => {
@@ -190,7 +190,7 @@ impl Credentials {
         self.known.lock().expect("no panic under this lock")
     }
 
-    /// What clients' connections go through first.
+    /// The TLS acceptor of the clients' port, if it has TLS.
     pub fn acceptor(&self) -> Option<Arc<dyn Acceptor>> {
         self.clients.clone().map(|acceptor| acceptor as _)
     }

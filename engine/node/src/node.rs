@@ -203,7 +203,7 @@ impl Node {
     /// and whose data the folder holds. Another process may use the folder meanwhile. Returns warnings.
     ///
     /// # Errors
-    /// What the start would fail with.
+    /// The error that a start would return.
     pub fn check<'a>(
         host: &'a Host,
         config: &'a NodeConfig,

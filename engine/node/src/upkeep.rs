@@ -1,4 +1,4 @@
-//! What a node does beside serving: it keeps the store within its bounds, renews certificates, and raises alarms.
+//! The background work of a node: it keeps the store within its bounds, renews certificates, and raises alarms.
 
 use crate::{
     Mutant,
@@ -103,7 +103,7 @@ impl Upkeep {
         self.host.blocking(move |disk| disk.free_bytes(&data)).await
     }
 
-    /// What is wrong now, and what helps.
+    /// Returns the alarms that are raised now.
     pub async fn alarms(&self) -> Vec<Alarm> {
         let mut alarms = Vec::new();
         let mut raise = |name: &str, detail: String| {

@@ -79,10 +79,10 @@ pub struct StatusReply {
     /// cluster that has always had one member.
     #[serde(default)]
     pub data_id: String,
-    /// What the keys weigh, as the quota counts them.
+    /// The size of the keys in bytes, as the quota counts it.
     #[serde(default)]
     pub bytes: u64,
-    /// What an operator should look at.
+    /// The alarms that are raised now.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
 }
@@ -92,7 +92,7 @@ pub struct StatusReply {
 pub struct Alarm {
     /// Its kind, such as `quota` or `member-down`.
     pub name: String,
-    /// What is wrong, and what helps.
+    /// A description of the problem, with advice.
     pub detail: String,
 }
 

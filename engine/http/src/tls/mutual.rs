@@ -28,12 +28,12 @@ use std::{sync::Arc, time::Duration};
 
 /// The shortest secret. Whoever connects learns the public key, and can try to guess the secret from it.
 pub const MIN_SECRET_CHARS: usize = 32;
-/// What stands before the seed of an Ed25519 key in PKCS #8 (RFC 8410).
+/// The PKCS #8 header of an Ed25519 private key. The seed follows it (RFC 8410).
 const ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 /// Keeps this use of a secret apart from all others.
 const PURPOSE: &[u8] = b"holdfast cluster key 1";
 
-/// Both sides of such connections.
+/// The client and server configurations for mutual TLS.
 #[derive(Clone, Debug)]
 pub struct Mutual {
     /// For connections to others.
@@ -41,7 +41,7 @@ pub struct Mutual {
     /// For connections from others.
     pub server: Arc<ServerConfig>,
     trust: Arc<Trust>,
-    /// What this end presents.
+    /// The certificate chain or raw public key of this end.
     own: Vec<CertificateDer<'static>>,
 }
 
@@ -151,7 +151,7 @@ impl Mutual {
             .map_err(|error| TlsReason::from(&error))
     }
 
-    /// Checks what the other end of a connection has presented, as a handshake would now.
+    /// Checks the certificates or the key of the other end, as a handshake would now.
     ///
     /// # Errors
     /// When it is not trusted.
@@ -174,7 +174,7 @@ fn key_of(secret: &str) -> Result<CertifiedKey, TlsError> {
     Ok(CertifiedKey::new(vec![public.into()], key))
 }
 
-/// Checks the other end, whichever has called.
+/// Verifies the other end of a connection, as client and as server.
 #[derive(Debug)]
 struct Trust {
     trusted: Trusted,

@@ -22,13 +22,13 @@ const END: u8 = 4;
 /// A piece of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
-    /// What the backup says of itself.
+    /// The backup's metadata.
     Head(Box<Head>),
-    /// The part of this name begins.
+    /// The start of a part, with its name.
     Part(String),
     /// Bytes of that part.
     Data(Bytes),
-    /// Nothing is missing.
+    /// The end of the backup.
     End,
 }
 

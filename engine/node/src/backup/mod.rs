@@ -28,14 +28,14 @@ const TABLES: &str = "tables";
 const GROUP: &str = "groups/";
 const BLOB: &str = "blobs/";
 
-/// What a backup says of itself.
+/// The metadata of a backup: its origin, its time and its contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
     /// The version of the program that took it.
     pub version: String,
     /// That program's [data version](holdfast_replica::DATA_VERSION).
     pub data_version: u32,
-    /// When it was taken (RFC 3339).
+    /// The time of the backup (RFC 3339).
     pub taken_at: String,
     /// The cluster's name.
     pub cluster: String,
@@ -47,7 +47,7 @@ pub struct Head {
     pub revision: u64,
     /// The number of its keys.
     pub keys: u64,
-    /// The entry of the first group's log as of which keys and tables are.
+    /// The log position of the keys and tables.
     pub main: Place,
     /// The other groups, by name.
     pub groups: BTreeMap<String, Place>,
@@ -63,7 +63,7 @@ pub struct Head {
     pub has_auth: bool,
 }
 
-/// The entry of a group's log as of which its data are.
+/// The last log entry that a group's data include.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// The group's number; the first has 0.
@@ -78,7 +78,7 @@ pub struct Place {
     pub on_disk: u64,
 }
 
-/// Why a backup cannot be used, or not be restored.
+/// An error in reading or restoring a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The file is something else.
@@ -94,9 +94,9 @@ pub enum BackupError {
         "the backup is damaged at byte {at}: {why}. Use another copy of it, or an earlier backup"
     )]
     Damaged {
-        /// Where the frame begins that is wrong.
+        /// The offset of the damaged frame.
         at: u64,
-        /// What is wrong.
+        /// A description of the damage.
         why: String,
     },
     /// Its end is missing.
@@ -115,7 +115,7 @@ pub enum BackupError {
     Write {
         /// The folder.
         folder: PathBuf,
-        /// Why.
+        /// The cause.
         why: String,
     },
 }

@@ -21,7 +21,7 @@ use holdfast_replica::{
 use std::{collections::BTreeMap, io, path::PathBuf};
 use tokio::sync::mpsc;
 
-/// The copy of the tables while they are sent. A start removes what ends like this.
+/// The name of the temporary copy of the tables. A start removes files that end in `.tmp`.
 const SPARE: &str = "backup.tmp";
 
 /// The data on the disk of one group, which stay as they are until this is dropped.
@@ -56,7 +56,7 @@ impl Taken {
     }
 }
 
-/// What a backup says of the settings of its node.
+/// The node's settings that a backup records in its head.
 pub(crate) struct Origin {
     pub cluster: String,
     pub cluster_id: u64,

@@ -165,7 +165,7 @@ impl Backup {
     }
 }
 
-/// Adds what helps to a failure.
+/// Adds advice to a failure.
 fn explain(error: ClientError) -> Failure {
     match error.refusal() {
         Some(ProblemKind::UnknownRoute) => Failure::Incomplete(
@@ -179,7 +179,7 @@ fn explain(error: ClientError) -> Failure {
     }
 }
 
-/// What a backup has, in a line.
+/// Summarises the contents of a backup in one line.
 pub fn describe(head: &Head) -> String {
     let mut parts = vec![
         format!("{} keys at revision {}", head.keys, head.revision),
@@ -195,7 +195,7 @@ pub fn describe(head: &Head) -> String {
     )
 }
 
-/// Tells of what a backup lacks.
+/// Prints a warning for each kind of data that a backup may lack.
 pub fn warn_of_gaps(head: &Head) {
     if head.is_stale {
         eprintln!(

@@ -12,7 +12,7 @@ use std::io;
 /// The number of times that a backup is begun again after it broke off.
 const AGAIN: u32 = 3;
 
-/// What a backup is to have.
+/// The options of a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BackupQuery {
     /// Include the blobs of the node that answers.

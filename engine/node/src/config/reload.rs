@@ -1,4 +1,4 @@
-//! What a running node takes over of a changed configuration.
+//! The settings that a running node can reload.
 
 use super::NodeConfig;
 

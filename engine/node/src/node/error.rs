@@ -141,7 +141,7 @@ pub enum NodeError {
 }
 
 impl NodeError {
-    /// What an operator can do about it, where the error does not say so itself.
+    /// Returns advice for an operator, unless the message already has it.
     pub fn advice(&self) -> Option<String> {
         let listen = |key: &str, error: &io::Error| {
             let why = match error.kind() {
@@ -204,7 +204,7 @@ impl NodeError {
 const DAMAGED: &str = "If its files are damaged, keep this folder and start the node with an empty one and the --peer list: the other \
                        members fill it. A cluster of one needs `engine restore` with its last backup";
 
-/// What an operator can do about a failure of the disk. Failures of a running node are known only by their text.
+/// Returns advice for a failure of the disk. Failures of a running node are known only by their text.
 pub fn advice_on_storage(failure: &str) -> Option<String> {
     const FULL: &str = "The disk is full. Make room on it, but delete no file of the data folder, and start the node again: nothing \
                         that it acknowledged is lost";

@@ -11,7 +11,7 @@ const SERVICES: [&str; 4] = [
     "blobs.enabled=true",
 ];
 
-/// What all services answer.
+/// Reads something from each service.
 fn answers(node: &Engine) -> Vec<String> {
     let questions: [&[&str]; 6] = [
         &["kv", "export"],

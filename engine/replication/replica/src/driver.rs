@@ -93,7 +93,7 @@ enum Waiter<S> {
     Capture(Capture<S>),
 }
 
-/// Is shown the state in memory. Returns the call that finds the disk machine as of the same entry.
+/// Takes the state in memory, and returns the call that captures the disk machine at the same entry.
 type Capture<S> = Box<dyn FnOnce(&crate::State<S>) -> CallWork + Send>;
 
 /// A running replica; clones reach the same one. Dropping all of them does not stop it: [`shutdown`](Self::shutdown)
@@ -489,7 +489,7 @@ struct Driver<S> {
     timer: Option<(Moment, Sleep)>,
     stats: StorageStatus,
     timings: Arc<Timings>,
-    /// When the log last said that a sync was slow.
+    /// The time of the last warning about a slow sync.
     told_slow_at: Option<Moment>,
     /// The leader that the log named last, and its term.
     told_leader: Option<(NodeId, u64)>,

@@ -57,7 +57,7 @@ pub struct Status {
     pub is_outside: bool,
     /// True while the group rests: nothing was asked of it for long, and it costs nothing until something is.
     pub is_resting: bool,
-    /// How long syncs and commits took.
+    /// Histograms of sync and commit times.
     pub timings: Arc<Timings>,
 }
 
@@ -100,6 +100,6 @@ pub struct StorageStatus {
     pub sync_time: Duration,
     /// Time that the slowest took.
     pub slowest_sync: Duration,
-    /// When the last one ended that was slow enough to hold up clients and elections, and how long it took.
+    /// The end and the duration of the last sync that was slow enough to hold up clients and elections.
     pub last_slow: Option<(Moment, Duration)>,
 }

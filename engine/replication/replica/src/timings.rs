@@ -1,4 +1,4 @@
-//! How long a replica's work takes.
+//! Histograms of a replica's sync and commit times.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -10,16 +10,16 @@ const LATENCY_BOUNDS: [f64; 14] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
 
-/// How long things took: a histogram of durations.
+/// A histogram of durations.
 #[derive(Debug, Default)]
 pub struct Latencies {
-    /// One a bound, and one for what is longer than the last.
+    /// One count for each bound, and one for durations above the last.
     buckets: [AtomicU64; LATENCY_BOUNDS.len() + 1],
     sum_nanos: AtomicU64,
 }
 
 impl Latencies {
-    /// Counts one.
+    /// Records a duration.
     pub fn observe(&self, took: Duration) {
         let seconds = took.as_secs_f64();
         let bucket = LATENCY_BOUNDS.partition_point(|bound| *bound < seconds);

@@ -14,7 +14,7 @@ pub type Pair = (Bytes, Bytes);
 #[derive(Default)]
 pub struct Parsed {
     pub pairs: Vec<Pair>,
-    /// What the file says that the store cannot keep, and of how many keys.
+    /// The attributes that the store cannot keep, each with the number of keys that have it.
     pub dropped: BTreeMap<&'static str, usize>,
 }
 
@@ -63,7 +63,7 @@ struct Record<'a> {
     more: bool,
 }
 
-/// How the keys of a record are written.
+/// The encoding of a record's keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keys {
     Text,

@@ -117,7 +117,7 @@ const COMMAND: &[P] = &[
     P::SequenceReused,
     P::UnknownSession,
 ];
-/// Why a put may be refused when the store is full.
+/// The refusals of a put when the store is full.
 const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
 /// What may be wrong with a revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];

@@ -1,14 +1,14 @@
-//! What the store's versions weigh, and forgetting old ones.
+//! Counts the size of the store, and compacts its history.
 
 use super::{Change, Kv, Stored};
 use crate::{KvError, Mutant};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a version counts beside its key and value: about the memory that it takes to find it.
+/// The overhead in bytes that each version counts beside its key and value.
 pub const VERSION_BYTES: u64 = 256;
 
-/// What a store holds. Each version counts its key, its value and [`VERSION_BYTES`].
+/// The size of a store. Each version counts its key, its value and [`VERSION_BYTES`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
     /// The weight of the keys as they are now.
@@ -25,7 +25,7 @@ fn weight(key: &Bytes, stored: Option<&Stored>) -> u64 {
 }
 
 impl Kv {
-    /// What the store holds.
+    /// Returns the size of the keys and of their history.
     pub fn size(&self) -> Size {
         Size {
             bytes: self.live_bytes,

@@ -1,4 +1,4 @@
-//! When old versions are forgotten.
+//! Automatic compaction of old versions.
 
 use crate::apply;
 use holdfast_kv::{Kv, KvCommand, KvSection, Put, Retention, VERSION_BYTES};
