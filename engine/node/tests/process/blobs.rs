@@ -1,16 +1,12 @@
 //! Blobs from the command line, between servers that know each other through the DHT.
 
-use crate::engine::{ENGINE, Engine};
+use crate::engine::{ENGINE, Engine, wait_for};
 use serde_json::Value;
 use std::{
     net::UdpSocket,
     path::Path,
     process::{Command, Output},
-    time::{Duration, Instant},
 };
-
-/// Far longer than anything takes.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A server that gives blobs where it is in the DHT.
 fn start(folder: &Path, ip: &str, dht: &str, bootstrap: Option<&str>) -> Engine {
@@ -37,15 +33,6 @@ fn out(engine: &Engine, work: &Path, arguments: &[&str]) -> String {
     let output = blob(engine, work, arguments);
     assert!(output.status.success(), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).expect("text")
-}
-
-#[track_caller]
-fn wait_for(what: &str, mut look: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !look() {
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} for {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 /// How many the DHT knows to have it.

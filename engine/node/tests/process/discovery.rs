@@ -1,17 +1,13 @@
 //! A cluster whose members find each other through the DHT.
 
-use crate::engine::{ENGINE, Engine, run};
+use crate::engine::{ENGINE, Engine, run, wait_for};
 use holdfast_fixtures::free_ports;
 use serde_json::Value;
 use std::{
     net::UdpSocket,
     path::{Path, PathBuf},
     process::Command,
-    time::{Duration, Instant},
 };
-
-/// Far longer than anything takes.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What a node's file says.
 struct Node<'a> {
@@ -48,15 +44,6 @@ fn show(endpoint: &str, arguments: &[&str]) -> Value {
     command.args(["dht", "cluster", "show", "--json", "--endpoint", endpoint]);
     let output = command.args(arguments).output().expect("the binary runs");
     serde_json::from_slice(&output.stdout).unwrap_or_default()
-}
-
-#[track_caller]
-fn wait_for(what: &str, mut look: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !look() {
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} for {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 fn peer_of(shown: &Value, node: u64) -> Option<&str> {

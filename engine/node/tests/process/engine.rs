@@ -216,12 +216,12 @@ pub fn succeed(command: &mut Command) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// Waits until something is so.
+/// Waits until a condition holds, for up to a minute.
 #[track_caller]
 pub fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(began.elapsed().as_secs() < 60, "waited in vain for {what}");
         thread::sleep(Duration::from_millis(50));
     }
 }
