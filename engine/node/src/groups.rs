@@ -175,9 +175,8 @@ impl Groups {
         let mut behind = BTreeMap::new();
         for (_, status) in self.status().await {
             for member in &status.members {
-                if let Some(matched) = member.matched {
-                    *behind.entry(member.id).or_default() +=
-                        status.last_index.saturating_sub(matched);
+                if let Some(entries) = status.behind(member) {
+                    *behind.entry(member.id).or_default() += entries;
                 }
             }
         }

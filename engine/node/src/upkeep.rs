@@ -166,10 +166,9 @@ impl Upkeep {
             .iter()
             .filter(|member| member.answers == Some(true))
         {
-            let behind = status
-                .last_index
-                .saturating_sub(member.matched.unwrap_or(u64::MAX));
-            if behind > BEHIND_ENTRIES {
+            if let Some(behind) = status.behind(member)
+                && behind > BEHIND_ENTRIES
+            {
                 let node = member.id;
                 raise(
                     "member-behind",

@@ -141,9 +141,7 @@ fn reply(status: &Status) -> ClusterReply {
         }
         .to_owned(),
         answers: member.answers,
-        behind: member
-            .matched
-            .map(|matched| status.last_index.saturating_sub(matched)),
+        behind: status.behind(member),
     });
     ClusterReply {
         node: status.id,

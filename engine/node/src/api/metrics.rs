@@ -189,16 +189,11 @@ fn write_timings(page: &mut Page, groups: &[(String, Status)]) {
         "Entries of a group's log that a member has yet to acknowledge. Only the group's leader has it.",
     );
     for (group, status) in groups {
-        for (node, matched) in status
-            .members
-            .iter()
-            .filter_map(|one| Some((one.id, one.matched?)))
-        {
-            let behind = status.last_index.saturating_sub(matched);
-            page.sample(
-                &[("group", group), ("node", &node.to_string())],
-                behind as f64,
-            );
+        for member in &status.members {
+            if let Some(behind) = status.behind(member) {
+                let node = member.id.to_string();
+                page.sample(&[("group", group), ("node", &node)], behind as f64);
+            }
         }
     }
 }
@@ -348,6 +343,6 @@ fn write_members(page: &mut Page, status: &Status) {
     write(
         "holdfast_member_behind",
         "Entries of the log that a member has yet to acknowledge. Only the leader has it.",
-        &|member| Some(status.last_index.saturating_sub(member.matched?)),
+        &|member| status.behind(member),
     );
 }

@@ -61,6 +61,13 @@ pub struct Status {
     pub timings: Arc<Timings>,
 }
 
+impl Status {
+    /// The number of entries that a member has yet to acknowledge. Only the leader knows it.
+    pub fn behind(&self, member: &MemberStatus) -> Option<u64> {
+        Some(self.last_index.saturating_sub(member.matched?))
+    }
+}
+
 /// A member, as far as the replica knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
