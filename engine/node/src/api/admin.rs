@@ -57,7 +57,7 @@ impl State {
                 birth => format!("{birth:016x}"),
             },
             bytes: store.size().bytes,
-            alarms: self.upkeep.alarms().await,
+            alarms: self.upkeep.read().await.alarms(),
         }))
     }
 

@@ -7,7 +7,7 @@ use super::{
 use crate::{
     http::ReplyBody,
     metrics::{Kind, Page},
-    upkeep::ALARMS,
+    upkeep::{ALARMS, Reading},
 };
 use holdfast_kv::Kv;
 use holdfast_replica::{MemberStatus, Status};
@@ -24,22 +24,21 @@ impl State {
             "1 when storage has failed for good.",
             f64::from(u8::from(self.backend.failure().is_some())),
         );
-        let mut groups = self.groups.status().await;
-        write_groups(&mut page, &groups);
+        let reading = self.upkeep.read().await;
+        write_groups(&mut page, &reading.groups);
         // A replica that has stopped has no numbers; the others still tell something.
-        if let Ok(status) = self.replica.status().await {
-            write_replica(&mut page, &status);
-            groups.insert(0, ("main".to_owned(), status));
+        if let Some(status) = &reading.main {
+            write_replica(&mut page, status);
         }
-        write_timings(&mut page, &groups);
-        self.write_upkeep(&mut page).await;
+        write_timings(&mut page, &reading);
+        self.write_upkeep(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",
             "Groups whose data on this node are damaged in a way that it cannot mend.",
             self.groups.faults().len() as f64,
         );
         if let Ok(store) = self.store().await {
-            write_store(&mut page, &store, self.upkeep.keeper.bounds().quota_bytes);
+            write_store(&mut page, &store, reading.quota);
         }
         self.write_overlay(&mut page).await;
         Ok(text_reply(
@@ -82,8 +81,8 @@ impl State {
         );
     }
 
-    async fn write_upkeep(&self, page: &mut Page) {
-        let (alarms, credentials) = (self.upkeep.alarms().await, &self.upkeep.credentials);
+    fn write_upkeep(&self, page: &mut Page, reading: &Reading) {
+        let alarms = reading.alarms();
         page.family(
             "holdfast_alarm",
             Kind::Gauge,
@@ -93,7 +92,7 @@ impl State {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
             page.sample(&[("name", name)], f64::from(u8::from(is_raised)));
         }
-        if let Some(free) = self.upkeep.free_bytes().await {
+        if let Some(free) = reading.free_bytes {
             page.gauge(
                 "holdfast_disk_free_bytes",
                 "The room on the data folder's disk.",
@@ -105,13 +104,13 @@ impl State {
             Kind::Gauge,
             "When the certificate of a port expires, in seconds since 1970.",
         );
-        for (port, end) in credentials.expiries() {
+        for (port, end) in self.upkeep.credentials.expiries() {
             page.sample(&[("port", port)], (end.as_nanos() / 1_000_000_000) as f64);
         }
         page.counter(
             "holdfast_peer_handshakes_failed_total",
             "Connections with peers that were not trusted, or did not trust this node.",
-            credentials.peers_refused() as f64,
+            reading.peers_refused as f64,
         );
     }
 }
@@ -156,8 +155,14 @@ fn write_store(page: &mut Page, store: &Kv, quota: u64) {
     }
 }
 
-/// Writes what all groups have, the first one included.
-fn write_timings(page: &mut Page, groups: &[(String, Status)]) {
+/// Writes the metrics that every group has, the first one included.
+fn write_timings(page: &mut Page, reading: &Reading) {
+    let main = reading.main.iter().map(|status| ("main", status));
+    let others = reading
+        .groups
+        .iter()
+        .map(|(name, status)| (&name[..], status));
+    let groups: &[_] = &main.chain(others).collect::<Vec<_>>();
     page.family(
         "holdfast_log_sync_duration_seconds",
         Kind::Histogram,
