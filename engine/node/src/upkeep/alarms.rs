@@ -132,3 +132,110 @@ fn alarm(name: &str, detail: String) -> Alarm {
     let name = name.to_owned();
     Alarm { name, detail }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use holdfast_raft::Role;
+    use holdfast_replica::{MemberRole, MemberStatus};
+
+    const LAST: u64 = 50_000;
+
+    /// A leader with one follower.
+    fn leader(behind: u64, answers: Option<bool>) -> Status {
+        Status {
+            id: 1,
+            role: Role::Leader,
+            term: 1,
+            leader: Some(1),
+            commit: LAST,
+            applied: LAST,
+            first_index: 1,
+            last_index: LAST,
+            snapshot_index: 0,
+            pending: 0,
+            sessions: 0,
+            digest: None,
+            storage: Default::default(),
+            counters: Default::default(),
+            members: vec![MemberStatus {
+                id: 2,
+                address: "b:7481".to_owned(),
+                role: MemberRole::Voter,
+                matched: Some(LAST - behind),
+                answers,
+            }],
+            is_changing: false,
+            waiting: None,
+            is_outside: false,
+            is_resting: false,
+            timings: Default::default(),
+        }
+    }
+
+    /// Returns the names of the alarms of a healthy node after a change.
+    fn raised(change: impl FnOnce(&mut Reading)) -> Vec<String> {
+        let mut reading = Reading {
+            now: Moment::from_nanos(0),
+            main: Some(leader(0, Some(true))),
+            groups: Vec::new(),
+            size: Size {
+                bytes: 100,
+                old_versions: 1,
+                old_bytes: 10,
+            },
+            quota: 0,
+            free_bytes: None,
+            peers_refused: 0,
+            credentials: Vec::new(),
+        };
+        change(&mut reading);
+        reading
+            .alarms()
+            .into_iter()
+            .map(|alarm| alarm.name)
+            .collect()
+    }
+
+    #[test]
+    fn a_member_is_behind_beyond_ten_thousand_entries_of_any_log() {
+        let main = |status| raised(|reading| reading.main = Some(status));
+        assert!(main(leader(10_000, Some(true))).is_empty());
+        assert_eq!(main(leader(10_001, Some(true))), ["member-behind"]);
+        assert_eq!(main(leader(10_001, Some(false))), ["member-down"]);
+        let ledger = ("ledger".to_owned(), leader(10_001, Some(true)));
+        assert_eq!(
+            raised(|reading| reading.groups.push(ledger)),
+            ["member-behind"]
+        );
+    }
+
+    #[test]
+    fn the_disk_needs_room_for_a_snapshot_and_512_mib() {
+        let with = |free| raised(|reading| reading.free_bytes = free);
+        assert!(with(None).is_empty() && with(Some((512 << 20) + 110)).is_empty());
+        assert_eq!(with(Some((512 << 20) + 109)), ["disk-space"]);
+    }
+
+    #[test]
+    fn the_quota_is_near_from_80_percent() {
+        let with = |bytes| raised(|reading| (reading.quota, reading.size.bytes) = (1000, bytes));
+        assert!(with(799).is_empty());
+        assert_eq!(
+            [with(800), with(999), with(1000)].concat(),
+            ["quota-near", "quota-near", "quota"]
+        );
+    }
+
+    #[test]
+    fn a_slow_sync_is_an_alarm_for_a_minute() {
+        let after = |seconds: u64| {
+            let mut status = leader(0, Some(true));
+            status.storage.last_slow = Some((Moment::from_nanos(0), Duration::from_secs(1)));
+            let now = Moment::from_nanos(seconds * 1_000_000_000);
+            raised(|reading| (reading.main, reading.now) = (Some(status), now))
+        };
+        assert_eq!(after(59), ["slow-disk"]);
+        assert!(after(60).is_empty());
+    }
+}
