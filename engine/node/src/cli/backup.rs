@@ -1,11 +1,11 @@
-use super::{Connection, Failure, finish, print_json};
+use super::{Connection, Failure, finish, print_json, progress::Progress};
 use crate::production::{
     Output, Place,
     files::{Draft, may_replace},
     stop_signal,
 };
 use clap::Args;
-use holdfast_host::{Host, Moment};
+use holdfast_host::Host;
 use holdfast_node::{
     backup::{Head, MAGIC},
     client::{BackupQuery, BackupSink, ClientError},
@@ -43,9 +43,8 @@ pub struct Backup {
 
 struct Sink {
     to: To,
-    host: Host,
     bytes: u64,
-    told_at: Moment,
+    progress: Progress,
 }
 
 enum To {
@@ -56,10 +55,7 @@ enum To {
 impl BackupSink for Sink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.bytes += bytes.len() as u64;
-        if self.host.now().since(self.told_at) >= TELL {
-            self.told_at = self.host.now();
-            eprintln!("{} so far", format_bytes(self.bytes));
-        }
+        self.progress.tell(format_bytes(self.bytes));
         match &mut self.to {
             To::File(draft) => draft.write(bytes),
             To::Stream(output) => output.write_all(bytes),
@@ -102,9 +98,8 @@ impl Backup {
         };
         let mut sink = Sink {
             to,
-            host: host.clone(),
             bytes: 0,
-            told_at: host.now(),
+            progress: Progress::every(host, TELL),
         };
         let (head, bytes) = client
             .backup(query, &mut sink)

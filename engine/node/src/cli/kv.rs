@@ -1,7 +1,7 @@
 mod lines;
 mod records;
 
-use super::{Connection, Failure, finish, print_json, readable};
+use super::{Connection, Failure, finish, print_json, progress::Progress, readable};
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use holdfast_host::Host;
@@ -200,13 +200,8 @@ impl Delete {
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let client = connection.client(host).await?;
         let reply = if self.prefix {
-            let mut told_at = host.now();
-            let tell = |deleted| {
-                if host.now().since(told_at) >= TELL {
-                    told_at = host.now();
-                    eprintln!("deleted {deleted} so far");
-                }
-            };
+            let mut progress = Progress::every(host, TELL);
+            let tell = |deleted| progress.tell(format_args!("deleted {deleted}"));
             client.delete_prefix(self.key.as_bytes(), tell).await?
         } else {
             client.delete(self.key.as_bytes(), Condition::None).await?

@@ -9,6 +9,7 @@ pub mod keys;
 pub mod kv;
 pub mod links;
 pub mod operations;
+mod progress;
 pub mod restore;
 #[cfg(feature = "search")]
 pub mod search;

@@ -5,7 +5,7 @@ use super::{
     records::{Pair, Parsed, parse, text_of},
 };
 use crate::{
-    cli::{Connection, Failure, print_json},
+    cli::{Connection, Failure, print_json, progress::Progress},
     production::files::read_input,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -93,7 +93,7 @@ impl Import {
         for (what, count) in dropped {
             eprintln!("warning: {count} of the keys have {what}");
         }
-        let (mut done, mut revision, mut told_at) = (0, None, host.now());
+        let (mut done, mut revision, mut progress) = (0, None, Progress::every(host, TELL));
         while done < pairs.len() {
             let batch = batch_of(&pairs[done..]);
             match put(&client, batch).await {
@@ -108,10 +108,7 @@ impl Import {
                 }
             }
             done += batch.len();
-            if host.now().since(told_at) >= TELL {
-                told_at = host.now();
-                eprintln!("imported {done} of {} so far", pairs.len());
-            }
+            progress.tell(format_args!("imported {done} of {}", pairs.len()));
         }
         match (connection.json, revision) {
             (true, _) => print_json(&serde_json::json!({"imported": done, "revision": revision}))?,
