@@ -46,7 +46,7 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    warn_of_public_keys(&serve, &written);
+    warn_of_weak_peer_tls(&serve, &written);
     if serve.check {
         return check(&host, &serve, &written).await;
     }
@@ -145,7 +145,7 @@ async fn reload(
     }
 }
 
-fn warn_of_public_keys(serve: &Serve, config: &NodeConfig) {
+fn warn_of_weak_peer_tls(serve: &Serve, config: &NodeConfig) {
     let cluster_key = config.peer_tls.cluster_key.as_deref();
     if let Some(file) = cluster_key.filter(|file| is_public(file)) {
         serve.warn(&format!(
@@ -160,29 +160,23 @@ fn warn_of_public_keys(serve: &Serve, config: &NodeConfig) {
 
 async fn check(host: &Host, serve: &Serve, config: &NodeConfig) -> ExitCode {
     let folder = &config.node.data;
-    let checked = Node::check(host, config).await;
-    let checked = checked
-        .map_err(|error| (error.to_string(), error.advice()))
-        .and_then(|warnings| {
-            let writable =
-                check_writable(folder).map_err(|error| format!("{}: {error}", folder.display()));
-            writable
-                .map(|()| warnings)
-                .map_err(|error| (error.clone(), advice_on_storage(&error)))
-        });
-    match checked {
-        Ok(warnings) => {
-            warnings.iter().for_each(|warning| serve.warn(warning));
-            let (node, cluster) = (config.node.id, &config.cluster.name);
-            println!(
-                "ok: node {node} of cluster `{cluster}`, data in {}",
-                folder.display()
-            );
-            ExitCode::SUCCESS
+    let warnings = match Node::check(host, config).await {
+        Ok(warnings) => warnings,
+        Err(error) => {
+            serve.fail(&error.to_string(), error.advice());
+            return ExitCode::from(2);
         }
-        Err((error, advice)) => {
-            serve.fail(&error, advice);
-            ExitCode::from(2)
-        }
+    };
+    if let Err(error) = check_writable(folder) {
+        let error = format!("{}: {error}", folder.display());
+        serve.fail(&error, advice_on_storage(&error));
+        return ExitCode::from(2);
     }
+    warnings.iter().for_each(|warning| serve.warn(warning));
+    let (node, cluster) = (config.node.id, &config.cluster.name);
+    println!(
+        "ok: node {node} of cluster `{cluster}`, data in {}",
+        folder.display()
+    );
+    ExitCode::SUCCESS
 }
