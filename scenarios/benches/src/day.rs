@@ -21,9 +21,7 @@ const VALUE_BYTES: usize = 256;
 
 /// Measures. It runs first in its process, whose memory it reports.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::Builder::new()
-        .prefix("holdfast-benches-")
-        .tempdir()?;
+    let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let host = tokio_host::scratch_host(folder.path().to_owned(), runtime.handle().clone());
     let path = folder.path().to_owned();

@@ -3,7 +3,7 @@
 use crate::measure::Result;
 use std::{
     net::{SocketAddr, TcpListener},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
@@ -31,10 +31,9 @@ pub struct Share {
 }
 
 impl Engine {
-    /// Starts the binary `engine` that lies beside this one, with more arguments. It may not serve yet.
+    /// Starts a node with more arguments. It may not serve yet.
     pub fn start(data: &Path, more: &[&str]) -> Result<Engine> {
-        let this = std::env::current_exe()?;
-        let program = this.with_file_name("engine");
+        let program = program()?;
         let (address, peers) = {
             // Both are held while they are chosen, so that they differ.
             let free = || TcpListener::bind("127.0.0.1:0");
@@ -73,6 +72,11 @@ impl Engine {
         }
         Ok(share)
     }
+}
+
+/// The binary `engine` that lies beside this one.
+pub fn program() -> Result<PathBuf> {
+    Ok(std::env::current_exe()?.with_file_name("engine"))
 }
 
 /// The most memory that a process had resident so far, bytes.

@@ -35,9 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
     let mut rows = vec![rules()];
-    let folder = tempfile::Builder::new()
-        .prefix("holdfast-benches-")
-        .tempdir()?;
+    let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
     let postgres = postgres();

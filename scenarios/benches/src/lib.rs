@@ -26,6 +26,7 @@ mod overlay;
 mod page;
 mod raft;
 mod rooms;
+mod scratch;
 mod sim;
 mod site;
 mod snapshots;

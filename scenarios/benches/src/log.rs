@@ -26,9 +26,7 @@ const DIRECTORY: &str = "log";
 
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::Builder::new()
-        .prefix("holdfast-benches-")
-        .tempdir()?;
+    let folder = crate::scratch::folder()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let mut rows = Vec::new();
     for record_bytes in RECORD_BYTES {

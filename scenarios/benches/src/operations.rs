@@ -1,7 +1,7 @@
 //! A gigabyte of keys: backed up from a running node, restored, and served again.
 
 use crate::{
-    engine::Engine,
+    engine::{Engine, program},
     measure::{Result, alone, beside},
 };
 use holdfast_record::worker::BenchRow;
@@ -18,9 +18,7 @@ const VALUE_BYTES: usize = 1_000;
 
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::Builder::new()
-        .prefix("holdfast-benches-")
-        .tempdir()?;
+    let folder = crate::scratch::folder()?;
     let folder = folder.path();
     let mut lines = BufWriter::new(File::create(folder.join("keys.jsonl"))?);
     for key in 0..KEYS {
@@ -61,7 +59,7 @@ pub fn rows() -> Result<Vec<BenchRow>> {
 
 /// Runs a command of the engine in a folder. Returns its seconds and its output.
 fn timed(folder: &Path, arguments: &[&str]) -> Result<(f64, String)> {
-    let program = std::env::current_exe()?.with_file_name("engine");
+    let program = program()?;
     let began = Instant::now();
     let output = Command::new(program)
         .current_dir(folder)

@@ -32,9 +32,7 @@ const QUIET: Duration = Duration::from_secs(10);
 
 /// Measures.
 pub fn rows() -> Result<Vec<BenchRow>> {
-    let folder = tempfile::Builder::new()
-        .prefix("holdfast-benches-")
-        .tempdir()?;
+    let folder = crate::scratch::folder()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
     runtime.block_on(measured(&host, folder.path()))
