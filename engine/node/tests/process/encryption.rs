@@ -103,18 +103,23 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
 
     nodes.pop().expect("the third").stop();
     let other = site.write("other.key", "a-key-of-another-cluster-0123456789");
-    for (settings, expected) in [
-        (vec![], "does not encrypt"),
-        (
-            vec![format!("peer_tls.cluster_key={other}")],
-            "not trusted here",
-        ),
-    ] {
+    let refused_with = |settings: &[String]| {
         let before = nodes[0].metric(REFUSED);
-        let stranger = site.start(3, &all, &settings);
-        wait_for(expected, || nodes[0].metric(REFUSED) > before);
+        let stranger = site.start(3, &all, settings);
+        wait_for("a refusal", || nodes[0].metric(REFUSED) > before);
         assert_eq!(stranger.alarms(), ["no-leader"]);
-    }
+        stranger
+    };
+    drop(refused_with(&[]));
+    let stranger = refused_with(&[format!("peer_tls.cluster_key={other}")]);
+    wait_for("a failed handshake", || stranger.metric(REFUSED) > 0.0);
+    stranger.signal("-TERM");
+    // The caller checks the other key first, and either end may be the caller.
+    let (_, log) = stranger.wait();
+    assert!(
+        log.contains("not trusted here") || log.contains("refuses this node's key"),
+        "{log}"
+    );
     wait_for("an alarm", || {
         nodes.iter().any(|node| node.alarms() == ["member-down"])
     });
