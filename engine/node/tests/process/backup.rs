@@ -1,8 +1,13 @@
 //! Backups of running nodes, and clusters that are made of them.
 
 use crate::engine::{ANY_PORTS, ENGINE, Engine, run, succeed, wait_for, within};
-use holdfast_fixtures::free_ports;
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+use holdfast_fixtures::{free_ports, skip};
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt, chown},
+    path::Path,
+    process::Command,
+};
 
 const SERVICES: [&str; 4] = [
     "--set",
@@ -210,6 +215,33 @@ fn a_backup_that_cannot_be_used_changes_nothing() {
         String::from_utf8_lossy(&watched.stderr).contains("compacted"),
         "{watched:?}"
     );
+}
+
+#[test]
+fn a_restore_names_the_cluster_id_and_keeps_the_folder_s_owner() {
+    const OWNER: u32 = 4242;
+    let folder = tempfile::tempdir().expect("a folder");
+    let (file, data) = (within(&folder, "file"), within(&folder, "restored"));
+    let arguments = [&ANY_PORTS[..], &["--set", "cluster.id=77"]].concat();
+    let node = Engine::start_with(&folder.path().join("old"), &arguments);
+    node.out(&["kv", "put", "a", "1"]);
+    node.out(&["backup", &file]);
+    fs::create_dir(&data).expect("made");
+    let is_root = chown(&data, Some(OWNER), Some(OWNER)).is_ok();
+    let told = succeed(Command::new(ENGINE).args(["restore", &file, "--data", &data]));
+    assert!(told.contains("--set cluster.id=77"), "{told}");
+    let (code, words) = run(&["serve", "--check", "--data", &data]);
+    assert!(
+        code == Some(2) && words.contains("Start with cluster.id = 77"),
+        "{words}"
+    );
+    if !is_root {
+        return skip("the owner of restored files: only root can give a folder away");
+    }
+    for name in ["identity", "replica", "replica/log"] {
+        let found = Path::new(&data).join(name).metadata().expect("there");
+        assert_eq!((found.uid(), found.gid()), (OWNER, OWNER), "{name}");
+    }
 }
 
 #[test]
