@@ -13,9 +13,9 @@
 //! <data>/restoring   there while `engine restore` fills the folder
 //! ```
 
-use crate::lineage::Lineage;
+use crate::{config::group_of, lineage::Lineage, node::store_options};
 use holdfast_host::{Disk, FileId, read_file, write_durably};
-use holdfast_replica::RecoveryId;
+use holdfast_replica::{RecoveryId, StoreError, StoreOptions, check_files};
 use serde::{Deserialize, Serialize};
 use std::{
     io,
@@ -26,6 +26,8 @@ use std::{
 const FORMAT: u32 = 2;
 /// Largest identity file that is read.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
+/// The name of the file with the tables.
+const TABLES: &str = "tables.db";
 const CHECKSUM: &str = "crc32c = ";
 /// The name of the file that marks an unfinished restore.
 pub(crate) const RESTORING: &str = "restoring";
@@ -186,6 +188,16 @@ impl Identity {
         u64::from_str_radix(&self.cluster_id, 16).unwrap_or(0)
     }
 
+    /// Returns the layout of the first group's storage.
+    pub(crate) fn store_options(&self) -> StoreOptions {
+        store_options(group_of(self.cluster_number(), &self.members), self.node)
+    }
+
+    /// Returns true if the node founded its cluster alone. Without data it then begins that cluster again, and waits for nobody.
+    fn is_only_founder(&self) -> bool {
+        self.members == [self.node]
+    }
+
     fn encode(&self) -> String {
         let body = toml::to_string(self).expect("an identity encodes");
         let checksum = crc32c::crc32c(body.as_bytes());
@@ -259,6 +271,22 @@ pub enum FolderError {
         /// The folder.
         folder: PathBuf,
     },
+    /// It has been used, and a part of it is gone.
+    #[error("the data folder {folder} has been used, and `{part}` in it is missing or empty")]
+    PartLost {
+        /// The folder.
+        folder: PathBuf,
+        /// The name of that part.
+        part: &'static str,
+    },
+    /// The files of the first group's log cannot be used.
+    #[error("{directory}: {error}")]
+    Replica {
+        /// Their folder.
+        directory: PathBuf,
+        /// What is wrong.
+        error: StoreError,
+    },
     /// The disk refused.
     #[error("{path}: {error}")]
     Disk {
@@ -312,7 +340,7 @@ impl DataFolder {
             }
             Err(error) => Err(failed(&file)(error)),
         };
-        match checked {
+        match checked.and_then(|()| folder.prepare_replica(disk)) {
             Ok(()) => Ok(folder),
             Err(error) => {
                 folder.close(disk);
@@ -321,7 +349,20 @@ impl DataFolder {
         }
     }
 
-    /// Checks that the folder is missing, new, or belongs to `identity`. Changes nothing, and takes no lock.
+    /// Makes the folder of an only founder's log before anything else is written, so that a later start can tell its loss from a
+    /// first start that broke off.
+    fn prepare_replica(&self, disk: &mut dyn Disk) -> Result<(), FolderError> {
+        if !self.identity.is_only_founder() || has_replica(disk, &self.path)? {
+            return Ok(());
+        }
+        refuse_used(disk, &self.path, &self.identity)?;
+        let path = self.replica().join("log");
+        disk.create_dir(&path)
+            .map_err(|error| FolderError::Disk { path, error })
+    }
+
+    /// Checks that the folder is missing, new, or belongs to `identity` and lacks no file that a start needs. Changes nothing, and
+    /// takes no lock.
     pub(crate) fn check(
         disk: &mut dyn Disk,
         path: &Path,
@@ -329,7 +370,7 @@ impl DataFolder {
     ) -> Result<(), FolderError> {
         let file = path.join("identity");
         match read_file(disk, &file, MAX_IDENTITY_BYTES) {
-            Ok(text) => compare(path, &text, identity).map(drop),
+            Ok(text) => check_parts(disk, path, &compare(path, &text, identity)?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 refuse_half_restored(disk, path)
             }
@@ -393,7 +434,7 @@ impl DataFolder {
 
     /// Where the tables of the services are.
     pub fn tables(&self) -> PathBuf {
-        self.path.join("tables.db")
+        self.path.join(TABLES)
     }
 
     /// Where the blobs are.
@@ -458,6 +499,52 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
         });
     }
     Ok(found)
+}
+
+/// Checks that a folder with this identity has its log, snapshot and tables, as far as a start needs them.
+fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
+    if identity.is_only_founder() && !has_replica(disk, folder)? {
+        return refuse_used(disk, folder, identity);
+    }
+    let directory = replica_of(folder);
+    let needs_tables = check_files(disk, &directory, &identity.store_options())
+        .map_err(|error| FolderError::Replica { directory, error })?;
+    match needs_tables && !has_tables(disk, folder)? {
+        true => Err(FolderError::PartLost {
+            folder: folder.to_owned(),
+            part: TABLES,
+        }),
+        false => Ok(()),
+    }
+}
+
+/// Refuses a folder without a replica if it shows that it had one.
+fn refuse_used(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
+    match identity.birth() != 0 || has_tables(disk, folder)? {
+        true => Err(FolderError::PartLost {
+            folder: folder.to_owned(),
+            part: "replica",
+        }),
+        false => Ok(()),
+    }
+}
+
+fn has_replica(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
+    Ok(!names_in(disk, replica_of(folder))?.is_empty())
+}
+
+fn has_tables(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
+    Ok(names_in(disk, folder.to_owned())?
+        .iter()
+        .any(|name| name == TABLES))
+}
+
+/// Lists a folder. One that is missing has no names.
+fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, FolderError> {
+    match disk.list(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed.map_err(|error| FolderError::Disk { path, error }),
+    }
 }
 
 /// A restore writes the identity last. Without one, a node would take the parts that are there for its own.

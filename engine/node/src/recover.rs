@@ -1,10 +1,6 @@
 //! The way out when a majority of the members is lost for good: one node goes on alone.
 
-use crate::{
-    config::group_of,
-    folder::{DataFolder, FolderError, Identity, Recovered},
-    node::store_options,
-};
+use crate::folder::{DataFolder, FolderError, Identity, Recovered};
 use holdfast_host::Disk;
 use holdfast_kv::Kv;
 use holdfast_replica::{
@@ -148,10 +144,8 @@ fn in_store<T>(
     folder: &DataFolder,
     work: impl FnOnce(&Path, StoreOptions) -> Result<T, StoreError>,
 ) -> Result<T, RecoverError> {
-    let identity = folder.identity();
-    let group = group_of(identity.cluster_number(), &identity.members);
     let directory = folder.replica();
-    work(&directory, store_options(group, identity.node)).map_err(|error| RecoverError::Store {
+    work(&directory, folder.identity().store_options()).map_err(|error| RecoverError::Store {
         folder: directory.display().to_string(),
         error,
     })

@@ -28,7 +28,7 @@ pub struct Serve {
     /// The configuration file (TOML); options given here go before what it says
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Check the configuration, the certificates and whose data folder it is, and end. Changes nothing; the node may run meanwhile
+    /// Check the configuration, the certificates, whose data folder it is and that no part of it is lost, and end. Changes nothing; the node may run meanwhile
     #[arg(long)]
     pub check: bool,
     /// A key of the configuration, such as raft.election_timeout=2s; repeat for several. Variables of the environment such

@@ -187,9 +187,14 @@ impl NodeError {
             NodeError::Replica(StartError::Store {
                 error: StoreError::Refused(_),
                 ..
+            })
+            | NodeError::Folder(FolderError::Replica {
+                error: StoreError::Refused(_),
+                ..
             }) => None,
+            NodeError::Folder(FolderError::PartLost { .. }) => Some(LOST.to_owned()),
             NodeError::Folder(FolderError::Disk { .. }) => advice_on_storage(&self.to_string()),
-            NodeError::Folder(FolderError::Damaged { .. })
+            NodeError::Folder(FolderError::Damaged { .. } | FolderError::Replica { .. })
             | NodeError::Replica(StartError::Store { .. })
             | NodeError::Tables { .. } => {
                 let told = self.to_string();
@@ -203,6 +208,9 @@ impl NodeError {
 
 const DAMAGED: &str = "If its files are damaged, keep this folder and start the node with an empty one and the --peer list: the other \
                        members fill it. A cluster of one needs `engine restore` with its last backup";
+
+const LOST: &str = "Put it back if it was moved. Otherwise move this folder away: a member starts with an empty one and the --peer list, \
+                    and a cluster of one needs `engine restore` with its last backup";
 
 /// Returns advice for a failure of the disk. Failures of a running node are known only by their text.
 pub fn advice_on_storage(failure: &str) -> Option<String> {

@@ -1,6 +1,6 @@
 //! The data folder: whose it is, and what happens when it is damaged.
 
-use crate::engine::{Engine, refused_start};
+use crate::engine::{ANY_PORTS, Engine, refused_start, run};
 use std::{
     collections::BTreeMap,
     fs,
@@ -152,6 +152,84 @@ fn a_damaged_identity_is_refused() {
     let (code, stderr) = refused_start(folder.path(), &[]);
     assert_eq!(code, Some(1));
     assert!(stderr.contains("identity is damaged"), "{stderr}");
+}
+
+/// Asserts that the check and the start both refuse a folder, and that the check says `words` and gives advice.
+#[track_caller]
+fn assert_refused(data: &Path, words: &str) {
+    let (code, stderr) = run(&["serve", "--check", "--data", data.to_str().expect("text")]);
+    assert_eq!(code, Some(2), "{words}: {stderr}");
+    assert!(
+        stderr.contains(words) && stderr.contains("engine restore"),
+        "{stderr}"
+    );
+    assert_eq!(refused_start(data, &[]).0, Some(1), "{words}");
+}
+
+#[test]
+fn a_lone_node_that_has_lost_its_replica_does_not_start_empty() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (data, away) = (folder.path().join("data"), folder.path().join("away"));
+    let engine = Engine::start(&data);
+    engine.kv_out(&["put", "a", "1"]);
+    engine.kill();
+    let replica = data.join("replica");
+    fs::rename(&replica, &away).expect("moved");
+    assert_refused(&data, "`replica` in it is missing");
+    fs::create_dir(&replica).expect("made");
+    assert_refused(&data, "`replica` in it is missing");
+    fs::rename(&away, &replica).expect("moved back");
+    assert_eq!(Engine::start(&data).kv_out(&["get", "a"]), "1");
+}
+
+#[test]
+fn a_first_start_that_broke_off_after_the_tables_were_made_is_no_loss() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().to_str().expect("text");
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let taken = taken.local_addr().expect("an address").to_string();
+    let (code, _) = run(&[
+        "serve",
+        "--data",
+        data,
+        "--listen",
+        &taken,
+        "--peer-listen",
+        "127.0.0.1:0",
+    ]);
+    assert_eq!(code, Some(1));
+    fs::write(folder.path().join("tables.db"), "").expect("written");
+    assert_eq!(run(&["serve", "--check", "--data", data]).0, Some(0));
+    Engine::start(folder.path()).stop();
+}
+
+#[test]
+fn a_check_finds_each_part_that_a_start_would_miss() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [old, backup, data, away] =
+        ["old", "backup", "data", "away"].map(|name| folder.path().join(name));
+    let [backup, path] = [&backup, &data].map(|path| path.to_str().expect("text"));
+    let engine = Engine::start_with(&old, &ANY_PORTS);
+    engine.out(&["keys", "create", "--scope", "kv:read"]);
+    engine.out(&["backup", backup]);
+    assert_eq!(run(&["restore", backup, "--data", path]).0, Some(0));
+    let check = || run(&["serve", "--check", "--data", path]).0;
+    assert_eq!(check(), Some(0), "the tables come at the first start");
+    Engine::start(&data).stop();
+    let is_snapshot = |file: &PathBuf| file.to_string_lossy().contains("replica/snapshot-");
+    let snapshot = contents(&data).into_keys().find(is_snapshot);
+    for (part, words) in [
+        (data.join("replica/log"), "log is lost"),
+        (data.join("replica/hard-state"), "vote are lost"),
+        (snapshot.expect("a snapshot"), "no snapshot covers"),
+        (data.join("replica"), "`replica` in it is missing"),
+        (data.join("tables.db"), "`tables.db` in it is missing"),
+    ] {
+        fs::rename(&part, &away).expect("moved");
+        assert_refused(&data, words);
+        fs::rename(&away, &part).expect("moved back");
+        assert_eq!(check(), Some(0), "{words}");
+    }
 }
 
 /// Every file under a folder and what is in it.

@@ -60,6 +60,7 @@ pub use state_machine::{Command, CorruptSnapshot, StateMachine};
 pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
 pub use store::{
     Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreError, StoreOptions,
+    check_files,
 };
 pub use timings::{Latencies, Timings};
 pub use transport::{

@@ -207,6 +207,29 @@ pub fn find_machine_file(
     result.map_err(|error: ReadError| error.of(&name))
 }
 
+/// Returns true if a snapshot relies on data of the disk machine that are neither in it nor in a file beside it.
+pub fn needs_machine(
+    disk: &mut dyn Disk,
+    directory: &Path,
+    (index, term): (u64, u64),
+) -> Result<bool, StoreError> {
+    let meta = SnapshotMeta {
+        index,
+        term,
+        ..SnapshotMeta::default()
+    };
+    let name = file_name(&meta);
+    let file = match disk.open(&directory.join(&name), OpenMode::Read) {
+        // A replica that runs has replaced it.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        opened => opened?,
+    };
+    let head = head::load(disk, file);
+    disk.close(file);
+    let is_whole = head.map_err(|error| error.of(&name))?.is_whole();
+    Ok(!is_whole && !disk.list(directory)?.contains(&machine_name(&meta)))
+}
+
 fn copy_range(disk: &mut dyn Disk, from: FileId, to: FileId, range: Range<u64>) -> io::Result<()> {
     disk.set_len(to, 0)?;
     let mut at = 0;

@@ -1,10 +1,10 @@
 use crate::{
-    CorruptSnapshot, Mutant, SharedFiles, StateMachine,
+    CorruptSnapshot, Mutant, SharedFiles, StateMachine, refusal,
     snapshot::{self, Incoming, SnapshotFile},
     state::State,
 };
 use holdfast_host::Disk;
-use holdfast_log::{Log, LogError, Register, RegisterError};
+use holdfast_log::{Log, LogError, Register, RegisterError, oldest_segment};
 use holdfast_raft::{Entry, HardState, Index, NodeId, SnapshotMeta};
 use std::{
     io,
@@ -251,10 +251,7 @@ impl<S: StateMachine> Store<S> {
         if let Some(file) = &snapshot {
             fit_log_to_snapshot(disk, &mut log, &mut entries, &file.meta)?;
         } else if log.first() != 1 {
-            return Err(StoreError::Inconsistent(format!(
-                "the log begins at {} and no snapshot covers what came before",
-                log.first()
-            )));
+            return Err(uncovered(log.first()));
         }
         let recovered = Recovered {
             hard_state,
@@ -473,6 +470,46 @@ impl<S: StateMachine> Store<S> {
     pub fn durable_index(&self) -> Index {
         self.log.durable()
     }
+}
+
+/// Checks that none of a replica's files is missing. Returns true if they rely on data that the disk machine must have. Reads
+/// neither log nor state, and changes nothing, so the replica may run meanwhile.
+///
+/// # Errors
+/// The error that a start would return.
+pub fn check_files(
+    disk: &mut dyn Disk,
+    directory: &Path,
+    options: &StoreOptions,
+) -> Result<bool, StoreError> {
+    match disk.list(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        listed => listed?,
+    };
+    if let Some(why) = refusal::refused(disk, directory)? {
+        return Err(StoreError::Refused(why));
+    }
+    refuse_lost_vote(disk, directory)?;
+    let hard_state = directory.join("hard-state");
+    if Register::peek(disk, &hard_state, register_options(options))?.is_none() {
+        return Ok(false);
+    }
+    refuse_lost_log(disk, directory)?;
+    // The log comes first, since it is cut only behind a snapshot that is there already.
+    let first = oldest_segment(disk, &directory.join("log"))?.unwrap_or(1);
+    let newest = snapshot::list_names(disk, directory)?.pop();
+    if first > newest.map_or(0, |(index, _)| index) + 1 {
+        return Err(uncovered(first));
+    }
+    newest.map_or(Ok(false), |name| {
+        snapshot::needs_machine(disk, directory, name)
+    })
+}
+
+fn uncovered(first: Index) -> StoreError {
+    StoreError::Inconsistent(format!(
+        "the log begins at {first} and no snapshot covers what came before"
+    ))
 }
 
 /// Term and vote are made durable before anything else is: a log without them has lost them, and a node that forgot its

@@ -13,7 +13,7 @@ mod register;
 mod split_register;
 
 pub use error::{DamageReason, LogError};
-pub use log::{Log, Options, Record, WRITE_BUFFER_BYTES};
+pub use log::{Log, Options, Record, WRITE_BUFFER_BYTES, oldest_segment};
 pub use mutant::Mutant;
 pub use recovery::{Recovery, TornTail};
 pub use register::{REGISTER_MAX_BYTES, Register, RegisterError, RegisterOptions};

@@ -1,7 +1,9 @@
 use crate::{
     LogError, Mutant,
     error::io_error,
-    format::{RecordHeader, SECTOR_BYTES, SegmentHeader, record_bytes, round_up},
+    format::{
+        RecordHeader, SECTOR_BYTES, SegmentHeader, parse_segment_name, record_bytes, round_up,
+    },
     layout::{Layout, Segment},
     manifest::{Manifest, ManifestState},
     reader::Cursor,
@@ -11,6 +13,7 @@ use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
 use std::{
     io,
     ops::{ControlFlow, Range},
+    path::Path,
 };
 
 /// How much may be appended between two flushes, in bytes, headers included. One record is always taken.
@@ -392,4 +395,15 @@ impl Log {
         }
         result
     }
+}
+
+/// Returns the position at which the oldest segment in `directory` begins, or `None` if there is none. Changes nothing, so the log
+/// may be open meanwhile.
+///
+/// # Errors
+/// If the directory cannot be listed.
+pub fn oldest_segment(disk: &mut dyn Disk, directory: &Path) -> io::Result<Option<u64>> {
+    let names = disk.list(directory)?;
+    let firsts = names.iter().filter_map(|name| parse_segment_name(name));
+    Ok(firsts.min())
 }

@@ -124,27 +124,11 @@ impl Register {
         path: &Path,
         options: RegisterOptions,
     ) -> Result<(Self, Option<Vec<u8>>), RegisterError> {
-        let mut register = Register {
-            path: path.into(),
-            options,
-            file: FileId(0),
-            generation: 0,
-            durable_slot: 0,
-            state: State::Clean,
-        };
+        let mut register = Register::unopened(path, options);
         // A name that only the page cache knows would not survive.
         disk.sync_dir(parent(path))
             .map_err(register.io("sync the directory of"))?;
-        let found = match disk.open(path, OpenMode::Read) {
-            Ok(file) => {
-                let found = register.read(disk, file);
-                disk.close(file);
-                Some(found?)
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(register.io("open")(error)),
-        };
-        let value = match found {
+        let value = match register.find(disk)? {
             None => {
                 register.create(disk, None)?;
                 None
@@ -160,6 +144,40 @@ impl Register {
             .open(path, OpenMode::Write)
             .map_err(register.io("open"))?;
         Ok((register, value))
+    }
+
+    /// Reads the value of the register at `path`; `None` if there is no file or no value. Changes nothing, so the register may be
+    /// open meanwhile.
+    pub fn peek(
+        disk: &mut dyn Disk,
+        path: &Path,
+        options: RegisterOptions,
+    ) -> Result<Option<Vec<u8>>, RegisterError> {
+        Ok(Register::unopened(path, options).find(disk)?.flatten())
+    }
+
+    fn unopened(path: &Path, options: RegisterOptions) -> Register {
+        Register {
+            path: path.into(),
+            options,
+            file: FileId(0),
+            generation: 0,
+            durable_slot: 0,
+            state: State::Clean,
+        }
+    }
+
+    /// Reads the file, if there is one.
+    fn find(&mut self, disk: &mut dyn Disk) -> Result<Option<Option<Vec<u8>>>, RegisterError> {
+        match disk.open(&self.path, OpenMode::Read) {
+            Ok(file) => {
+                let found = self.read(disk, file);
+                disk.close(file);
+                found.map(Some)
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(self.io("open")(error)),
+        }
     }
 
     /// Makes `value` the register's value. Durable when it returns; after an error the old or the new value will be
