@@ -26,6 +26,8 @@ pub enum Mutant {
     PlainPeerLetIn,
     /// A cluster key that was changed is not read again.
     FilesReadOnce,
+    /// A leader whose disk hangs goes on leading.
+    HungLeaderStays,
 }
 
 impl Mutant {

@@ -1,8 +1,11 @@
-//! The background work of a node: it keeps the store within its bounds, renews certificates, and raises alarms.
+//! The background work of a node: it keeps the store within its bounds, renews certificates, gives way when its disk hangs, and raises
+//! alarms.
 
 mod alarms;
 
 pub(crate) use alarms::Reading;
+
+use alarms::SLOW_WRITE;
 
 use crate::{
     Mutant,
@@ -29,6 +32,10 @@ pub(crate) const ALARMS: [(&str, bool); 8] = [
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
+/// A disk hangs if one write to a log has been under way for so long.
+const HUNG: Duration = Duration::from_secs(5);
+/// The time between two looks at whether it does.
+const LOOK_AT_DISK: Duration = Duration::from_secs(1);
 
 /// The parts of a node that need looking after. Clones are the same.
 #[derive(Clone)]
@@ -62,8 +69,25 @@ impl Upkeep {
     }
 
     pub async fn run(self) -> Infallible {
-        both(self.keeper.run(), self.watch()).await;
+        both(self.keeper.run(), both(self.watch(), self.watch_disk())).await;
         unreachable!("the watch has no end")
+    }
+
+    /// Has other members lead while the disk hangs. It is a loop of its own, since it must never wait for that disk.
+    async fn watch_disk(&self) {
+        let mut hung = false;
+        loop {
+            self.host.sleep(LOOK_AT_DISK).await;
+            let writing_for = self.replica.writing_for();
+            let hangs = writing_for >= HUNG;
+            if hangs && !hung {
+                tracing::warn!(alarm = "slow-disk", "{}", alarms::stalled(writing_for));
+            }
+            if hangs && !Mutant::HungLeaderStays.is_in(self.mutant) {
+                self.replica.give_way();
+            }
+            hung = hangs;
+        }
     }
 
     async fn watch(&self) {
@@ -97,7 +121,12 @@ impl Upkeep {
         let groups = self.groups.status().await;
         let store = self.replica.read(Consistency::Stale).await;
         let (size, data) = (store.map(|store| store.size()), self.data.clone());
-        let free_bytes = self.host.blocking(move |disk| disk.free_bytes(&data)).await;
+        let writing_for = self.replica.writing_for();
+        // A disk that hangs may not answer this either, and the alarm must be told.
+        let free_bytes = match writing_for < SLOW_WRITE {
+            true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
+            false => None,
+        };
         Reading {
             now: self.host.now(),
             main,
@@ -105,6 +134,7 @@ impl Upkeep {
             size: size.unwrap_or_default(),
             quota: self.keeper.bounds().quota_bytes,
             free_bytes,
+            writing_for,
             peers_refused: self.credentials.peers_refused(),
             credentials: self.credentials.warnings(),
         }

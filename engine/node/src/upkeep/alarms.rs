@@ -10,6 +10,8 @@ use std::time::Duration;
 const BEHIND_ENTRIES: u64 = 10_000;
 /// A slow sync raises its alarm for so long.
 const SLOW_FOR: Duration = Duration::from_secs(60);
+/// A write to a log raises that alarm once it has been under way for so long.
+pub(super) const SLOW_WRITE: Duration = Duration::from_millis(500);
 /// The room that a disk should have, beside that for the next snapshot of the keys.
 const SPARE_BYTES: u64 = 512 << 20;
 
@@ -25,6 +27,8 @@ pub(crate) struct Reading {
     pub quota: u64,
     /// The room on the data folder's disk.
     pub free_bytes: Option<u64>,
+    /// The age of the oldest write to a log that is still under way.
+    pub writing_for: Duration,
     /// The number of failed handshakes with peers.
     pub peers_refused: u64,
     /// Warnings about certificates and the cluster key.
@@ -42,6 +46,9 @@ impl Reading {
         }
         for (name, status) in &self.groups {
             alarms.extend(self.of_group(&format!(" of `{name}`"), status));
+        }
+        if self.writing_for >= SLOW_WRITE {
+            alarms.push(alarm("slow-disk", stalled(self.writing_for)));
         }
         alarms.extend(self.of_quota());
         alarms.extend(self.of_disk());
@@ -112,6 +119,14 @@ impl Reading {
         );
         Some(alarm("disk-space", detail))
     }
+}
+
+/// Describes a write that has been under way for so long.
+pub(super) fn stalled(writing_for: Duration) -> String {
+    format!(
+        "a write to a log has been under way for {} ms, and this node stores nothing until it ends. Check the data folder's disk",
+        writing_for.as_millis()
+    )
 }
 
 fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
@@ -186,6 +201,7 @@ mod tests {
             },
             quota: 0,
             free_bytes: None,
+            writing_for: Duration::ZERO,
             peers_refused: 0,
             credentials: Vec::new(),
         };
@@ -225,6 +241,13 @@ mod tests {
             [with(800), with(999), with(1000)].concat(),
             ["quota-near", "quota-near", "quota"]
         );
+    }
+
+    #[test]
+    fn a_write_under_way_is_an_alarm_from_half_a_second() {
+        let after = |millis| raised(|reading| reading.writing_for = Duration::from_millis(millis));
+        assert!(after(499).is_empty());
+        assert_eq!(after(500), ["slow-disk"]);
     }
 
     #[test]

@@ -231,6 +231,19 @@ pub fn within(folder: &tempfile::TempDir, name: &str) -> String {
     folder.path().join(name).display().to_string()
 }
 
+/// Builds a library for `LD_PRELOAD` that runs a statement of C before each `fdatasync`. Returns its path, and the path that the
+/// statement knows as `MARK`.
+pub fn delayed_syncs(folder: &tempfile::TempDir, statement: &str) -> (String, String) {
+    let [source, library, mark] = ["slow.c", "slow.so", "slow"].map(|name| within(folder, name));
+    let text = format!(
+        "#include <unistd.h>\nint fdatasync(int file) {{ {statement} return fsync(file); }}"
+    );
+    std::fs::write(&source, text).expect("written");
+    let defined = format!("-DMARK=\"{mark}\"");
+    succeed(Command::new("cc").args(["-shared", "-fPIC", &defined, "-o", &library, &source]));
+    (library, mark)
+}
+
 /// Runs `engine` to its end: exit code and standard error.
 pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(ENGINE);

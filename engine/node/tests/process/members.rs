@@ -1,6 +1,6 @@
 //! Members that come, go, and lose their disks, as an operator sees it.
 
-use crate::engine::{ENGINE, Engine, run};
+use crate::engine::{ENGINE, Engine, delayed_syncs, run, wait_for};
 use holdfast_fixtures::free_ports;
 use std::{
     path::{Path, PathBuf},
@@ -421,4 +421,45 @@ fn all_members_may_move_at_once() {
     nodes.into_iter().for_each(Engine::kill);
     place.ports = free_ports(3);
     open(&with_ledger(&place), "2");
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_has_an_alarm_and_hands_all_groups_over() {
+    let place = Cluster::new(3);
+    // The disk of a process hangs while there is a file with its id.
+    let hang = r#"char name[4096]; __builtin_sprintf(name, MARK "%d", getpid()); while (!access(name, F_OK)) usleep(10000);"#;
+    let (library, mark) = delayed_syncs(&place.folder, hang);
+    let nodes = [1, 2, 3].map(|node| {
+        let mut command = Command::new(ENGINE);
+        command
+            .args(["serve", "--set", "ledger.enabled=true", "--data"])
+            .arg(place.data(node));
+        command
+            .args(place.arguments(node, &[1, 2, 3]))
+            .env("LD_PRELOAD", &library);
+        Engine::spawn(command)
+    });
+    nodes[0].out(&["ledger", "open", "1"]);
+    let leaders = |node: &Engine| {
+        let status = node.status();
+        [&status["leader"], &status["groups"][0]["leader"]].map(|leader| leader.as_u64())
+    };
+    let id = leaders(&nodes[0])[1].expect("the ledger has a leader");
+    let (hung, other) = (&nodes[id as usize - 1], &nodes[id as usize % 3]);
+    other.out(&["cluster", "lead", &id.to_string()]);
+    let mark = format!("{mark}{}", hung.process());
+    std::fs::write(&mark, "").expect("written");
+    other.out(&["kv", "put", "a", "1"]);
+    other.out(&["ledger", "open", "2"]);
+    wait_for("an alarm", || {
+        hung.out(&["status"]).contains("has been under way")
+    });
+    wait_for("other leaders", || {
+        leaders(other)
+            .iter()
+            .all(|leader| leader.is_some_and(|leader| leader != id))
+    });
+    other.out(&["kv", "put", "a", "2"]);
+    std::fs::remove_file(&mark).expect("removed");
+    assert_eq!(hung.out(&["kv", "get", "a"]), "2");
 }

@@ -1,6 +1,8 @@
 //! The engine under a supervisor: checks before a start, notifications, errors that say what to do.
 
-use crate::engine::{ANY_PORTS, ENGINE, Engine, refused_start, run, succeed, wait_for, within};
+use crate::engine::{
+    ANY_PORTS, ENGINE, Engine, delayed_syncs, refused_start, run, succeed, wait_for, within,
+};
 use holdfast_fixtures::skip;
 use std::{
     fs,
@@ -125,18 +127,8 @@ fn a_start_that_fails_says_what_to_do_also_in_json() {
 
 #[test]
 fn a_slow_disk_is_in_log_status_and_metrics() {
-    const SLOW: &str = "#include <unistd.h>\nint fdatasync(int file) { usleep(access(MARK, F_OK) ? 0 : 600000); return fsync(file); }";
     let folder = tempfile::tempdir().expect("a folder");
-    let [source, library, mark] = ["slow.c", "slow.so", "slow"].map(|name| within(&folder, name));
-    fs::write(&source, SLOW).expect("written");
-    succeed(Command::new("cc").args([
-        "-shared",
-        "-fPIC",
-        &format!("-DMARK=\"{mark}\""),
-        "-o",
-        &library,
-        &source,
-    ]));
+    let (library, mark) = delayed_syncs(&folder, "if (!access(MARK, F_OK)) usleep(600000);");
     let mut command = serve(&within(&folder, "data"));
     command.env("LD_PRELOAD", library);
     let node = Engine::spawn(command);

@@ -15,6 +15,7 @@ use crate::{
     hints::PeerHints,
     refusal,
     snapshot::WholeSnapshot,
+    stall::Writes,
     storage::{Done, Storage, Stored},
     transport::{
         Arrival, Callable, Callers, Door, Folders, Gossip, Last, Link, Outboxes, PeerPort,
@@ -115,6 +116,7 @@ pub struct ReplicaHandle<S> {
     starts_again: Arc<AtomicBool>,
     gossip: Gossip,
     pub(crate) hints: PeerHints,
+    pub(crate) writes: Writes,
     /// Where the configuration says that peers are.
     pub(crate) configured: Arc<BTreeMap<NodeId, String>>,
 }
@@ -135,6 +137,7 @@ impl<S> Clone for ReplicaHandle<S> {
             starts_again: self.starts_again.clone(),
             gossip: self.gossip.clone(),
             hints: self.hints.clone(),
+            writes: self.writes.clone(),
             configured: self.configured.clone(),
         }
     }
@@ -310,9 +313,9 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 ..link
             },
         };
-        let hints = match &beside {
-            None => PeerHints::default(),
-            Some(beside) => beside.hints.clone(),
+        let (number, hints, writes) = match &beside {
+            None => (0, PeerHints::default(), Writes::default()),
+            Some(beside) => (beside.number, beside.hints.clone(), beside.writes.clone()),
         };
         let own_address = config.peers.get(&config.settings.raft.id);
         let own_address = own_address.cloned().unwrap_or_default();
@@ -355,6 +358,8 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let storage = Storage {
             host: host.clone(),
             store,
+            number,
+            writes: writes.clone(),
             queue: store_queue,
             done: done_send.clone(),
         };
@@ -379,7 +384,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             cluster: cluster_send,
             told_cluster: None,
             port: port.clone(),
-            number: beside.as_ref().map_or(0, |beside| beside.number),
+            number,
             followed: beside.map(|beside| Followed::new(beside.cluster)),
             host: host.clone(),
             group: config.cluster,
@@ -438,6 +443,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             starts_again,
             gossip,
             hints,
+            writes,
             configured,
         })
     }
@@ -647,6 +653,7 @@ impl<S: StateMachine> Driver<S> {
             }
             Input::Arrival(Arrival::Called(..)) => {}
             Input::Arrival(Arrival::Refused) => self.is_refused = true,
+            Input::Arrival(Arrival::GiveWay) => self.give_way(now),
             // The end of a batch looks at it.
             Input::Arrival(Arrival::ClusterChanged) => {}
             Input::Arrival(Arrival::Claimed(peer)) => self.refuse_other_beginning(peer)?,

@@ -4,7 +4,8 @@
 use crate::{
     Cluster, Consistency, Extras, Founding, GroupCommand, MemberRole, Reach, RecoveryId, Replica,
     ReplicaConfig, ReplicaHandle, RequestError, Settings, StartError, StateMachine, Store,
-    StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, transport::PeerPort,
+    StoreError, StoreOptions, go_on_alone, hints::PeerHints, reach, stall::Writes,
+    transport::PeerPort,
 };
 use holdfast_host::{Disk, OpenMode};
 use holdfast_raft::{Configuration, Membership, NodeId};
@@ -38,6 +39,7 @@ pub(crate) struct Beside {
     pub cluster: watch::Receiver<Arc<Cluster>>,
     pub rest_after: Duration,
     pub hints: PeerHints,
+    pub writes: Writes,
 }
 
 impl<S: StateMachine> ReplicaHandle<S> {
@@ -122,6 +124,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             cluster: self.cluster.clone(),
             rest_after: config.rest_after,
             hints: self.hints.clone(),
+            writes: self.writes.clone(),
         };
         ReplicaHandle::begin(self.host.clone(), replica, machine, extras, Some(beside)).await
     }

@@ -23,6 +23,7 @@ mod segment_files;
 mod sessions;
 mod settings;
 mod snapshot;
+mod stall;
 mod start;
 mod state;
 mod state_machine;

@@ -2,6 +2,7 @@ use crate::{
     DiskApplied, StateMachine, Store, StoreCommand, StoreDone, StoreError,
     disk_task::{Due, OnDisk},
     snapshot::WholeSnapshot,
+    stall::Writes,
 };
 use holdfast_host::Host;
 use holdfast_raft::Index;
@@ -15,6 +16,9 @@ const STORE_BATCH: usize = 256;
 pub(crate) struct Storage<S> {
     pub host: Host,
     pub store: Store<S>,
+    /// The number of its group.
+    pub number: u64,
+    pub writes: Writes,
     pub queue: mpsc::UnboundedReceiver<Stored<S>>,
     pub done: mpsc::UnboundedSender<Done<S>>,
 }
@@ -49,6 +53,7 @@ impl<S: StateMachine> Storage<S> {
         while self.queue.recv_many(&mut commands, STORE_BATCH).await > 0 {
             let batch = std::mem::take(&mut commands);
             let started = self.host.now();
+            self.writes.begin(self.number, started);
             let count = batch.len() as u64;
             let mut store = self.store;
             let closing = batch.iter().any(|c| matches!(c, Stored::Close { .. }));
@@ -67,6 +72,7 @@ impl<S: StateMachine> Storage<S> {
                     (store, result)
                 })
                 .await;
+            self.writes.end(self.number);
             self.store = store;
             let message = match result {
                 Ok(done) => Done::Batch {

@@ -85,6 +85,8 @@ pub(crate) enum Arrival {
     Stranger(NodeId),
     /// A member of another cluster that works has called this node by its number.
     Claimed(NodeId),
+    /// The node's disk hangs: another member is to lead.
+    GiveWay,
     /// The first group tells of other members.
     ClusterChanged,
     /// A peer has a newer recovery, which did not include this replica's data.

@@ -1,4 +1,4 @@
-//! The end of a replica: by a shutdown, in which a leader hands leadership over first, or by an error.
+//! Hands leadership over, and ends a replica: by a shutdown or by an error.
 
 use super::Driver;
 use crate::{Mutant, StateMachine, StoreError, disk_task::Work, refusal, storage::Stored};
@@ -32,6 +32,23 @@ impl<S: StateMachine> Driver<S> {
             replies: vec![reply],
             deadline,
         });
+    }
+
+    /// Hands leadership over if the other members have committed entries that this replica's disk lacks.
+    pub(super) fn give_way(&mut self, now: u64) {
+        let raft = self.replica.raft();
+        let own = raft.progress().iter().find(|own| own.id() == raft.id());
+        if raft.role() == Role::Leader
+            && own.is_some_and(|own| own.matched() < raft.commit())
+            && let Some(successor) = raft.best_successor()
+        {
+            tracing::warn!(
+                group = self.name(),
+                successor,
+                "the disk hangs: this node asks another member to lead"
+            );
+            self.replica.transfer_leader(now, successor);
+        }
     }
 
     /// Whether another replica leads or the deadline has passed. Stepping down is not enough, because the successor may

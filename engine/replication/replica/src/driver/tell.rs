@@ -79,7 +79,7 @@ impl<S: StateMachine> Driver<S> {
     }
 
     /// The group's name in the program's log.
-    fn name(&self) -> Option<&str> {
+    pub(super) fn name(&self) -> Option<&str> {
         let name = self.directory.file_name()?.to_str();
         name.filter(|_| self.followed.is_some())
     }

@@ -101,6 +101,13 @@ impl PeerPort {
         &self.0.first.link
     }
 
+    /// The links of all groups that run.
+    pub fn links(&self) -> Vec<Link> {
+        let doors = self.doors();
+        let all = std::iter::once(&self.0.first).chain(doors.values());
+        all.map(|door| door.link.clone()).collect()
+    }
+
     /// The node's way to tell all others something; the groups share it.
     pub fn gossip(&self) -> Gossip {
         self.0.first.gossip.clone()
