@@ -1,7 +1,7 @@
 //! `operations`: a cluster with a cluster key and a short history. People write, an operator takes backups, and the key is changed.
 //!
 //! Each backup must [restore](backups) to the cluster as it was at one moment. In the end the history is within its bound, and
-//! only the new key opens the port for peers.
+//! only the new key opens the port for peers. Last, the leader's disk hangs, and another member must lead.
 
 mod backups;
 
@@ -18,7 +18,7 @@ use holdfast_host::{Host, race::First, race::first, write_durably};
 use holdfast_http::tls::Mutual;
 use holdfast_node::{
     Mutant, Node, Rig,
-    client::{Call, Client, ClientConfig, Effect},
+    client::{Call, Client, ClientConfig, Condition, Effect},
     config::NodeConfig,
     http::{PeerNetwork, PlainPeers},
 };
@@ -45,12 +45,15 @@ const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
 const KEY_STEP: Duration = Duration::from_secs(11);
 /// The longest time of one request after the last fault.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// The time within which a leader whose disk hangs must have given way.
+const GIVE_WAY: Duration = Duration::from_secs(20);
 
 /// The last three are the world's own.
 const MARKS: &[&str] = &[
     "backup-failed",
     "backup-restored",
     "history-compacted",
+    "hung-leader-gave-way",
     "restore-interrupted",
     "stale-backup-taken",
     "stopped-by-a-failed-sync",
@@ -59,12 +62,13 @@ const MARKS: &[&str] = &[
     "wall-clock-went-back",
 ];
 
-const MUTANTS: [Mutant; 5] = [
+const MUTANTS: [Mutant; 6] = [
     Mutant::RestoredLogBehind,
     Mutant::BackupStale,
     Mutant::RestoreUnsynced,
     Mutant::PlainPeerLetIn,
     Mutant::FilesReadOnce,
+    Mutant::HungLeaderStays,
 ];
 
 const BUGS: &[Planted] = zoo! {
@@ -84,6 +88,9 @@ const BUGS: &[Planted] = zoo! {
         "O5" "restored-log-behind" "holdfast-node" OfScenario(Mutant::RestoredLogBehind as u8),
             "this project, found by this scenario while it was written",
             "after a stale backup of a node that has just started, the restored tables skip new commands";
+        "O6" "hung-leader-stays" "holdfast-node" OfScenario(Mutant::HungLeaderStays as u8),
+            "this project: heartbeats need no disk, so nobody campaigns",
+            "a leader whose disk hangs goes on leading, until it refuses all writes";
     }
 };
 
@@ -152,6 +159,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
             check_port(&outside, &host, node).await;
         }
         backups::judge(&outside, &host, &writes, taken, mutant).await;
+        check_hung_leader(&outside, &host).await;
         writes.len() as u64
     });
     judge.await.unwrap_or(0)
@@ -261,4 +269,27 @@ async fn check_port(world: &World, host: &Host, node: u32) {
             );
         }
     }
+}
+
+/// Stalls the leader's disk while a client writes. Another member must take over, and the cluster must take writes then.
+async fn check_hung_leader(world: &World, host: &Host) {
+    let mut others = endpoints(world.plan().nodes);
+    let Some(hung) = world.leader().filter(|_| others.len() > 2) else {
+        return;
+    };
+    others.remove(hung as usize);
+    let client = Client::new(host, ClientConfig::new(others));
+    world.stall_disk(hung, 2 * GIVE_WAY);
+    let end = world.now() + GIVE_WAY;
+    while world.now() < end {
+        let is_written = client.put(b"last", "one", Condition::None).await.is_ok();
+        if is_written && world.leader().is_some_and(|leader| leader != hung) {
+            return world.mark("hung-leader-gave-way");
+        }
+        host.sleep(Duration::from_secs(1)).await;
+    }
+    let message = format!(
+        "the leader's disk has hung for {GIVE_WAY:?}, and no other member leads and takes writes"
+    );
+    world.fail("liveness", message, Some(hung));
 }

@@ -336,6 +336,11 @@ impl World {
         self.with(|core| core.nodes[node as usize].crash_after = Some(operations));
     }
 
+    /// Lets the node's disk finish nothing new for so long. Its process runs on.
+    pub fn stall_disk(&self, node: u32, duration: Duration) {
+        self.with(|core| core.occupy_device(node, duration.as_nanos() as u64));
+    }
+
     /// What a panic in the node's tasks does.
     pub fn on_panic(&self, node: u32, policy: OnPanic) {
         self.with(|core| core.nodes[node as usize].on_panic = policy);
