@@ -107,3 +107,51 @@ fn a_large_prefix_is_deleted_in_pieces() {
     );
     assert_eq!(node.kv_out(&["get", "", "--prefix"]), "old\t\nold0\t\n");
 }
+
+#[test]
+fn an_import_keeps_within_lower_limits() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let limits = [
+        "--set=limits.command_bytes=128KiB",
+        "--set=limits.value_bytes=64KiB",
+    ];
+    let node = Engine::start_with(
+        &folder.path().join("data"),
+        &[&ANY_PORTS[..], &limits].concat(),
+    );
+    import(
+        &node,
+        &folder,
+        (0..2_000).map(|n| (format!("{n:04}"), format!("{n:500}"))),
+    );
+    assert_eq!(node.status()["keys"], 2_000);
+}
+
+#[test]
+fn an_export_of_etcd_without_values_is_imported_only_on_request() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (node, file) = (
+        Engine::start(&folder.path().join("data")),
+        within(&folder, "keys"),
+    );
+    node.kv_out(&["put", "a", "1"]);
+    fs::write(
+        &file,
+        r#"{"header":{},"kvs":[{"key":"YQ=="},{"key":"Yg=="}]}"#,
+    )
+    .expect("written");
+    let refused = node.kv(&["import", &file]);
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("--keys-only"),
+        "{refused:?}"
+    );
+    assert_eq!(node.kv_out(&["get", "", "--prefix"]), "a\t1\n");
+    node.kv_out(&["import", &file, "--empty-values"]);
+    assert_eq!(node.kv_out(&["get", "", "--prefix"]), "a\t\nb\t\n");
+    fs::write(
+        &file,
+        r#"{"header":{},"kvs":[{"key":"YQ=="},{"key":"Yg==","value":"Mg=="}]}"#,
+    )
+    .expect("written");
+    node.kv_out(&["import", &file]);
+}

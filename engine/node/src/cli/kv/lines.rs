@@ -28,6 +28,8 @@ const MAX_FILE_BYTES: u64 = 4 << 30;
 /// Most keys, and about the most bytes, that are put at one revision.
 const BATCH_KEYS: usize = 1000;
 const BATCH_BYTES: usize = 512 << 10;
+const KEYS_ONLY: &str = "no key in this export of etcd has a value, so the import would empty the values here. Export again without \
+                         --keys-only, or say --empty-values if they are meant to be empty";
 
 /// Print keys and their values as JSON lines, all as of one revision
 #[derive(Debug, Args)]
@@ -48,6 +50,9 @@ Then up to 1,000 keys are put at each revision; other keys stay.")]
 pub struct Import {
     /// The file; `-` is standard input
     file: PathBuf,
+    /// Take an export of etcd in which every value is empty; it may have been made with --keys-only
+    #[arg(long)]
+    empty_values: bool,
 }
 
 impl Export {
@@ -87,17 +92,30 @@ impl Import {
         };
         let bytes =
             read_input(&self.file, MAX_FILE_BYTES).map_err(|error| wrong(error.to_string()))?;
-        let Parsed { pairs, dropped } = parse(&text_of(bytes).map_err(wrong)?).map_err(wrong)?;
-        let client = connection.client(host).await?;
-        try_extremes(&client, &pairs).await?;
+        let Parsed {
+            pairs,
+            dropped,
+            lacks_values,
+        } = parse(&text_of(bytes).map_err(wrong)?).map_err(wrong)?;
         for (what, count) in dropped {
             eprintln!("warning: {count} of the keys have {what}");
         }
+        if lacks_values && !self.empty_values {
+            return Err(wrong(KEYS_ONLY.to_owned()));
+        }
+        let client = connection.client(host).await?;
+        try_extremes(&client, &pairs).await?;
+        let mut most_bytes = BATCH_BYTES;
         let (mut done, mut revision, mut progress) = (0, None, Progress::every(host, TELL));
         while done < pairs.len() {
-            let batch = batch_of(&pairs[done..]);
+            let batch = batch_of(&pairs[done..], most_bytes);
             match put(&client, batch).await {
                 Ok(at) => revision = Some(at),
+                // The node's limits are lower than the usual ones.
+                Err(error) if error.refusal() == Some(ProblemKind::TooLarge) && batch.len() > 1 => {
+                    most_bytes = batch.iter().map(weight).sum::<usize>() / 2;
+                    continue;
+                }
                 Err(error) => {
                     let key = crate::cli::readable(&batch[0].0);
                     eprintln!(
@@ -143,13 +161,17 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
 }
 
 /// The pairs at the beginning that one transaction can put: it takes each key once.
-fn batch_of(pairs: &[Pair]) -> &[Pair] {
+fn batch_of(pairs: &[Pair], most_bytes: usize) -> &[Pair] {
     let (mut keys, mut bytes) = (BTreeSet::new(), 0);
-    let fitting = pairs.iter().take(BATCH_KEYS).take_while(|(key, value)| {
-        bytes += key.len() + value.len();
-        (keys.is_empty() || bytes <= BATCH_BYTES) && keys.insert(key)
+    let fitting = pairs.iter().take(BATCH_KEYS).take_while(|pair| {
+        bytes += weight(pair);
+        (keys.is_empty() || bytes <= most_bytes) && keys.insert(&pair.0)
     });
     &pairs[..fitting.count()]
+}
+
+fn weight((key, value): &Pair) -> usize {
+    key.len() + value.len()
 }
 
 async fn put(client: &Client, pairs: &[Pair]) -> Result<u64, ClientError> {

@@ -16,10 +16,13 @@ pub struct Parsed {
     pub pairs: Vec<Pair>,
     /// The attributes that the store cannot keep, each with the number of keys that have it.
     pub dropped: BTreeMap<&'static str, usize>,
+    /// True if an export of etcd has keys and no value at all, as with `--keys-only`.
+    pub lacks_values: bool,
 }
 
 /// The text of a file in UTF-8, or in UTF-16 as PowerShell writes it.
-pub fn text_of(bytes: Vec<u8>) -> Result<String, String> {
+pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
+    bytes.shrink_to_fit();
     let unit = match bytes[..] {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
@@ -58,7 +61,7 @@ struct Record<'a> {
     header: Option<serde::de::IgnoredAny>,
     mod_revision: Option<serde::de::IgnoredAny>,
     #[serde(borrow, default)]
-    kvs: Vec<Record<'a>>,
+    kvs: Vec<&'a RawValue>,
     #[serde(default)]
     more: bool,
 }
@@ -82,8 +85,16 @@ impl Record<'_> {
         if self.more {
             return Err("it says that there are more keys: export them without a limit".to_owned());
         }
-        let mut all = self.kvs.into_iter();
-        all.try_for_each(|record| record.add_pair(Keys::Base64, parsed))
+        let before = parsed.pairs.len();
+        parsed.pairs.reserve(self.kvs.len());
+        for json in self.kvs {
+            let record: Record<'_> =
+                serde_json::from_str(json.get()).map_err(|error| error.to_string())?;
+            record.add_pair(Keys::Base64, parsed)?;
+        }
+        let added = &parsed.pairs[before..];
+        parsed.lacks_values |= !added.is_empty() && added.iter().all(|(_, value)| value.is_empty());
+        Ok(())
     }
 
     fn add_pair(self, keys: Keys, parsed: &mut Parsed) -> Result<(), String> {
@@ -137,7 +148,9 @@ impl Record<'_> {
         if key.is_empty() {
             return Err("its key is empty".to_owned());
         }
-        parsed.pairs.push((key.into(), value.into()));
+        // Without spare room, each is one allocation.
+        let [key, value] = [key, value].map(|bytes| Bytes::from(bytes.into_boxed_slice()));
+        parsed.pairs.push((key, value));
         Ok(())
     }
 }
