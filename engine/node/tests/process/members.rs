@@ -3,6 +3,8 @@
 use crate::engine::{ENGINE, Engine, delayed_syncs, run, wait_for};
 use holdfast_fixtures::free_ports;
 use std::{
+    io::{BufRead, BufReader, Write},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Output},
 };
@@ -462,4 +464,29 @@ fn a_leader_whose_disk_hangs_has_an_alarm_and_hands_all_groups_over() {
     other.out(&["kv", "put", "a", "2"]);
     std::fs::remove_file(&mark).expect("removed");
     assert_eq!(hung.out(&["kv", "get", "a"]), "2");
+}
+
+#[test]
+fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    let watch = |node: &Engine| {
+        let mut stream = TcpStream::connect(&node.address).expect("it listens");
+        let request = b"GET /v1/kv/watch?prefix=z&from_revision=1 HTTP/1.0\r\n\r\n";
+        stream.write_all(request).expect("it reads");
+        BufReader::new(stream)
+            .lines()
+            .map(|line| line.expect("a line"))
+    };
+    let (cut_off, removed) = (watch(&nodes[0]), watch(&nodes[2]));
+    told(&cluster(&[&nodes[0]], &["remove", "3"]));
+    nodes.remove(1).kill();
+    for lines in [removed, cut_off] {
+        // Beside the head, that is a minute of progress.
+        let last = lines.take(20).last().expect("a line");
+        assert!(
+            last.contains("closing") && last.contains("knows no leader"),
+            "{last}"
+        );
+    }
 }

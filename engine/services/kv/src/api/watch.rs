@@ -33,6 +33,8 @@ const PIECES: usize = 4;
 const PIECE_BYTES: usize = 64 << 10;
 /// About how many events are read out of the store at once.
 const EVENTS: usize = 256;
+/// A quiet watch ends when its node has known no leader for so long. An election takes less.
+const LEADERLESS: Duration = Duration::from_secs(4);
 
 /// The newest state of the store, shared by all watches of a node; `None` until the first watch begins.
 pub(super) struct Watches(watch::Receiver<Option<Kv>>);
@@ -116,6 +118,7 @@ impl KvApi {
             keys,
             next,
             told: 0,
+            leaderless_since: None,
             format,
             pieces,
             state,
@@ -190,6 +193,8 @@ struct Watcher {
     next: u64,
     /// Everything up to this revision was told, as far as it is watched.
     told: u64,
+    /// The first of the looks in a row at which the node knew no leader.
+    leaderless_since: Option<Moment>,
     format: Format,
     pieces: mpsc::Sender<Bytes>,
     /// When something was sent last.
@@ -251,9 +256,13 @@ impl Watcher {
         self.catch_up(store).await?;
         loop {
             match self.moved().await? {
-                Moved::To(store) => self.catch_up(store).await?,
+                Moved::To(store) => {
+                    self.leaderless_since = None;
+                    self.catch_up(store).await?;
+                }
                 Moved::Quiet => {
                     self.look().await?;
+                    self.check_leader()?;
                     let revision = self.told;
                     self.send(&WatchLine::Progress { revision }).await?;
                 }
@@ -287,6 +296,21 @@ impl Watcher {
         // Dropped between two watches: there is a newer one.
         let state = self.state.borrow_and_update().clone();
         Ok(state.map_or(Moved::Quiet, Moved::To))
+    }
+
+    /// Ends the watch if this node hears of no changes any more, because it is cut off or was removed.
+    fn check_leader(&mut self) -> Result<(), End> {
+        if self.replica.disk().standing().borrow().leader.is_some() {
+            self.leaderless_since = None;
+            return Ok(());
+        }
+        let now = self.host.now();
+        match now.since(*self.leaderless_since.get_or_insert(now)) < LEADERLESS {
+            true => Ok(()),
+            false => Err(End::closing(
+                "this node knows no leader: it is cut off, or was removed from the cluster",
+            )),
+        }
     }
 
     /// Tells what this node's state has beyond what was told.
