@@ -8,7 +8,7 @@ use crate::{
     node::NodeError,
 };
 use holdfast_host::{Host, UnixTime, read_file};
-use holdfast_http::tls::{Mutual, valid_until};
+use holdfast_http::tls::{Mutual, all_valid_until, valid_until};
 use std::{
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard},
@@ -150,6 +150,33 @@ fn expiry(texts: &[String]) -> Option<UnixTime> {
     parse_rfc3339(&valid_until(&texts[0])?)
 }
 
+impl Known {
+    /// Returns the earliest end among the certificates in use, chain and authorities included, and the file that has it.
+    fn first_end(&self) -> Option<(UnixTime, &PathBuf)> {
+        let files = self.texts.iter().zip(self.source.files());
+        // The second file has the key. Certificates beside it are not used.
+        let ends = files
+            .step_by(2)
+            .filter_map(|(text, file)| Some((parse_rfc3339(&all_valid_until(text)?)?, file)));
+        ends.min_by_key(|(end, _)| *end)
+    }
+
+    /// Returns a warning if a certificate in use expires soon, or has expired.
+    fn expiring(&self, now: UnixTime) -> Option<String> {
+        let soon = UnixTime::from_nanos(now.as_nanos() + EXPIRES_SOON.as_nanos() as u64);
+        let (end, file) = self.first_end().filter(|(end, _)| *end < soon)?;
+        let verb = if end < now { "expired" } else { "expires" };
+        let (port, at) = (self.source.port(), rfc3339(end));
+        Some(match expiry(&self.texts) == Some(end) {
+            true => format!("the certificate for {port} {verb} at {at}: replace its files"),
+            false => format!(
+                "an authority's certificate for {port} in {} {verb} at {at}: replace it, or remove it if nothing needs it",
+                file.display()
+            ),
+        })
+    }
+}
+
 impl Credentials {
     /// Reads the files that the configuration names.
     pub async fn load(
@@ -259,12 +286,12 @@ impl Credentials {
         known.fault = renewed.err().map(|error| error.to_string());
     }
 
-    /// For each port with a certificate, when that expires.
+    /// For each port with a certificate, when that or the first of its authorities expires.
     pub fn expiries(&self) -> Vec<(&'static str, UnixTime)> {
         let all = self.known();
         let expiries = all
             .iter()
-            .filter_map(|known| Some((known.source.port(), expiry(&known.texts)?)));
+            .filter_map(|known| Some((known.source.port(), known.first_end()?.0)));
         expiries.collect()
     }
 
@@ -279,16 +306,11 @@ impl Credentials {
     /// Files that cannot be used, and certificates that expire soon.
     pub fn warnings(&self) -> Vec<String> {
         let now = self.host.unix_time();
-        let soon = UnixTime::from_nanos(now.as_nanos() + EXPIRES_SOON.as_nanos() as u64);
-        let expiring = self.expiries().into_iter().filter(|(_, end)| *end < soon);
-        let expiring = expiring.map(|(port, end)| {
-            let verb = if end < now { "expired" } else { "expires" };
-            format!(
-                "the certificate for {port} {verb} at {}: replace its files",
-                rfc3339(end)
-            )
-        });
-        let mut warnings: Vec<String> = expiring.collect();
+        let mut warnings: Vec<String> = self
+            .known()
+            .iter()
+            .filter_map(|known| known.expiring(now))
+            .collect();
         warnings.extend(self.flaw().map(|flaw| flaw.to_string()));
         let all = self.known();
         let faults = all.iter().filter_map(|known| known.fault.as_ref());

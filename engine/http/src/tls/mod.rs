@@ -140,6 +140,13 @@ pub fn valid_until(chain: &str) -> Option<String> {
     der::valid_until(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?)
 }
 
+/// The earliest end of the validity among all certificates in this PEM text, as RFC 3339 writes it.
+pub fn all_valid_until(text: &str) -> Option<String> {
+    let all = CertificateDer::pem_slice_iter(text.as_bytes()).flatten();
+    all.filter_map(|certificate| der::valid_until(&certificate))
+        .min()
+}
+
 fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| TlsError::Pem {
         what: PRIVATE_KEY,

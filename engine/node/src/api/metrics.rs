@@ -102,7 +102,7 @@ impl State {
         page.family(
             "holdfast_certificate_expiry_seconds",
             Kind::Gauge,
-            "When the certificate of a port expires, in seconds since 1970.",
+            "When the certificate of a port or the first of its authorities expires, in seconds since 1970.",
         );
         for (port, end) in self.upkeep.credentials.expiries() {
             page.sample(&[("port", port)], (end.as_nanos() / 1_000_000_000) as f64);

@@ -131,11 +131,16 @@ fn a_running_cluster_begins_to_encrypt_and_keeps_strangers_out() {
     );
 }
 
-fn authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
+fn of_authority(name: &str) -> CertificateParams {
     let mut own = CertificateParams::default();
     own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     own.distinguished_name.push(rcgen::DnType::CommonName, name);
-    CertifiedIssuer::self_signed(own, KeyPair::generate().expect("a key")).expect("signed")
+    own
+}
+
+fn authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
+    CertifiedIssuer::self_signed(of_authority(name), KeyPair::generate().expect("a key"))
+        .expect("signed")
 }
 
 /// A certificate that ends in a year, and its key, in one text.
@@ -306,4 +311,35 @@ fn a_weak_cluster_key_is_refused() {
         code == Some(1) && words.contains("line 2 is no key") && !words.contains("secret"),
         "{words}"
     );
+}
+
+#[test]
+fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
+    let (site, root) = (Site::new(), authority("root"));
+    let mut ended = of_authority("ended");
+    ended.not_after = date_time_ymd(2001, 1, 1);
+    let ended = ended
+        .signed_by(&KeyPair::generate().expect("a key"), &root)
+        .expect("signed")
+        .pem();
+    let own = signed(&root, "members.test", 2060);
+    let (chain, ca) = (
+        site.write("own.pem", &own),
+        site.write("ca.pem", &root.pem()),
+    );
+    let settings = [
+        format!("peer_tls.cert={chain}"),
+        format!("peer_tls.key={chain}"),
+        format!("peer_tls.ca={ca}"),
+    ];
+    let node = site.start(1, &[1], &settings);
+    for (name, text) in [("own.pem", own), ("ca.pem", root.pem())] {
+        wait_for("no alarm", || node.alarms().is_empty());
+        let file = site.write(name, &format!("{text}{ended}"));
+        wait_for("an alarm", || {
+            node.out(&["status"])
+                .contains(&format!("{file} expired at 2001"))
+        });
+        site.write(name, &text);
+    }
 }
