@@ -4,6 +4,10 @@ use super::verifier::SelfSigned;
 use rustls::{CertificateError, Error};
 use thiserror::Error;
 
+/// Describes a server's certificate that may sign others. webpki refuses it before it has checked any signature.
+const OF_AUTHORITY: &str =
+    "it is an authority's, not a server's. Make it again with `-addext basicConstraints=CA:FALSE`";
+
 /// Why TLS failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -104,6 +108,9 @@ impl From<&CertificateError> for TlsReason {
             E::Revoked => TlsReason::Revoked,
             E::Other(other) if other.0.downcast_ref::<SelfSigned>().is_some() => {
                 TlsReason::SelfSigned
+            }
+            E::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
+                TlsReason::BadCertificate(OF_AUTHORITY.to_owned())
             }
             _ => TlsReason::BadCertificate(error.to_string()),
         }

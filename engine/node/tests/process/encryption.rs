@@ -343,3 +343,24 @@ fn the_end_of_any_authority_in_the_chain_or_the_roots_is_an_alarm() {
         site.write(name, &text);
     }
 }
+
+#[test]
+fn a_certificate_that_may_sign_others_is_refused_with_advice() {
+    let (site, root) = (Site::new(), authority("root"));
+    let key = KeyPair::generate().expect("a key");
+    let own = of_authority("node").signed_by(&key, &root).expect("signed");
+    let own = site.write("own.pem", &(own.pem() + &key.serialize_pem()));
+    let ca = site.write("ca.pem", &root.pem());
+    let _node = site.start(
+        1,
+        &[1],
+        &[format!("tls.cert={own}"), format!("tls.key={own}")],
+    );
+    let endpoint = &site.endpoints("https://", &[1])[0];
+    let (_, words) = run(&["status", endpoint, "--ca-file", &ca]);
+    assert!(words.contains("basicConstraints=CA:FALSE"), "{words}");
+    let files = [("cert", &own), ("key", &own), ("ca", &ca)]
+        .map(|(name, file)| format!("--set=peer_tls.{name}={file}"));
+    let (_, words) = run(&["serve", "--check", &files[0], &files[1], &files[2]]);
+    assert!(words.contains("basicConstraints=CA:FALSE"), "{words}");
+}
