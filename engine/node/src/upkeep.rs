@@ -2,10 +2,12 @@
 //! alarms.
 
 mod alarms;
+mod rivals;
 
 pub(crate) use alarms::Reading;
 
 use alarms::SLOW_WRITE;
+use rivals::Rivals;
 
 use crate::{
     Mutant,
@@ -20,7 +22,7 @@ use holdfast_replica::{Consistency, ReplicaHandle};
 use std::{convert::Infallible, path::PathBuf, time::Duration};
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 8] = [
+pub(crate) const ALARMS: [(&str, bool); 9] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -29,6 +31,7 @@ pub(crate) const ALARMS: [(&str, bool); 8] = [
     ("quota-near", true),
     ("quota", true),
     ("certificate", true),
+    ("other-cluster", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -48,6 +51,7 @@ pub(crate) struct Upkeep {
     /// The data folder.
     pub data: PathBuf,
     pub mutant: Option<Mutant>,
+    rivals: Rivals,
 }
 
 impl Upkeep {
@@ -65,6 +69,7 @@ impl Upkeep {
             credentials,
             data: config.node.data.clone(),
             mutant,
+            rivals: Rivals::new(config),
         }
     }
 
@@ -97,6 +102,7 @@ impl Upkeep {
             if !Mutant::FilesReadOnce.is_in(self.mutant) {
                 self.credentials.renew().await;
             }
+            self.rivals.look(&self.replica).await;
             let mut now = self.read().await.alarms();
             now.retain(|alarm| ALARMS.contains(&(&alarm.name, true)));
             // The words of the other alarms change with their numbers.
@@ -137,6 +143,7 @@ impl Upkeep {
             writing_for,
             peers_refused: self.credentials.peers_refused(),
             credentials: self.credentials.warnings(),
+            rivals: self.rivals.found(),
         }
     }
 }

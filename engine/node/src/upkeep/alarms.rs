@@ -33,6 +33,8 @@ pub(crate) struct Reading {
     pub peers_refused: u64,
     /// Warnings about certificates and the cluster key.
     pub credentials: Vec<String>,
+    /// The peers that work as another cluster of the same name.
+    pub rivals: Vec<u64>,
 }
 
 impl Reading {
@@ -52,6 +54,7 @@ impl Reading {
         }
         alarms.extend(self.of_quota());
         alarms.extend(self.of_disk());
+        alarms.extend(self.of_rivals());
         alarms.extend(
             self.credentials
                 .iter()
@@ -109,6 +112,15 @@ impl Reading {
             "the keys take {used} of their quota of {quota}. Delete keys, or raise kv.quota_bytes"
         );
         Some(alarm("quota-near", detail))
+    }
+
+    fn of_rivals(&self) -> Option<Alarm> {
+        let rivals = &self.rivals;
+        let detail = format!(
+            "this node is a cluster of one, and its peers {rivals:?} work apart from it: was a backup restored on each? Keep one node, \
+             start the others with empty data folders, and say `engine cluster add` for each"
+        );
+        (!rivals.is_empty()).then(|| alarm("other-cluster", detail))
     }
 
     fn of_disk(&self) -> Option<Alarm> {
@@ -204,6 +216,7 @@ mod tests {
             writing_for: Duration::ZERO,
             peers_refused: 0,
             credentials: Vec::new(),
+            rivals: Vec::new(),
         };
         change(&mut reading);
         reading

@@ -1,6 +1,6 @@
 //! Members that come, go, and lose their disks, as an operator sees it.
 
-use crate::engine::{ENGINE, Engine, delayed_syncs, run, wait_for};
+use crate::engine::{ENGINE, Engine, delayed_syncs, run, wait_for, within};
 use holdfast_fixtures::free_ports;
 use std::{
     io::{BufRead, BufReader, Write},
@@ -489,4 +489,28 @@ fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
             "{last}"
         );
     }
+}
+
+#[test]
+fn a_backup_that_is_restored_on_two_peers_raises_an_alarm() {
+    let place = Cluster::new(2);
+    let backup = within(&place.folder, "backup");
+    Engine::start(&place.folder.path().join("old")).out(&["backup", &backup]);
+    for node in ["1", "2"] {
+        let data = within(&place.folder, node);
+        assert_eq!(
+            run(&["restore", &backup, "--data", &data, "--id", node]).0,
+            Some(0)
+        );
+    }
+    let first = place.start(1, &[1, 2]);
+    // Told of the first, it would refuse to start, unless both start at the same moment.
+    let second = place.start(2, &[2]);
+    wait_for("an alarm", || first.alarms() == ["other-cluster"]);
+    second.stop();
+    std::fs::remove_dir_all(place.data(2)).expect("removed");
+    let second = place.start(2, &[1, 2]);
+    wait_for("its end", || first.alarms().is_empty());
+    first.out(&["kv", "put", "a", "1"]);
+    place.add_second(&first, &second);
 }
