@@ -1,7 +1,7 @@
 use super::{Connection, Failure, finish, print_json};
-use crate::production::write_secret;
+use crate::production::{service::give_to_owner, write_secret};
 use clap::{Args, Subcommand};
-use holdfast_host::Host;
+use holdfast_host::{Host, tokio_host::make_files_private};
 use holdfast_node::{
     client::{Client, ClientError},
     wire::cluster::{ClusterReply, MemberRequest},
@@ -110,7 +110,7 @@ pub async fn run(host: Host, cluster: Cluster, connection: Connection) -> ExitCo
 
 async fn carry_out(host: &Host, cluster: Cluster, connection: &Connection) -> Result<(), Failure> {
     match cluster {
-        Cluster::Recover(recover) => return recover_here(host, recover, connection).await,
+        Cluster::Recover(recover) => return recover_for_owner(host, recover, connection).await,
         Cluster::Key(KeyFile { file }) => return write_key(host, &file),
         _ => {}
     }
@@ -265,6 +265,26 @@ fn print(connection: &Connection, reply: &ClusterReply) -> Result<(), Failure> {
         writeln!(out, "node {} takes no part: {waiting}", reply.node)?;
     }
     Ok(out.flush()?)
+}
+
+/// Recovers, and leaves the files to the user who runs the node. Even a look at the data writes some of them anew.
+async fn recover_for_owner(
+    host: &Host,
+    recover: Recover,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    let folder = recover.data.clone();
+    make_files_private();
+    let recovered = recover_here(host, recover, connection).await;
+    // The node has made `replica`, whoever has made the data folder.
+    let given = give_to_owner(&folder, &folder.join("replica"));
+    if let (Ok(()), Err(error)) = (&recovered, given) {
+        eprintln!(
+            "warning: give all in {} to the user who runs the node (chown -R): {error}",
+            folder.display()
+        );
+    }
+    recovered
 }
 
 async fn recover_here(

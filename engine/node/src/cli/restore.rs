@@ -79,7 +79,7 @@ impl Restore {
         if let Some(folder) = &self.data {
             keep_private(folder);
             // Only root can, and others mean to run the node themselves.
-            let _ = give_to_owner(folder);
+            let _ = give_to_owner(folder, folder);
         }
         warn_of_gaps(&head);
         match connection.json {

@@ -10,6 +10,8 @@ use std::{
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+/// The id of the user root.
+const ROOT: u32 = 0;
 /// The names in a data folder, by their beginning.
 const OWN_NAMES: [&str; 10] = [
     "lock",
@@ -62,14 +64,8 @@ pub fn keep_private(folder: &Path) {
     if mode & 0o077 == 0 {
         return;
     }
-    let is_own = |entry: fs::DirEntry| {
-        let name = entry.file_name();
-        OWN_NAMES
-            .iter()
-            .any(|own| name.as_encoded_bytes().starts_with(own.as_bytes()))
-    };
-    let has_only_data =
-        fs::read_dir(folder).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(is_own)));
+    let has_only_data = fs::read_dir(folder)
+        .is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|entry| is_own(&entry))));
     let private = fs::Permissions::from_mode(mode & !0o077);
     let folder_name = folder.display();
     if has_only_data && fs::set_permissions(folder, private).is_ok() {
@@ -91,17 +87,37 @@ pub fn check_writable(folder: &Path) -> io::Result<()> {
     tempfile::tempfile_in(there.unwrap_or(Path::new("."))).map(drop)
 }
 
-/// Gives everything in a folder to the folder's owner. So root can fill the folder of a service.
-pub fn give_to_owner(folder: &Path) -> io::Result<()> {
-    let owner = folder.metadata()?;
+/// Gives what root has written into a data folder to the owner of `model`. So root can work on the folder of a service.
+pub fn give_to_owner(folder: &Path, model: &Path) -> io::Result<()> {
+    let owner = model.metadata()?;
+    if owner.uid() == ROOT {
+        return Ok(());
+    }
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.metadata()?.uid() != owner.uid() && entry.file_name() != "lost+found" {
-            lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
-            if entry.file_type()?.is_dir() {
-                give_to_owner(&entry.path())?;
-            }
+        if is_own(&entry) && entry.file_name() != "lost+found" {
+            give(&entry, &owner)?;
         }
     }
     Ok(())
+}
+
+/// Gives away all that root owns at or below an entry. Links are not followed.
+fn give(entry: &fs::DirEntry, owner: &fs::Metadata) -> io::Result<()> {
+    let found = entry.metadata()?;
+    if found.is_dir() {
+        fs::read_dir(entry.path())?.try_for_each(|inner| give(&inner?, owner))?;
+    }
+    match found.uid() {
+        ROOT => lchown(entry.path(), Some(owner.uid()), Some(owner.gid())),
+        _ => Ok(()),
+    }
+}
+
+/// Returns true for a name that belongs into a data folder.
+fn is_own(entry: &fs::DirEntry) -> bool {
+    let name = entry.file_name();
+    OWN_NAMES
+        .iter()
+        .any(|own| name.as_encoded_bytes().starts_with(own.as_bytes()))
 }

@@ -1,10 +1,13 @@
 //! The data folder: whose it is, and what happens when it is damaged.
 
-use crate::engine::{ANY_PORTS, Engine, refused_start, run};
+use crate::engine::{ANY_PORTS, Engine, refused_start, run, succeed};
+use holdfast_fixtures::skip;
 use std::{
     collections::BTreeMap,
     fs,
+    os::unix::fs::{MetadataExt, chown},
     path::{Path, PathBuf},
+    process::Command,
 };
 
 #[test]
@@ -229,6 +232,27 @@ fn a_check_finds_each_part_that_a_start_would_miss() {
         assert_refused(&data, words);
         fs::rename(&away, &part).expect("moved back");
         assert_eq!(check(), Some(0), "{words}");
+    }
+}
+
+#[test]
+fn a_recovery_by_root_leaves_the_files_to_their_owner() {
+    const OWNER: u32 = 4242;
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().to_str().expect("text");
+    Engine::start(folder.path()).stop();
+    if chown(folder.path(), Some(OWNER), None).is_err() {
+        return skip("the owner of recovered files: only root can give a folder away");
+    }
+    succeed(Command::new("chown").args(["-R", &OWNER.to_string(), data]));
+    // A volume may belong to root, and hold the files of a service.
+    chown(folder.path(), Some(0), None).expect("given");
+    for (more, code) in [(&[][..], 2), (&["--accept-loss"], 0)] {
+        let (ended, words) = run(&[&["cluster", "recover", "--data", data], more].concat());
+        assert_eq!(ended, Some(code), "{words}");
+        for file in contents(folder.path()).keys() {
+            assert_eq!(file.metadata().expect("there").uid(), OWNER, "{file:?}");
+        }
     }
 }
 
