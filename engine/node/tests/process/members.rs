@@ -422,7 +422,14 @@ fn all_members_may_move_at_once() {
     ));
     nodes.into_iter().for_each(Engine::kill);
     place.ports = free_ports(3);
-    open(&with_ledger(&place), "2");
+    let nodes = with_ledger(&place);
+    open(&nodes, "2");
+    nodes[1].out(&["cluster", "lead", "2"]);
+    wait_for("the new address", || {
+        nodes[1]
+            .out(&["cluster", "status"])
+            .contains(&place.peer(1))
+    });
 }
 
 #[test]

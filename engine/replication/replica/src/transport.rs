@@ -17,7 +17,7 @@ use std::{
     io,
     pin::Pin,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     task::Poll,
@@ -227,6 +227,19 @@ pub(crate) struct Outboxes {
     queues: BTreeMap<NodeId, Outbox>,
     /// The last known address of each peer.
     addresses: BTreeMap<NodeId, String>,
+    lines: Lines,
+}
+
+/// The open connection to each peer: the address that was called, and what was heard there. Clones share them.
+#[derive(Clone, Default)]
+struct Lines(Arc<Mutex<BTreeMap<NodeId, Line>>>);
+
+type Line = (String, Arc<Heard>);
+
+impl Lines {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Line>> {
+        self.0.lock().expect("no panic under this lock")
+    }
 }
 
 struct Outbox {
@@ -263,6 +276,7 @@ impl Outboxes {
             gossip: gossip.clone(),
             queues: BTreeMap::new(),
             addresses: BTreeMap::new(),
+            lines: Lines::default(),
         };
         for (peer, address) in peers {
             outboxes.note(*peer, address);
@@ -279,6 +293,8 @@ impl Outboxes {
         self.gossip.meet(peer, address);
         self.addresses.insert(peer, address.to_owned());
         if self.queues.contains_key(&peer) {
+            // The new address is newer than what a connection shows.
+            self.lines.lock().remove(&peer);
             return self.hints.set(peer, address.to_owned());
         }
         let (send, receive) = mpsc::channel(OUTBOX_MESSAGES);
@@ -288,6 +304,7 @@ impl Outboxes {
             peer,
             address: address.to_owned(),
             hints: self.hints.clone(),
+            lines: self.lines.clone(),
             refused: self.callable.refused.clone(),
             is_at_hint: false,
             is_strict: true,
@@ -304,6 +321,15 @@ impl Outboxes {
         hint.or_else(|| self.addresses.get(&peer).cloned())
     }
 
+    /// The address at which a peer has answered on an open connection, or else its last known one.
+    pub fn present_address(&self, peer: NodeId) -> Option<String> {
+        let line = self.lines.lock().get(&peer).cloned();
+        let answered = line.filter(|(_, heard)| heard.acknowledged.load(Ordering::Relaxed) > 0);
+        answered
+            .map(|(address, _)| address)
+            .or_else(|| self.address(peer))
+    }
+
     /// Queues a message; `false` when it was dropped.
     pub fn send(&self, to: NodeId, message: Message) -> bool {
         self.queues
@@ -317,6 +343,7 @@ struct Sender {
     peer: NodeId,
     address: String,
     hints: PeerHints,
+    lines: Lines,
     refused: News,
     /// Whether the address that is tried is the hint, not the one that was configured: the last one that led anywhere.
     is_at_hint: bool,
@@ -337,10 +364,14 @@ impl Sender {
                 .timeout(self.link.patience, self.connect())
                 .await
             {
-                Ok(Ok(stream)) => {
+                Ok(Ok((address, stream))) => {
                     backoff = Duration::from_millis(20);
                     let heard = Arc::new(Heard::default());
+                    self.lines
+                        .lock()
+                        .insert(self.peer, (address, heard.clone()));
                     let result = self.serve(stream, first, heard.clone()).await;
+                    self.lines.lock().remove(&self.peer);
                     // Somebody was there, but not the peer: who is not called by his name hangs up.
                     let is_answered = heard.acknowledged.load(Ordering::Relaxed) > 0;
                     self.is_at_hint ^= !is_answered;
@@ -380,18 +411,16 @@ impl Sender {
             .await;
     }
 
-    async fn connect(&self) -> io::Result<Stream> {
+    /// Calls the peer. Returns the address that was called, and the connection.
+    async fn connect(&self) -> io::Result<(String, Stream)> {
         let hint = self.hints.get(self.peer).filter(|_| self.is_at_hint);
         let mut hello = self.link.hello(self.link.cluster, self.peer);
         if !self.is_strict {
             hello.expected = 0;
         }
-        call(
-            &self.link.host,
-            hint.as_deref().unwrap_or(&self.address),
-            hello,
-        )
-        .await
+        let address = hint.unwrap_or_else(|| self.address.clone());
+        let stream = call(&self.link.host, &address, hello).await?;
+        Ok((address, stream))
     }
 
     /// Sends until the connection fails or the replica ends.

@@ -389,7 +389,7 @@ impl<S: StateMachine> Driver<S> {
         let member = |id| {
             let address = match id == raft.id() {
                 true => Some(self.own_address.clone()),
-                false => self.outboxes.address(id),
+                false => self.outboxes.present_address(id),
             };
             let progress = raft.progress().iter().find(|p| p.id() == id);
             let progress = progress.filter(|_| id != raft.id());
