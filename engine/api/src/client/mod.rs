@@ -252,7 +252,7 @@ impl Client {
     }
 
     /// Switches to the next endpoint.
-    fn go_on(&self) {
+    pub fn go_on(&self) {
         self.shared.rotation.fetch_add(1, Ordering::Relaxed);
     }
 

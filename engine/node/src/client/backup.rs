@@ -3,6 +3,7 @@
 use super::{Call, Client, ClientError, Effect, Retries};
 use crate::{
     backup::{Decoder, Frame, Head},
+    http::ProblemKind,
     wire::Consistency,
 };
 use http::Method;
@@ -56,8 +57,18 @@ impl Client {
         );
         let call = Call::new(Method::GET, target, Effect::Read);
         let (mut retries, mut again) = (Retries::new(self), 0);
+        let mut too_old = 0;
         loop {
             let error = match self.open(&call).await {
+                // During an upgrade, another endpoint may run a version that takes backups.
+                Err(error)
+                    if error.refusal() == Some(ProblemKind::UnknownRoute)
+                        && too_old + 1 < self.endpoints().len() =>
+                {
+                    too_old += 1;
+                    self.go_on();
+                    continue;
+                }
                 Err(error) => error,
                 Ok(mut opened) => match self.receive(&mut opened.body, sink).await? {
                     Ok(done) => return Ok(Ok(done)),
@@ -75,6 +86,7 @@ impl Client {
                     }
                 },
             };
+            too_old = 0;
             if let Err(error) = retries.after(error).await {
                 return Ok(Err(error));
             }

@@ -3,13 +3,20 @@
 use crate::{node::TestNode, proxy::Proxy};
 use holdfast_kv::KvCommand;
 use holdfast_node::{
-    client::{Client, ClientConfig, ClientError, Condition, RangeQuery, Retry, Watch, WatchItem},
-    http::ProblemKind,
+    client::{
+        BackupQuery, Client, ClientConfig, ClientError, Condition, RangeQuery, Retry, Watch,
+        WatchItem,
+    },
+    http::{Problem, ProblemKind},
     race::{First, first},
     wire::{Consistency, Key, KeySet, TxnOp, TxnPut, TxnRequest, Value},
 };
 use holdfast_replica::{MAX_SESSIONS, Session};
-use std::{net::TcpListener, time::Duration};
+use std::{
+    io::{BufRead, BufReader, Write},
+    net::TcpListener,
+    time::Duration,
+};
 
 /// A client that goes on trying for a minute, at these addresses.
 fn client(node: &TestNode, endpoints: Vec<String>) -> Client {
@@ -290,4 +297,44 @@ fn a_connection_serves_many_requests() {
         (1..150).contains(&made),
         "{made} connections for 200 requests"
     );
+}
+
+/// Starts a server that answers as a node without any route. Returns its address.
+fn without_routes() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    let problem = Problem::new(ProblemKind::UnknownRoute, "there is no such route");
+    let body = serde_json::to_string(&problem.document()).expect("it encodes");
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            lines.take_while(|line| !line.is_empty()).for_each(drop);
+            let length = body.len();
+            let _ = write!(
+                stream,
+                "HTTP/1.1 404 Not Found\r\ncontent-length: {length}\r\n\r\n{body}"
+            );
+        }
+    });
+    address
+}
+
+#[test]
+fn a_backup_passes_over_nodes_that_take_none() {
+    let (node, old) = (TestNode::start(), without_routes());
+    let backup = |endpoints: Vec<String>| {
+        let (client, mut bytes) = (client(&node, endpoints), Vec::new());
+        let taken = node
+            .runtime
+            .block_on(client.backup(BackupQuery::default(), &mut bytes));
+        taken.expect("memory takes it")
+    };
+    let refused = backup(vec![old.clone(); 2]).expect_err("none takes one");
+    assert_eq!(refused.refusal(), Some(ProblemKind::UnknownRoute));
+    // A client begins at any of its endpoints.
+    for at in 0..4 {
+        let mut endpoints = vec![old.clone(); 4];
+        endpoints[at] = node.address.to_string();
+        backup(endpoints).expect("one takes it");
+    }
 }
