@@ -169,6 +169,21 @@ impl Grant {
         }
     }
 
+    /// Checks that it is not several scopes joined by commas, which would pass for one with an odd prefix. Only new keys are
+    /// checked, so that those with such a prefix go on working.
+    ///
+    /// # Errors
+    /// The advice for the one who wrote it.
+    pub fn check_single(&self) -> Result<(), &'static str> {
+        let mut rest = self.0.split(',').skip(1);
+        match rest.any(|part| part.trim().parse::<Grant>().is_ok()) {
+            true => Err(
+                "a comma does not join scopes: give each by itself, as in --scope kv:read:a/ --scope kv:write:b/",
+            ),
+            false => Ok(()),
+        }
+    }
+
     /// False for `app/*`, which is meant as a pattern and would match no key.
     fn has_plain_prefix(&self) -> bool {
         let (_, prefix) = self.parts();

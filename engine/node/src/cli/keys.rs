@@ -39,7 +39,7 @@ impl Keys {
 pub struct New {
     /// What the key may be used for, such as kv:read; repeat for several. `kv:*`, `*:read` and `*` stand for many;
     /// `kv:*:app/` is only for the keys that begin with app/
-    #[arg(long = "scope", value_name = "SCOPE", required = true, value_parser = parse_grant)]
+    #[arg(long = "scope", value_name = "SCOPE", required = true, value_parser = parse_scope)]
     scopes: Vec<Grant>,
     /// Whose it is, for people
     #[arg(long, value_name = "TEXT")]
@@ -47,6 +47,12 @@ pub struct New {
     /// From when on it opens nothing, such as 2027-01-01T00:00:00Z
     #[arg(long, value_name = "TIME", value_parser = time)]
     expires: Option<String>,
+}
+
+fn parse_scope(text: &str) -> Result<Grant, String> {
+    let grant = parse_grant(text).map_err(|error| error.to_string())?;
+    grant.check_single()?;
+    Ok(grant)
 }
 
 /// A key that was made, as it is printed in JSON and, without the key itself, stands in a configuration.

@@ -229,3 +229,21 @@ fn a_protected_set_of_flags_changes_when_two_people_agree() {
     done(ann, &["flags", "unprotect", "default"]);
     done(bo, &["flags", "apply", file]);
 }
+
+#[test]
+fn scopes_that_are_joined_by_a_comma_make_no_key() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start(folder.path());
+    for command in [
+        &["keys", "new"][..],
+        &["keys", "create", "--endpoint", &engine.address],
+    ] {
+        let with = |scope| run(&[command, &["--scope", scope]].concat());
+        let (code, words) = with("kv:read:a/,kv:write:b/");
+        assert!(
+            code != Some(0) && words.contains("a comma does not join"),
+            "{words}"
+        );
+        assert_eq!(with("kv:read:a,b/").0, Some(0));
+    }
+}

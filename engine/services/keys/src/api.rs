@@ -277,6 +277,8 @@ fn granted(asked: &Asked<'_>, scopes: &[String]) -> Result<Grants, Problem> {
     let parsed = scopes.iter().map(|scope| Grant::parse_known(scope, known));
     let parsed: Result<Grants, UnknownScope> = parsed.collect();
     let grants = parsed.map_err(|error| invalid("scopes", &error.to_string()))?;
+    let single = grants.iter().try_for_each(Grant::check_single);
+    single.map_err(|advice| invalid("scopes", advice))?;
     if grants
         .iter()
         .any(|grant| spelling::stored(grant).len() > MAX_SCOPE_BYTES)
