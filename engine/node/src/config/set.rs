@@ -8,6 +8,17 @@ use toml::{Table, Value};
 const PREFIX: &str = "HOLDFAST_";
 /// Separates the parts of a key in a variable's name.
 const SEPARATOR: &str = "__";
+/// The options of `engine serve` that have no key of their name, spelled as in a variable.
+const OPTIONS: [&str; 8] = [
+    "CONFIG",
+    "PEER",
+    "CLUSTER_KEY",
+    "DISCOVER",
+    "DRAIN",
+    "LOG",
+    "LOG_FORMAT",
+    "SET",
+];
 
 /// A key of the configuration and a value for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,14 +65,20 @@ impl Setting {
         })
     }
 
-    /// The variable that is probably meant by one that sets nothing: `HOLDFAST_AUTH__MODE` by `HOLDFAST_AUTH_MODE`.
+    /// The variable or option that is probably meant by a variable that sets nothing: `HOLDFAST_AUTH__MODE` by `HOLDFAST_AUTH_MODE`,
+    /// `HOLDFAST_NODE__DATA` by `HOLDFAST_DATA`, and `--config` by `HOLDFAST_CONFIG`.
     pub fn meant_by(name: &str) -> Option<String> {
         let key = name.strip_prefix(PREFIX)?;
         if key.contains(SEPARATOR) {
             return None;
         }
-        key.match_indices('_').find_map(|(at, _)| {
-            let parts = [&key[..at], &key[at + 1..]];
+        if OPTIONS.contains(&key) {
+            return Some(format!("--{}", key.to_ascii_lowercase().replace('_', "-")));
+        }
+        let split = key
+            .match_indices('_')
+            .map(|(at, _)| [&key[..at], &key[at + 1..]]);
+        split.chain([["NODE", key]]).find_map(|parts| {
             let path = parts.map(str::to_ascii_lowercase);
             is_known(&path).then(|| format!("{PREFIX}{}", parts.join(SEPARATOR)))
         })
@@ -253,8 +270,12 @@ mod tests {
         assert_eq!(meant("HOLDFAST_AUTH_MODE"), of("AUTH__MODE"));
         let limit = "HOLDFAST_LIMITS_RANGE_KEYS";
         assert_eq!(meant(limit), of("LIMITS__RANGE_KEYS"));
+        assert_eq!(meant("HOLDFAST_DATA"), of("NODE__DATA"));
+        assert_eq!(meant("HOLDFAST_PEER_LISTEN"), of("NODE__PEER_LISTEN"));
+        assert_eq!(meant("HOLDFAST_CONFIG").as_deref(), Some("--config"));
         for other in [
             "HOLDFAST_API_KEY",
+            "HOLDFAST_ENDPOINT",
             "HOLDFAST_SERVICE_HOST",
             "HOLDFAST_PORT_7480_TCP_ADDR",
             "HOLDFAST_AUTH__MODE",
