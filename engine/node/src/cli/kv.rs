@@ -30,6 +30,7 @@ pub enum Kv {
     /// Print a key's value, or all pairs with a prefix
     Get(Get),
     /// Delete a key, or all keys with a prefix
+    #[command(aliases = ["del", "rm"])]
     Delete(Delete),
     /// List keys, and how often and at which revision each was changed
     List(List),

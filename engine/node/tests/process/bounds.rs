@@ -98,11 +98,11 @@ fn a_large_prefix_is_deleted_in_pieces() {
         .chain(["old".to_owned(), "old0".to_owned()]);
     import(&node, &folder, keys.map(|key| (key, String::new())));
     assert!(
-        node.out(&["kv", "delete", "old/", "--prefix"])
+        node.out(&["kv", "del", "old/", "--prefix"])
             .starts_with("deleted 100001,")
     );
     assert!(
-        node.out(&["kv", "delete", "long/", "--prefix"])
+        node.out(&["kv", "rm", "long/", "--prefix"])
             .starts_with("deleted 1500,")
     );
     assert_eq!(node.kv_out(&["get", "", "--prefix"]), "old\t\nold0\t\n");
