@@ -7,7 +7,10 @@
 //! A page goes this way: [`charset`] says what its bytes mean, [`page`] finds the links, the fragments and what
 //! the page says about itself, [`urls`] says for each link what it points to. Style sheets ([`css`]), sitemaps
 //! and feeds ([`sitemap`]) and response headers ([`header`]) give the same [`Link`].
+//!
+//! What a crawl has found becomes a [`sitemap`] or a [`warc`] archive.
 
+pub mod address;
 pub mod charset;
 pub mod css;
 mod fragments;
@@ -23,6 +26,7 @@ pub mod srcset;
 mod text;
 pub mod traps;
 pub mod urls;
+pub mod warc;
 
 pub use fragments::Fragments;
 pub use limits::{Limits, Problem};

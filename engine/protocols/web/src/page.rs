@@ -5,9 +5,12 @@
 //! browser without scripts reads it, and what a script would write is not seen.
 
 mod collector;
+mod content;
 mod element;
 mod foreign;
 mod tag;
+
+pub use content::Content;
 
 use crate::{
     Fragments, Limits, Link, LinkKind, Problem, UrlProblem, charset,
@@ -46,6 +49,8 @@ pub struct Page {
     /// Whether a script fills the page in the browser: it has an empty root element or tells readers to enable
     /// JavaScript. Only set if the fingerprint was requested.
     pub is_shell: bool,
+    /// Its text and what it says about itself, if [`read_with_content`] has read it.
+    pub content: Option<Content>,
     /// What is wrong with it as a whole.
     pub problems: Vec<Problem>,
 }
@@ -79,6 +84,30 @@ struct Syntax {
 
 /// Reads an HTML or Markdown page that was fetched from `document`.
 pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, options: &Options) -> Page {
+    read_into(Page::default(), bytes, content_type, document, options)
+}
+
+/// Like [`read`], and keeps the [`Page::content`] of an HTML page.
+pub fn read_with_content(
+    bytes: &[u8],
+    content_type: Option<&str>,
+    document: &Url,
+    options: &Options,
+) -> Page {
+    let page = Page {
+        content: Some(Content::default()),
+        ..Page::default()
+    };
+    read_into(page, bytes, content_type, document, options)
+}
+
+fn read_into(
+    page: Page,
+    bytes: &[u8],
+    content_type: Option<&str>,
+    document: &Url,
+    options: &Options,
+) -> Page {
     let media = media_type(content_type.unwrap_or_default());
     if media == "text/markdown" {
         let text = charset::decode_text(bytes, content_type).text;
@@ -93,7 +122,7 @@ pub fn read(bytes: &[u8], content_type: Option<&str>, document: &Url, options: &
         is_xml,
         encoding: decoded.charset.encoding.output_encoding(),
     };
-    let mut page = parse_as(&decoded.text, document, options, syntax);
+    let mut page = parse_as(page, &decoded.text, document, options, syntax);
     if decoded.had_errors {
         page.problems.push(Problem::Undecodable {
             encoding: decoded.charset.encoding.name().to_owned(),
@@ -113,14 +142,14 @@ pub fn parse(html: &str, document: &Url, options: &Options) -> Page {
         is_xml: false,
         encoding: UTF_8,
     };
-    parse_as(html, document, options, syntax)
+    parse_as(Page::default(), html, document, options, syntax)
 }
 
-fn parse_as(html: &str, document: &Url, options: &Options, syntax: Syntax) -> Page {
+fn parse_as(page: Page, html: &str, document: &Url, options: &Options, syntax: Syntax) -> Page {
     let mut sink = Sink {
         limits: &options.limits,
         syntax,
-        page: Page::default(),
+        page,
         drafts: Vec::new(),
         bases: Vec::new(),
         problems: Problems::default(),
@@ -207,6 +236,7 @@ impl Sink<'_> {
             .collect();
         self.title.truncate(self.title.trim_end().len());
         self.page.title = self.has_title.then_some(self.title);
+        self.page.content.iter_mut().for_each(Content::finish);
         self.page.base = bases.into_iter().next();
         self.page.fingerprint = self.shingles.map(Shingles::finish);
         self.page.problems = self.problems.into_vec();

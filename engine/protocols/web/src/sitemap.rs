@@ -4,6 +4,26 @@
 //! images and videos, sitemaps that are plain text, RSS 2.0 (and what resembles it) and Atom (RFC 4287). Elements
 //! are told by their local names, whatever their prefix: files with a wrong namespace are frequent, and what they
 //! mean is plain.
+//!
+//! Sitemaps are written in three steps: a [`Survey`] turns the [`Facts`] of a site's pages into [`Listing`]s, or a [list](read_list)
+//! gives them, and a [`Writer`] makes files of them. [`check`] judges any sitemap by the official schemas.
+
+mod check;
+mod date;
+mod facts;
+mod list;
+mod listing;
+mod schema;
+mod survey;
+mod write;
+
+pub use check::{Checked, Fault, check};
+pub use date::w3c_date;
+pub use facts::{Facts, url_hash};
+pub use list::read_list;
+pub use listing::{Alternate, Frequency, Listing, News, Video};
+pub use survey::{Ranked, Survey};
+pub use write::{File, Gzip, Omission, Omitted, Summary, Writer};
 
 use crate::{
     Limits, Link, LinkKind, Problem, charset,

@@ -319,6 +319,46 @@ pub fn key(url: &Url) -> UrlKey {
     UrlKey(crate::text::normalise_escapes(text).into_owned())
 }
 
+/// Parameters that only tell a site where a visitor came from, or name a session.
+const NOISE: [&str; 12] = [
+    "_ga",
+    "dclid",
+    "fbclid",
+    "gclid",
+    "igshid",
+    "jsessionid",
+    "mc_cid",
+    "mc_eid",
+    "msclkid",
+    "oscsid",
+    "phpsessid",
+    "yclid",
+];
+
+/// The URL under which a crawler knows a page: its [`key`] without a user, an empty query, sessions, tracking parameters such as
+/// `utm_source`, and the parameters in `ignored`.
+pub fn canonical(url: &Url, ignored: &[String]) -> String {
+    let has_user = !url.username().is_empty() || url.password().is_some();
+    if url.query().is_none() && !has_user && !url.path().contains(';') {
+        return key(url).into_string();
+    }
+    let mut plain = url.clone();
+    let _ = (plain.set_username(""), plain.set_password(None));
+    if let Some(session) = url.path().to_ascii_lowercase().find(";jsessionid=") {
+        plain.set_path(&url.path()[..session]);
+    }
+    let is_kept = |pair: &&str| {
+        let name = pair.split('=').next().unwrap_or_default();
+        let name = name.to_ascii_lowercase();
+        let is_noise = name.starts_with("utm_") || NOISE.contains(&name.as_str());
+        !pair.is_empty() && !is_noise && !ignored.iter().any(|one| one.eq_ignore_ascii_case(&name))
+    };
+    let pairs = url.query().unwrap_or_default().split('&');
+    let query = pairs.filter(is_kept).collect::<Vec<_>>().join("&");
+    plain.set_query(Some(query.as_str()).filter(|query| !query.is_empty()));
+    key(&plain).into_string()
+}
+
 /// Path and query of a URL, as a request line and [`Robots::allows`](crate::Robots::allows) take it.
 pub fn path_and_query(url: &Url) -> &str {
     &url[url::Position::BeforePath..url::Position::AfterQuery]

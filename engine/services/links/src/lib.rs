@@ -8,7 +8,6 @@
 //! it found. [`query`] reads. To write another service of this kind, copy this shape: a schema, a command enum with
 //! `apply`, tasks in the outbox with a `Performer`, and reads.
 
-pub mod address;
 pub mod api;
 mod choice;
 mod command;
@@ -40,6 +39,7 @@ pub use command::{
 };
 pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;
+pub use holdfast_web::address;
 pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
 pub use mutant::Mutant;
 pub use service::{Links, MAX_RUNNING};

@@ -316,6 +316,9 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         match self.capture {
             Capture::Visible => {
                 self.push_anchor_text(&piece);
+                if let Some(content) = &mut self.sink.page.content {
+                    content.push_text(&piece);
+                }
                 if let Some(shingles) = &mut self.sink.shingles {
                     shingles.push(&piece);
                     self.sink.page.is_shell |=
@@ -340,12 +343,16 @@ impl<'s, 'l, 't> Collector<'s, 'l, 't> {
         self.text.clear();
     }
 
+    fn wants_text(&self) -> bool {
+        self.anchor.is_some() || self.sink.shingles.is_some() || self.sink.page.content.is_some()
+    }
+
     fn push_text(&mut self, piece: &[u8]) {
         if !self.mount.is_empty() && !piece.trim_ascii().is_empty() {
             self.mount.clear();
         }
         match self.capture {
-            Capture::Visible if self.anchor.is_none() && self.sink.shingles.is_none() => return,
+            Capture::Visible if !self.wants_text() => return,
             Capture::Visible if self.templates > 0 => return,
             Capture::Visible | Capture::Title => {
                 // Pieces may end within a character: pass on up to the last line or word.
@@ -446,6 +453,10 @@ impl Emitter for Collector<'_, '_, '_> {
         self.flush_text();
         // Handed back below, with its buffers.
         let tag = std::mem::take(&mut self.tag);
+        let is_own = self.is_outermost() && self.templates == 0;
+        if let Some(content) = self.sink.page.content.as_mut().filter(|_| is_own) {
+            content.note(&tag);
+        }
         let state = if tag.is_end {
             self.end_tag(&tag);
             None

@@ -1,0 +1,55 @@
+use super::tag::Tag;
+use crate::text;
+
+/// The most characters of text that are kept.
+const TEXT_CHARS: usize = 200_000;
+/// The most properties that are kept, and the most bytes of one.
+const PROPERTIES: (usize, usize) = (64, 2048);
+
+/// The visible text of a page, and its description of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Content {
+    /// Its first 200,000 characters of text, white space collapsed.
+    pub text: String,
+    /// The language that `<html lang>` names.
+    pub language: Option<String>,
+    properties: Vec<(String, String)>,
+    chars: usize,
+}
+
+impl Content {
+    /// The content of the first `<meta>` with this `name` or `property`, such as `description` or `og:video`.
+    pub fn property(&self, name: &str) -> Option<&str> {
+        let found = self.properties.iter().find(|(known, _)| known == name);
+        found.map(|(_, content)| content.as_str())
+    }
+
+    pub(super) fn push_text(&mut self, piece: &str) {
+        text::push_collapsed(&mut self.text, &mut self.chars, piece, TEXT_CHARS);
+    }
+
+    /// Takes what a tag says about the page. Most tags also end a word.
+    pub(super) fn note(&mut self, tag: &Tag) {
+        let short = |value: &str, bytes| text::prefix(text::trim(value), bytes).to_owned();
+        match &*tag.name {
+            b"b" | b"code" | b"em" | b"i" | b"mark" | b"span" | b"strong" | b"sub" | b"sup"
+            | b"u" | b"wbr" => {}
+            b"html" if self.language.is_none() => {
+                let language = tag.get(b"lang").map(|language| short(&language, 35));
+                self.language = language.filter(|language| !language.is_empty());
+            }
+            b"meta" if self.properties.len() < PROPERTIES.0 => {
+                let name = tag.get(b"property").or_else(|| tag.get(b"name"));
+                if let Some((name, content)) = name.zip(tag.get(b"content")) {
+                    let name = short(&name, 64).to_ascii_lowercase();
+                    self.properties.push((name, short(&content, PROPERTIES.1)));
+                }
+            }
+            _ => self.push_text(" "),
+        }
+    }
+
+    pub(super) fn finish(&mut self) {
+        self.text.truncate(self.text.trim_end().len());
+    }
+}

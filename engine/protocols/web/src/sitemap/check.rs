@@ -1,0 +1,292 @@
+//! Judges a sitemap by the schemas, and by the rules that no schema can state.
+
+use super::{
+    BYTE_LIMIT, URL_LIMIT,
+    schema::{Content, EXTENDING, EXTENSIONS, Element, ROOTS, SITEMAP, Value},
+    url_hash,
+};
+use crate::text::{self, Cursor};
+use quick_xml::{
+    NsReader,
+    escape::unescape,
+    events::{BytesStart, Event},
+    name::ResolveResult,
+};
+use std::collections::BTreeSet;
+use url::Url;
+
+/// The most faults that are told.
+const FAULTS: usize = 100;
+
+/// A broken rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    /// Its line, from 1.
+    pub line: u32,
+    /// A description.
+    pub message: String,
+}
+
+/// The verdict on a sitemap.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Checked {
+    /// The number of its pages, or of its files if it is an index.
+    pub entries: usize,
+    /// Its first hundred faults.
+    pub faults: Vec<Fault>,
+}
+
+/// An element that is not closed yet.
+struct Open {
+    rule: &'static Element,
+    space: String,
+    /// How often each element of its content has occurred, and the place of the last one.
+    counts: Vec<usize>,
+    place: usize,
+    text: String,
+}
+
+struct Checker<'a> {
+    cursor: Cursor<'a>,
+    at: usize,
+    open: Vec<Open>,
+    /// The depth within an element that has no rule.
+    unknown: usize,
+    has_root: bool,
+    origin: Option<String>,
+    page: u64,
+    pages: BTreeSet<u64>,
+    /// Links between languages: the page, its target, and the line.
+    named: Vec<(u64, u64, u32)>,
+    checked: Checked,
+}
+
+/// Checks an uncompressed sitemap or index.
+pub fn check(bytes: &[u8]) -> Checked {
+    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
+    let xml = String::from_utf8_lossy(bytes);
+    let mut checker = Checker {
+        cursor: Cursor::new(&xml),
+        at: 0,
+        open: Vec::new(),
+        unknown: 0,
+        has_root: false,
+        origin: None,
+        page: 0,
+        pages: BTreeSet::new(),
+        named: Vec::new(),
+        checked: Checked::default(),
+    };
+    if std::str::from_utf8(bytes).is_err() {
+        checker.fault("the file is not UTF-8".into());
+    }
+    if bytes.len() > BYTE_LIMIT {
+        checker.fault("the file has more than 52,428,800 bytes".into());
+    }
+    match checker.read(&xml) {
+        Ok(()) => checker.finish(),
+        Err(why) => checker.fault(format!("this is no well-formed XML: {why}")),
+    }
+    checker.checked
+}
+
+fn children(rule: &Element) -> &'static [Element] {
+    match rule.content {
+        Content::Sequence(all) | Content::All(all) => all,
+        Content::Text(_) => &[],
+    }
+}
+
+impl Checker<'_> {
+    fn fault(&mut self, message: String) {
+        if self.checked.faults.len() < FAULTS {
+            let (line, _) = self.cursor.at(self.at);
+            self.checked.faults.push(Fault { line, message });
+        }
+    }
+
+    fn read(&mut self, xml: &str) -> Result<(), Box<dyn std::error::Error>> {
+        let mut reader = NsReader::from_str(xml);
+        loop {
+            self.at = xml
+                .floor_char_boundary(reader.buffer_position() as usize)
+                .max(self.at);
+            let (space, event) = reader.read_resolved_event()?;
+            let space = match space {
+                ResolveResult::Bound(space) => String::from_utf8_lossy(space.0).into_owned(),
+                _ => String::new(),
+            };
+            match event {
+                Event::Start(tag) => self.start(space, &tag)?,
+                Event::Empty(tag) => self.start(space, &tag).map(|()| self.end())?,
+                Event::End(_) => self.end(),
+                Event::Text(text) => self.text(&text.decode()?),
+                Event::CData(text) => self.text(&text.decode()?),
+                Event::GeneralRef(name) => self.text(&unescape(&format!("&{};", name.decode()?))?),
+                Event::Decl(_) if self.at > 0 => return Err("`<?xml` must come first".into()),
+                Event::Eof if self.open.is_empty() && self.has_root => return Ok(()),
+                Event::Eof => return Err("the file ends too early".into()),
+                _ => {}
+            }
+        }
+    }
+
+    fn text(&mut self, piece: &str) {
+        match self.open.last_mut() {
+            _ if self.unknown > 0 => {}
+            Some(open) if matches!(open.rule.content, Content::Text(_)) => {
+                open.text.push_str(piece)
+            }
+            _ if text::trim(piece).is_empty() => {}
+            _ => self.fault(format!(
+                "`{}` stands outside a field",
+                text::prefix(piece.trim(), 60)
+            )),
+        }
+    }
+
+    fn start(&mut self, space: String, tag: &BytesStart<'_>) -> Result<(), quick_xml::Error> {
+        let name = String::from_utf8_lossy(tag.local_name().into_inner()).into_owned();
+        let rule = match self.unknown {
+            0 => self
+                .rule(&space, &name)
+                .map_err(|fault| self.fault(fault))
+                .ok(),
+            _ => None,
+        };
+        let Some(rule) = rule else {
+            self.unknown += 1;
+            return Ok(());
+        };
+        for (wanted, value) in rule.attributes {
+            let Some(attribute) = tag.try_get_attribute(wanted)? else {
+                self.fault(format!("<{name}> needs the attribute {wanted}"));
+                continue;
+            };
+            let given = unescape(&String::from_utf8_lossy(&attribute.value))?.into_owned();
+            self.judge(wanted, &given, *value);
+            if *wanted == "href" {
+                let (line, _) = self.cursor.at(self.at);
+                self.named.push((self.page, url_hash(&given), line));
+            }
+        }
+        self.open.push(Open {
+            rule,
+            space,
+            counts: vec![0; children(rule).len()],
+            place: 0,
+            text: String::new(),
+        });
+        Ok(())
+    }
+
+    /// Finds the rule for an element at the present place.
+    fn rule(&mut self, space: &str, name: &str) -> Result<&'static Element, String> {
+        let Some(parent) = self.open.last_mut() else {
+            let is_first = !std::mem::replace(&mut self.has_root, true);
+            let root = ROOTS
+                .iter()
+                .find(|root| root.name == name && space == SITEMAP && is_first);
+            return root.ok_or_else(|| {
+                format!("the file must be one <urlset> or <sitemapindex> with xmlns=\"{SITEMAP}\"")
+            });
+        };
+        let (within, known) = (parent.rule.name, children(parent.rule));
+        if space != parent.space && within == "url" {
+            parent.place = known.len();
+            let extension = EXTENDING
+                .iter()
+                .zip(EXTENSIONS)
+                .find(|(rule, _)| rule.name == name);
+            return match extension {
+                Some((rule, (_, wanted))) if wanted == space => Ok(rule),
+                Some((_, (_, wanted))) => Err(format!("<{name}> needs the namespace {wanted}")),
+                None => Err(format!("<{name}> is of no known extension")),
+            };
+        }
+        let place = known
+            .iter()
+            .position(|rule| rule.name == name && space == parent.space);
+        let place = place.ok_or_else(|| format!("<{name}> does not belong into <{within}>"))?;
+        parent.counts[place] += 1;
+        let is_late = std::mem::replace(&mut parent.place, place) > place;
+        if is_late && matches!(parent.rule.content, Content::Sequence(_)) {
+            return Err(format!("<{name}> must stand earlier in <{within}>"));
+        }
+        match parent.counts[place] > *known[place].times.end() {
+            true => Err(format!("<{within}> has too many <{name}>")),
+            false => Ok(&known[place]),
+        }
+    }
+
+    fn judge(&mut self, name: &str, given: &str, (is_right, wanted): Value) {
+        if !is_right(given) {
+            self.fault(format!(
+                "{name} is `{}`, and must be {wanted}",
+                text::prefix(given, 80)
+            ));
+        }
+    }
+
+    fn end(&mut self) {
+        if self.unknown > 0 {
+            self.unknown -= 1;
+            return;
+        }
+        let Some(Open {
+            rule,
+            space,
+            counts,
+            text,
+            ..
+        }) = self.open.pop()
+        else {
+            return;
+        };
+        if let Content::Text(value) = rule.content {
+            self.judge(rule.name, text::trim(&text), value);
+        }
+        for (child, count) in children(rule).iter().zip(counts) {
+            if count < *child.times.start() {
+                self.fault(format!("<{}> needs a <{}>", rule.name, child.name));
+            }
+        }
+        if rule.name == "loc" && space == SITEMAP {
+            self.listed(text::trim(&text));
+        }
+    }
+
+    fn listed(&mut self, url: &str) {
+        self.page = url_hash(url);
+        self.pages.insert(self.page);
+        self.checked.entries += 1;
+        if self.checked.entries == URL_LIMIT + 1 {
+            self.fault("the file has more than 50,000 entries".into());
+        }
+        if let Ok(origin) = Url::parse(url).map(|url| url.origin().ascii_serialization()) {
+            let first = self.origin.get_or_insert_with(|| origin.clone()).clone();
+            if origin != first {
+                self.fault(format!("{url} is not on {first}, as the first entry is"));
+            }
+        }
+    }
+
+    fn finish(&mut self) {
+        let pairs: BTreeSet<_> = self
+            .named
+            .iter()
+            .map(|(from, to, _)| (*from, *to))
+            .collect();
+        let room = FAULTS - self.checked.faults.len();
+        let is_one_way = |(from, to, _): &&(u64, u64, u32)| {
+            self.pages.contains(to) && !pairs.contains(&(*to, *from))
+        };
+        for (.., line) in self.named.iter().filter(is_one_way).take(room) {
+            let message = "the page in this language does not link back".to_owned();
+            self.checked.faults.push(Fault {
+                line: *line,
+                message,
+            });
+        }
+    }
+}

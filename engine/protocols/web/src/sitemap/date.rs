@@ -1,0 +1,114 @@
+//! Dates as sitemaps have them.
+
+const MONTHS: [&str; 12] = [
+    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
+];
+
+/// Turns a date into the form that sitemaps take, `2026-03-01` or `2026-03-01T12:00:00Z`.
+///
+/// It reads ISO 8601 with a space, without seconds or without a zone (UTC), `2026/3/1`, `1.3.2026`, and HTTP's dates. It does
+/// not read `1/3/2026`, which is in March or in January.
+pub fn w3c_date(text: &str) -> Option<String> {
+    let text = text.trim();
+    if is_date(text) && (text.len() == 10 || text.ends_with('Z')) {
+        return Some(text.to_owned());
+    }
+    let (day, time) = named_month(text).or_else(|| {
+        let (day, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, ""));
+        let parts: Vec<&str> = day.split(['-', '/', '.']).collect();
+        match parts[..] {
+            [year, month, day] if year.len() == 4 => Some((iso(year, month, day)?, time)),
+            [date, month, year] if year.len() == 4 && day.contains('.') => {
+                Some((iso(year, month, date)?, time))
+            }
+            _ => None,
+        }
+    })?;
+    let date = match time.trim() {
+        "" => day,
+        time => format!("{day}T{}", clock(time)?),
+    };
+    is_date(&date).then_some(date)
+}
+
+fn iso(year: &str, month: &str, day: &str) -> Option<String> {
+    let number = |text: &str| text.parse::<u16>().ok();
+    let (year, month, day) = (number(year)?, number(month)?, number(day)?);
+    Some(format!("{year:04}-{month:02}-{day:02}"))
+}
+
+/// Reads `Sun, 01 Mar 2026 12:00:00 GMT` up to its time.
+fn named_month(text: &str) -> Option<(String, &str)> {
+    let text = text.split_once(", ").map_or(text, |(_, rest)| rest);
+    let mut words = text.splitn(4, ' ');
+    let (day, month, year) = (words.next()?, words.next()?, words.next()?);
+    let is_it = |name: &&str| month.get(..3).is_some_and(|m| m.eq_ignore_ascii_case(name));
+    let month = MONTHS.iter().position(is_it)? + 1;
+    let day = iso(year, &month.to_string(), day).filter(|_| year.len() == 4)?;
+    Some((day, words.next().unwrap_or_default()))
+}
+
+/// Writes a time of day with seconds and a zone.
+fn clock(time: &str) -> Option<String> {
+    let end = time.find(|letter: char| !matches!(letter, '0'..='9' | ':' | '.'));
+    let (clock, zone) = time.split_at(end.unwrap_or(time.len()));
+    let mut parts = clock.split(['.', ':']).map(|part| part.parse::<u8>().ok());
+    let (hour, minute) = (parts.next()??, parts.next()??);
+    let second = parts.next().unwrap_or(Some(0))?;
+    let zone = match zone.trim().to_ascii_uppercase().replace(':', "").as_str() {
+        "" | "Z" | "GMT" | "UTC" => "Z".to_owned(),
+        zone if zone.len() == 3 => format!("{zone}:00"),
+        zone => format!("{}:{}", zone.get(..3)?, zone.get(3..)?),
+    };
+    Some(format!("{hour:02}:{minute:02}:{second:02}{zone}"))
+}
+
+/// Tells whether a text is a `date` or a `dateTime` of XML Schema, with a year of four digits.
+pub(super) fn is_date(text: &str) -> bool {
+    let within = |text: &str, at: usize, before: u8, range: std::ops::RangeInclusive<u32>| {
+        let follows = text.as_bytes().get(at - 1) == Some(&before);
+        follows && digits(text, at..at + 2).is_some_and(|number| range.contains(&number))
+    };
+    let Some((year, month)) = digits(text, 0..4).zip(digits(text, 5..7)) else {
+        return false;
+    };
+    let days = match month {
+        2 => 28 + u32::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    };
+    if year == 0 || !within(text, 5, b'-', 1..=12) || !within(text, 8, b'-', 1..=days) {
+        return false;
+    }
+    let mut rest = &text[10..];
+    if within(rest, 1, b'T', 0..=23)
+        && within(rest, 4, b':', 0..=59)
+        && within(rest, 7, b':', 0..=59)
+    {
+        rest = &rest[9..];
+        let fraction = rest.strip_prefix('.').unwrap_or_default();
+        let after = fraction.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        if after.len() < fraction.len() {
+            rest = after;
+        }
+    }
+    let has_hours = within(rest, 1, b'+', 0..=14) || within(rest, 1, b'-', 0..=14);
+    matches!(rest, "" | "Z") || (rest.len() == 6 && has_hours && within(rest, 4, b':', 0..=59))
+}
+
+fn digits(text: &str, place: std::ops::Range<usize>) -> Option<u32> {
+    let all = text.as_bytes().get(place)?;
+    all.iter().try_fold(0, |sum, digit| {
+        Some(sum * 10 + char::from(*digit).to_digit(10)?)
+    })
+}
+
+/// Counts the days from the year 0 to a date that [`w3c_date`] has written.
+pub(super) fn day_number(date: &str) -> u32 {
+    let [year, month, day] = [0..4, 5..7, 8..10].map(|place| digits(date, place).unwrap_or(1));
+    let (year, month) = match month {
+        ..3 => (year.saturating_sub(1), month + 9),
+        _ => (year, month - 3),
+    };
+    year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day
+}

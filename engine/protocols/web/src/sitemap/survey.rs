@@ -1,0 +1,156 @@
+//! Decides which pages of a site belong into its sitemap, and how much each weighs.
+
+use super::{Facts, Listing, News, Omission, date::day_number, url_hash};
+use rustc_hash::FxHashMap;
+
+/// The most links that count for PageRank. Each takes eight bytes.
+const LINKS: usize = 20_000_000;
+/// Rounds of the power iteration.
+const ROUNDS: usize = 24;
+/// The rank that every page has by itself. Integers give the same ranks on every machine.
+const UNIT: u64 = 1 << 20;
+/// The share of a rank, in hundredths, that a page passes on.
+const DAMPING: u64 = 85;
+/// Articles are news for so many days before the newest one.
+const NEWS_DAYS: u32 = 2;
+
+/// The first of two passes over the pages of a site.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// The place of each page, by the hash of its URL.
+    places: FxHashMap<u64, u32>,
+    aliases: FxHashMap<u64, u64>,
+    /// The links of all pages, and where those of each page end.
+    links: Vec<u64>,
+    ends: Vec<u32>,
+    /// For each content, the length and hash of its shortest URL.
+    originals: FxHashMap<u64, (usize, u64)>,
+    newest_article: u32,
+}
+
+/// The second pass: turns pages into listings.
+#[derive(Debug)]
+pub struct Ranked {
+    survey: Survey,
+    ranks: Vec<u64>,
+    highest: u64,
+    publication: Option<String>,
+}
+
+fn omission(facts: &Facts) -> Option<Omission> {
+    match facts {
+        Facts {
+            is_redirect: true, ..
+        } => Some(Omission::Redirect),
+        Facts { noindex: true, .. } => Some(Omission::Noindex),
+        Facts {
+            canonical: Some(_), ..
+        } => Some(Omission::NotCanonical),
+        _ => None,
+    }
+}
+
+impl Survey {
+    /// Says that links to `alias` mean the page at `url`.
+    pub fn alias(&mut self, alias: &str, url: &str) {
+        self.aliases.insert(url_hash(alias), url_hash(url));
+    }
+
+    /// Takes note of a page or a redirect.
+    pub fn see(&mut self, url: &str, facts: &Facts) {
+        let hash = url_hash(url);
+        self.places.insert(hash, self.ends.len() as u32);
+        if self.links.len() < LINKS {
+            match &facts.canonical {
+                Some(canonical) => self.links.push(url_hash(canonical)),
+                None => self.links.extend(&facts.links),
+            }
+        }
+        self.ends.push(self.links.len() as u32);
+        if omission(facts).is_none() && facts.digest != 0 {
+            let original = self
+                .originals
+                .entry(facts.digest)
+                .or_insert((url.len(), hash));
+            *original = (url.len(), hash).min(*original);
+        }
+        let day = facts.published.as_deref().map_or(0, day_number);
+        self.newest_article = self.newest_article.max(day);
+    }
+
+    /// Computes the PageRank of all pages. With the name of a publication, its latest articles are listed as news.
+    pub fn rank(mut self, publication: Option<String>) -> Ranked {
+        let (mut links, mut from, mut kept) = (std::mem::take(&mut self.links), 0, 0);
+        for end in &mut self.ends {
+            for at in from..*end as usize {
+                let aliased = || self.places.get(self.aliases.get(&links[at])?);
+                if let Some(place) = self.places.get(&links[at]).or_else(aliased) {
+                    links[kept] = u64::from(*place);
+                    kept += 1;
+                }
+            }
+            (from, *end) = (*end as usize, kept as u32);
+        }
+        let mut ranks = vec![UNIT; self.ends.len()];
+        for _ in 0..ROUNDS {
+            let (mut next, mut from) = (vec![UNIT; ranks.len()], 0);
+            for (rank, end) in ranks.iter().zip(&self.ends) {
+                let targets = &links[from..*end as usize];
+                let share = rank * DAMPING / 100 / targets.len().max(1) as u64;
+                targets.iter().for_each(|to| next[*to as usize] += share);
+                from = *end as usize;
+            }
+            ranks = next;
+        }
+        Ranked {
+            highest: ranks.iter().copied().max().unwrap_or(UNIT),
+            survey: self,
+            ranks,
+            publication,
+        }
+    }
+}
+
+impl Ranked {
+    /// Returns the listing of a page, without `changefreq`, or the reason why it has none.
+    pub fn listing(&self, url: String, facts: Facts) -> Result<Listing, Omission> {
+        let hash = url_hash(&url);
+        omission(&facts).map_or(Ok(()), Err)?;
+        let original = self.survey.originals.get(&facts.digest);
+        if original.is_some_and(|(_, original)| *original != hash) {
+            return Err(Omission::Duplicate);
+        }
+        let place = self.survey.places.get(&hash);
+        let rank = place.map_or(UNIT, |place| self.ranks[*place as usize]);
+        Ok(Listing {
+            url,
+            news: self.news(&facts),
+            lastmod: facts.modified,
+            changefreq: None,
+            priority: Some(self.priority(rank)),
+            images: facts.images,
+            videos: facts.videos,
+            alternates: facts.alternates,
+        })
+    }
+
+    /// Ranks span orders of magnitude, so priorities follow their logarithm: 0.1 for a page without links to it, 1.0 for the best.
+    fn priority(&self, rank: u64) -> f64 {
+        // Four times the logarithm to base 2.
+        let steps = |rank: u64| u128::from(rank * 16 / UNIT).saturating_pow(4).ilog2() - 16;
+        match steps(self.highest) {
+            0 => 0.5,
+            most => f64::from(1 + (9 * steps(rank) + most / 2) / most) / 10.0,
+        }
+    }
+
+    fn news(&self, facts: &Facts) -> Option<News> {
+        let published = facts.published.clone()?;
+        (day_number(&published) + NEWS_DAYS >= self.survey.newest_article).then_some(News {
+            publication: self.publication.clone()?,
+            language: facts.language.clone()?,
+            title: facts.title.clone()?,
+            published,
+        })
+    }
+}

@@ -1,0 +1,475 @@
+//! Writes sitemaps and their index. The same listings in the same order give the same bytes.
+
+use super::{Alternate, BYTE_LIMIT, Listing, News, URL_LIMIT, Video, schema, url_hash, w3c_date};
+use crate::{text, urls};
+use flate2::{Compression, write::GzEncoder};
+use rustc_hash::FxHashSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::{self, Write as _},
+    io::Write as _,
+};
+use url::Url;
+
+const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+const END: &str = "</urlset>\n";
+/// More bytes than the beginning and the end of a file have.
+const FRAME_BYTES: usize = 512;
+/// The most news articles in a file, and images of a page, that search engines take.
+const NEWS_LIMIT: usize = 1000;
+const IMAGE_LIMIT: usize = 1000;
+/// The most videos of a page that are written.
+const VIDEO_LIMIT: usize = 100;
+
+/// Which files are compressed. `sitemap.xml` never is, so that robots.txt can always name it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Gzip {
+    /// The parts of a sitemap that needs several files.
+    #[default]
+    Parts,
+    /// Also a small sitemap becomes an index and a compressed part.
+    Always,
+    /// None.
+    Never,
+}
+
+/// The reason why a page, or something about it, is not in the sitemap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum Omission {
+    #[error("redirects")]
+    Redirect,
+    #[error("pages marked noindex")]
+    Noindex,
+    #[error("pages that name another canonical URL")]
+    NotCanonical,
+    #[error("copies of another page")]
+    Duplicate,
+    #[error("repeated URLs")]
+    Repeated,
+    #[error("URLs outside the sitemap's host or folder")]
+    Outside,
+    #[error("entries that are no http or https URL")]
+    NoUrl,
+    #[error("URLs with fewer than 12 or more than 2,048 characters")]
+    Length,
+    #[error("links to a language that does not link back")]
+    OneWay,
+    #[error("dates that could not be read")]
+    Date,
+    #[error("priorities outside 0 to 1")]
+    Priority,
+    #[error("images, videos or articles that lack a URL, a date or a language")]
+    Media,
+}
+
+/// A kind of omission: how often it happened, and where first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Omitted {
+    /// The number of times.
+    pub count: u64,
+    /// The first URL.
+    pub example: String,
+}
+
+/// The totals of a sitemap.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Summary {
+    /// The number of pages in it.
+    pub urls: u64,
+    /// The number of its files, the index included.
+    pub files: usize,
+    /// Everything that was left out.
+    pub omitted: BTreeMap<Omission, Omitted>,
+}
+
+impl fmt::Display for Summary {
+    /// Writes a line for each kind of omission.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut all = self.omitted.iter();
+        all.try_for_each(|(why, Omitted { count, example })| {
+            writeln!(f, "left out: {why}: {count}, such as {example}")
+        })
+    }
+}
+
+/// A file of a sitemap.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct File {
+    /// Its name.
+    pub name: String,
+    /// Its text.
+    pub xml: String,
+}
+
+impl File {
+    /// Returns its bytes, compressed if its name says so.
+    pub fn into_bytes(self) -> Vec<u8> {
+        if !self.name.ends_with(".gz") {
+            return self.xml.into_bytes();
+        }
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        let written = gzip.write_all(self.xml.as_bytes());
+        written
+            .and_then(|()| gzip.finish())
+            .expect("memory takes it")
+    }
+
+    /// Tells whether a [`Writer`] could have given a part this name.
+    pub fn is_part(name: &str) -> bool {
+        let number = name
+            .strip_prefix("sitemap-")
+            .and_then(|rest| rest.strip_suffix(".xml.gz").or(rest.strip_suffix(".xml")));
+        number.is_some_and(|number| number.parse::<u32>().is_ok())
+    }
+}
+
+/// The entries of a file, or a single one.
+#[derive(Debug, Default)]
+struct Part {
+    xml: String,
+    urls: usize,
+    news: usize,
+    /// For each of [`schema::EXTENSIONS`], whether it is used.
+    uses: [bool; 4],
+    lastmod: Option<String>,
+}
+
+/// Makes the files of a sitemap. It holds one file, eight bytes for each URL, and the pages that have several languages.
+#[derive(Debug)]
+pub struct Writer {
+    base: Url,
+    gzip: Gzip,
+    seen: FxHashSet<u64>,
+    part: Part,
+    spare: String,
+    ready: Vec<File>,
+    index: String,
+    /// Pages with languages wait for the end, when it is known who links back.
+    waiting: Vec<Listing>,
+    summary: Summary,
+}
+
+impl Writer {
+    /// Begins a sitemap that will be published in the folder `base`. It takes only URLs in and below that folder.
+    pub fn new(base: &Url, gzip: Gzip) -> Writer {
+        let mut base = Url::parse(&urls::canonical(base, &[])).expect("it was a URL");
+        base.set_query(None);
+        if !base.path().ends_with('/') {
+            base.set_path(&format!("{}/", base.path()));
+        }
+        Writer {
+            base,
+            gzip,
+            seen: FxHashSet::default(),
+            part: Part::default(),
+            spare: String::new(),
+            ready: Vec::new(),
+            index: String::new(),
+            waiting: Vec::new(),
+            summary: Summary::default(),
+        }
+    }
+
+    /// Counts something that is left out.
+    pub fn omit(&mut self, why: Omission, url: &str) {
+        let omitted = self.summary.omitted.entry(why).or_insert_with(|| Omitted {
+            count: 0,
+            example: text::prefix(url, 200).to_owned(),
+        });
+        omitted.count += 1;
+    }
+
+    /// Adds a page. Returns a file if it has filled one.
+    pub fn add(&mut self, mut page: Listing) -> Option<File> {
+        match self.admit(&mut page.url) {
+            Err(why) => self.omit(why, &page.url),
+            Ok(()) if page.alternates.is_empty() => self.write(&page),
+            Ok(()) => self.waiting.push(page),
+        }
+        self.ready.pop()
+    }
+
+    /// Returns the remaining files, `sitemap.xml` last, and the totals. Without pages there are no files.
+    pub fn finish(mut self) -> (Vec<File>, Summary) {
+        self.write_languages();
+        let name = "sitemap.xml".to_owned();
+        if self.summary.urls == 0 {
+            return (Vec::new(), self.summary);
+        }
+        let xml = if self.summary.files == 0 && self.gzip != Gzip::Always {
+            self.part.framed()
+        } else {
+            self.close_part();
+            let (space, index) = (schema::SITEMAP, &self.index);
+            format!("{DECLARATION}<sitemapindex xmlns=\"{space}\">\n{index}</sitemapindex>\n")
+        };
+        self.ready.push(File { name, xml });
+        self.summary.files += 1;
+        (self.ready, self.summary)
+    }
+
+    /// Makes a URL absolute, and checks that it belongs here.
+    fn admit(&mut self, url: &mut String) -> Result<(), Omission> {
+        if !url.strip_prefix(self.base.as_str()).is_some_and(is_plain) {
+            *url = self.absolute(url).ok_or(Omission::NoUrl)?;
+        }
+        match () {
+            () if !url.starts_with(self.base.as_str()) => Err(Omission::Outside),
+            () if !schema::URL_CHARS.contains(&url.len()) => Err(Omission::Length),
+            () if !self.seen.insert(url_hash(url)) => Err(Omission::Repeated),
+            () => Ok(()),
+        }
+    }
+
+    /// Reads a URL, a path from the root, or a URL of the site without its scheme.
+    fn absolute(&self, text: &str) -> Option<String> {
+        let text = text.trim();
+        let url = match text {
+            _ if text.starts_with('/') => self.base.join(text),
+            _ if text.starts_with(self.base.authority()) => self.base.join(&format!("//{text}")),
+            _ => Url::parse(text),
+        };
+        let url = url
+            .ok()
+            .filter(|url| matches!(url.scheme(), "http" | "https"))?;
+        Some(strictly_escaped(urls::key(&url).as_str()))
+    }
+
+    /// Writes the pages that waited, each with the languages that name it in turn. Those outside the sitemap are believed.
+    fn write_languages(&mut self) {
+        let mut pages = std::mem::take(&mut self.waiting);
+        let mut named = BTreeSet::new();
+        for page in &mut pages {
+            let made_absolute =
+                |one: &mut Alternate| self.absolute(&one.url).map(|url| one.url = url).is_some();
+            page.alternates.retain_mut(made_absolute);
+            page.alternates.sort();
+            page.alternates.dedup();
+            let targets = page.alternates.iter().map(|one| url_hash(&one.url));
+            named.extend(targets.map(|target| (url_hash(&page.url), target)));
+        }
+        for mut page in pages {
+            for one in std::mem::take(&mut page.alternates) {
+                let is_ours = one.url.starts_with(self.base.as_str());
+                match !is_ours || named.contains(&(url_hash(&one.url), url_hash(&page.url))) {
+                    true => page.alternates.push(one),
+                    false => self.omit(Omission::OneWay, &page.url),
+                }
+            }
+            if page.alternates.iter().all(|one| one.url == page.url) {
+                page.alternates.clear();
+            }
+            self.write(&page);
+        }
+    }
+
+    fn write(&mut self, page: &Listing) {
+        let entry = self.entry(page);
+        let bytes = self.part.xml.len() + entry.xml.len() + FRAME_BYTES;
+        let has_all_news = self.part.news + entry.news > NEWS_LIMIT;
+        if self.part.urls == URL_LIMIT || bytes > BYTE_LIMIT || has_all_news {
+            self.close_part();
+        }
+        let part = &mut self.part;
+        part.xml.push_str(&entry.xml);
+        part.urls += 1;
+        part.news += entry.news;
+        part.uses = std::array::from_fn(|one| part.uses[one] || entry.uses[one]);
+        part.lastmod = part.lastmod.take().max(entry.lastmod);
+        self.summary.urls += 1;
+        self.spare = entry.xml;
+    }
+
+    fn close_part(&mut self) {
+        self.summary.files += 1;
+        let ending = if self.gzip == Gzip::Never { "" } else { ".gz" };
+        let name = format!("sitemap-{}.xml{ending}", self.summary.files);
+        let part = std::mem::take(&mut self.part);
+        self.index.push_str("<sitemap>");
+        let url = strictly_escaped(&format!("{}{name}", self.base));
+        element(&mut self.index, "loc", &url);
+        optional(&mut self.index, "lastmod", part.lastmod.as_deref());
+        self.index.push_str("</sitemap>\n");
+        let xml = part.framed();
+        self.ready.push(File { name, xml });
+    }
+
+    fn entry(&mut self, page: &Listing) -> Part {
+        let mut xml = std::mem::take(&mut self.spare);
+        xml.clear();
+        xml.push_str("<url>");
+        element(&mut xml, "loc", &page.url);
+        let lastmod = page.lastmod.as_deref().and_then(w3c_date);
+        if lastmod.is_none() && page.lastmod.is_some() {
+            self.omit(Omission::Date, &page.url);
+        }
+        optional(&mut xml, "lastmod", lastmod.as_deref());
+        optional(
+            &mut xml,
+            "changefreq",
+            page.changefreq.map(|how| how.name()),
+        );
+        match page.priority {
+            Some(priority) if (0.0..=1.0).contains(&priority) => {
+                let hundredths = format!("{:.2}", priority.abs());
+                let shortest = hundredths.strip_suffix('0').unwrap_or(&hundredths);
+                element(&mut xml, "priority", shortest);
+            }
+            Some(_) => self.omit(Omission::Priority, &page.url),
+            None => {}
+        }
+        let images = page.images.iter().take(IMAGE_LIMIT);
+        let videos = page.videos.iter().take(VIDEO_LIMIT);
+        let extensions = (page.alternates.iter().map(|one| (0, Some(alternate(one)))))
+            .chain(images.map(|url| (1, self.image(url))))
+            .chain(videos.map(|video| (2, self.video(video))))
+            .chain(page.news.iter().map(|article| (3, news(article))));
+        let mut uses = [false; 4];
+        for (kind, text) in extensions.collect::<Vec<_>>() {
+            match text {
+                Some(text) => (uses[kind], ()) = (true, xml.push_str(&text)),
+                None => self.omit(Omission::Media, &page.url),
+            }
+        }
+        xml.push_str("</url>\n");
+        Part {
+            xml,
+            urls: 1,
+            news: usize::from(uses[3]),
+            uses,
+            lastmod,
+        }
+    }
+
+    fn image(&self, url: &str) -> Option<String> {
+        let mut xml = String::from("<image:image>");
+        element(&mut xml, "image:loc", &self.absolute(url)?);
+        Some(xml + "</image:image>")
+    }
+
+    fn video(&self, video: &Video) -> Option<String> {
+        let cut = |text: &str, chars| text.chars().take(chars).collect::<String>();
+        let [content, player] =
+            [&video.content, &video.player].map(|url| self.absolute(url.as_ref()?));
+        content.as_ref().or(player.as_ref())?;
+        let mut xml = String::from("<video:video>");
+        element(
+            &mut xml,
+            "video:thumbnail_loc",
+            &self.absolute(&video.thumbnail)?,
+        );
+        element(&mut xml, "video:title", &cut(&video.title, 100));
+        element(
+            &mut xml,
+            "video:description",
+            &cut(&video.description, 2048),
+        );
+        optional(&mut xml, "video:content_loc", content.as_deref());
+        optional(&mut xml, "video:player_loc", player.as_deref());
+        let seconds = video
+            .duration
+            .filter(|s| (1..=schema::VIDEO_SECONDS).contains(s));
+        optional(
+            &mut xml,
+            "video:duration",
+            seconds.map(|s| s.to_string()).as_deref(),
+        );
+        Some(xml + "</video:video>")
+    }
+}
+
+impl Part {
+    fn framed(&self) -> String {
+        let mut xml = String::with_capacity(self.xml.len() + FRAME_BYTES);
+        let _ = write!(xml, "{DECLARATION}<urlset xmlns=\"{}\"", schema::SITEMAP);
+        for ((prefix, space), _) in schema::EXTENSIONS.iter().zip(self.uses).filter(|one| one.1) {
+            let _ = write!(xml, " xmlns:{prefix}=\"{space}\"");
+        }
+        xml + ">\n" + &self.xml + END
+    }
+}
+
+fn alternate(one: &Alternate) -> String {
+    let mut xml = String::from("<xhtml:link rel=\"alternate\" hreflang=\"");
+    escape(&mut xml, &one.language.replace('_', "-"));
+    xml.push_str("\" href=\"");
+    escape(&mut xml, &one.url);
+    xml + "\"/>"
+}
+
+fn news(article: &News) -> Option<String> {
+    let whole = article.language.to_ascii_lowercase().replace('_', "-");
+    let language = match whole.as_str() {
+        "zh-tw" | "zh-hant" | "zh-hk" => "zh-tw",
+        "zh" | "zh-cn" | "zh-hans" => "zh-cn",
+        other => other.split('-').next().filter(|l| schema::is_language(l))?,
+    };
+    let mut xml = String::from("<news:news><news:publication>");
+    element(&mut xml, "news:name", &article.publication);
+    element(&mut xml, "news:language", language);
+    xml.push_str("</news:publication>");
+    element(
+        &mut xml,
+        "news:publication_date",
+        &w3c_date(&article.published)?,
+    );
+    element(&mut xml, "news:title", &article.title);
+    Some(xml + "</news:news>")
+}
+
+/// Tells whether the rest of a URL is in its normal form already. Most are, and parsing them would take most of the time.
+fn is_plain(rest: &str) -> bool {
+    let is_safe = |byte| text::is_unreserved(byte) || matches!(byte, b'/' | b'?' | b'=' | b'&');
+    rest.bytes().all(is_safe) && !rest.starts_with('.') && !rest.contains("/.")
+}
+
+/// Escapes what browsers leave as it is, and RFC 3986 does not allow.
+fn strictly_escaped(url: &str) -> String {
+    let after_scheme = url.find("//").map_or(0, |at| at + 2);
+    let path = url[after_scheme..]
+        .find('/')
+        .map_or(url.len(), |at| after_scheme + at);
+    let mut escaped = url[..path].to_owned();
+    for (at, byte) in url.bytes().enumerate().skip(path) {
+        let is_lone = byte == b'%' && text::escaped(&url.as_bytes()[at..]).is_none();
+        match is_lone || b"[]{}|\\^`".contains(&byte) {
+            true => text::push_escape(&mut escaped, byte),
+            false => escaped.push(char::from(byte)),
+        }
+    }
+    escaped
+}
+
+fn optional(xml: &mut String, name: &str, text: Option<&str>) {
+    if let Some(text) = text {
+        element(xml, name, text);
+    }
+}
+
+fn element(xml: &mut String, name: &str, text: &str) {
+    xml.extend(["<", name, ">"]);
+    escape(xml, text);
+    xml.extend(["</", name, ">"]);
+}
+
+/// Adds a text, without the characters that XML cannot have.
+fn escape(xml: &mut String, text: &str) {
+    if text
+        .bytes()
+        .all(|byte| (b'('..=b'~').contains(&byte) && byte != b'<' && byte != b'>')
+    {
+        return xml.push_str(text);
+    }
+    for letter in text.chars() {
+        match letter {
+            '&' => xml.push_str("&amp;"),
+            '<' => xml.push_str("&lt;"),
+            '>' => xml.push_str("&gt;"),
+            '"' => xml.push_str("&quot;"),
+            '\'' => xml.push_str("&apos;"),
+            ..' ' | '\u{fffe}' | '\u{ffff}' => xml.push(' '),
+            _ => xml.push(letter),
+        }
+    }
+}

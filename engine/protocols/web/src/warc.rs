@@ -1,0 +1,142 @@
+//! Web archives (WARC 1.1, ISO 28500): [`Record::to_gzip`] writes a record, and a [`Reader`] reads a file.
+//!
+//! Each record is a gzip member of its own, so that tools can jump to it.
+
+mod message;
+mod read;
+
+pub use message::Message;
+pub use read::{Reader, WarcError};
+
+use data_encoding::{BASE32, HEXLOWER};
+use flate2::{Compression, write::GzEncoder};
+use sha1::{Digest, Sha1};
+use sha2::Sha256;
+use std::io::Write;
+
+/// The `WARC-Profile` of a revisit that the server has answered with 304.
+pub const NOT_MODIFIED: &str = "http://netpreserve.org/warc/1.1/revisit/server-not-modified";
+
+/// One record of an archive.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Record {
+    /// Its header fields, without `Content-Length`.
+    pub fields: Vec<(String, String)>,
+    /// Its content.
+    pub block: Vec<u8>,
+}
+
+/// Writes 128 random bits as the id of a record.
+pub fn record_id(random: u128) -> String {
+    let hex = format!("{random:032x}");
+    let [a, b, c, d, e] = [0..8, 8..12, 13..16, 17..20, 20..32].map(|part| &hex[part]);
+    format!("<urn:uuid:{a}-{b}-4{c}-8{d}-{e}>")
+}
+
+fn sha1(bytes: &[u8]) -> String {
+    format!("sha1:{}", BASE32.encode(&Sha1::digest(bytes)))
+}
+
+/// Compares bytes with a digest in base32 or hexadecimal. A digest of an unknown algorithm passes.
+fn matches(digest: &str, bytes: &[u8]) -> bool {
+    let (algorithm, given) = digest.split_once(':').unwrap_or_default();
+    let hash = match algorithm.to_ascii_lowercase().as_str() {
+        "sha1" | "sha-1" => Sha1::digest(bytes).to_vec(),
+        "sha256" | "sha-256" => Sha256::digest(bytes).to_vec(),
+        _ => return true,
+    };
+    let is_it = |written: String| {
+        let [written, given] = [&written, given].map(|text| text.trim_end_matches('='));
+        written.eq_ignore_ascii_case(given)
+    };
+    is_it(BASE32.encode(&hash)) || is_it(HEXLOWER.encode(&hash))
+}
+
+impl Record {
+    /// Makes a record with the fields that all have. `date` is in RFC 3339 and UTC.
+    pub fn new(kind: &str, id: &str, date: &str, content_type: &str, block: Vec<u8>) -> Record {
+        let digest = sha1(&block);
+        let fields = Vec::new();
+        Record { fields, block }
+            .with("WARC-Type", kind)
+            .with("WARC-Record-ID", id)
+            .with("WARC-Date", date)
+            .with("Content-Type", content_type)
+            .with("WARC-Block-Digest", &digest)
+    }
+
+    /// Adds a field.
+    #[must_use]
+    pub fn with(mut self, name: &str, value: &str) -> Record {
+        self.fields
+            .push((name.to_owned(), value.replace(['\r', '\n'], " ")));
+        self
+    }
+
+    /// Adds the digest of the HTTP body in its block.
+    #[must_use]
+    pub fn with_payload(self, body: &[u8]) -> Record {
+        self.with("WARC-Payload-Digest", &sha1(body))
+    }
+
+    /// Returns the value of a field.
+    pub fn field(&self, name: &str) -> Option<&str> {
+        message::find(&self.fields, name)
+    }
+
+    /// Its type, such as `response`.
+    pub fn kind(&self) -> &str {
+        self.field("WARC-Type").unwrap_or_default()
+    }
+
+    /// The URL that it is about. Version 1.0 has it in angle brackets.
+    pub fn target(&self) -> Option<&str> {
+        Some(self.field("WARC-Target-URI")?.trim_matches(['<', '>']))
+    }
+
+    /// The HTTP message in its block, if there is one.
+    pub fn message(&self) -> Option<Message<'_>> {
+        let is_http = self.field("Content-Type")?.starts_with("application/http");
+        Message::parse(&self.block).filter(|_| is_http)
+    }
+
+    /// Describes what is wrong with it: a missing field, or a digest that does not fit.
+    pub fn fault(&self) -> Option<String> {
+        let needed = ["WARC-Type", "WARC-Record-ID", "WARC-Date"];
+        if let Some(name) = needed.iter().find(|name| self.field(name).is_none()) {
+            return Some(format!("it has no {name}"));
+        }
+        let block = self.field("WARC-Block-Digest");
+        if block.is_some_and(|digest| !matches(digest, &self.block)) {
+            return Some("its block digest does not fit".to_owned());
+        }
+        // The payload of these is in other records.
+        let is_whole = self.kind() != "revisit" && self.field("WARC-Segment-Number").is_none();
+        let digest = self.field("WARC-Payload-Digest").filter(|_| is_whole)?;
+        // Tools disagree on whether chunking is a part of the payload.
+        let fits = match self.message() {
+            Some(message) => matches(digest, message.body) || matches(digest, &message.unchunked()),
+            None => matches(digest, &self.block),
+        };
+        (!fits).then(|| "its payload digest does not fit".to_owned())
+    }
+
+    /// Writes it without compression.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let mut head = String::from("WARC/1.1\r\n");
+        for (name, value) in &self.fields {
+            head.extend([name, ": ", value, "\r\n"]);
+        }
+        head += &format!("Content-Length: {}\r\n\r\n", self.block.len());
+        [head.as_bytes(), &self.block, b"\r\n\r\n"].concat()
+    }
+
+    /// Writes it as a gzip member.
+    pub fn to_gzip(&self) -> Vec<u8> {
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        let written = gzip.write_all(&self.to_bytes());
+        written
+            .and_then(|()| gzip.finish())
+            .expect("memory takes it")
+    }
+}

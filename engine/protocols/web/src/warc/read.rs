@@ -1,0 +1,106 @@
+use super::{Record, message::push_field};
+use flate2::bufread::MultiGzDecoder;
+use std::io::{self, BufRead, BufReader, Read};
+
+/// The most bytes of a record's header.
+const HEAD_BYTES: u64 = 1 << 20;
+/// The most bytes of a block that is read.
+const BLOCK_BYTES: u64 = 256 << 20;
+
+/// The reason why an archive cannot be read further.
+#[derive(Debug, thiserror::Error)]
+#[error("record {record}: {why}")]
+pub struct WarcError {
+    /// The number of the record, from 1.
+    pub record: u64,
+    /// The cause.
+    pub why: String,
+}
+
+/// Reads the records of an archive of any version, compressed or not. It ends after the first error.
+///
+/// A block over 256 MiB is skipped: its record comes without block and digests, and says `WARC-Truncated`.
+pub struct Reader<'a> {
+    input: Option<Box<dyn BufRead + Send + 'a>>,
+    records: u64,
+}
+
+impl<'a> Reader<'a> {
+    /// Begins to read.
+    pub fn new(input: impl Read + Send + 'a) -> io::Result<Reader<'a>> {
+        let mut input = BufReader::new(input);
+        let input: Box<dyn BufRead + Send> = match input.fill_buf()?.first() {
+            Some(0x1f) => Box::new(BufReader::new(MultiGzDecoder::new(input))),
+            _ => Box::new(input),
+        };
+        Ok(Reader {
+            input: Some(input),
+            records: 0,
+        })
+    }
+}
+
+impl Iterator for Reader<'_> {
+    type Item = Result<Record, WarcError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.records += 1;
+        let read = read_record(self.input.as_mut()?).map_err(|error| {
+            self.input = None;
+            let why = match error.kind() {
+                io::ErrorKind::UnexpectedEof => "the file ends in the middle of it".to_owned(),
+                _ => error.to_string(),
+            };
+            WarcError {
+                record: self.records,
+                why,
+            }
+        });
+        read.transpose()
+    }
+}
+
+fn read_record(input: &mut dyn BufRead) -> io::Result<Option<Record>> {
+    let (mut head, mut line) = (input.take(HEAD_BYTES), Vec::new());
+    while line.trim_ascii().is_empty() {
+        line.clear();
+        if head.read_until(b'\n', &mut line)? == 0 && head.limit() > 0 {
+            return Ok(None);
+        } else if head.limit() == 0 {
+            break;
+        }
+    }
+    if !line.starts_with(b"WARC/") {
+        return Err(io::Error::other(
+            "it does not begin with `WARC/`: this is no web archive",
+        ));
+    }
+    let mut record = Record::default();
+    loop {
+        line.clear();
+        match head.read_until(b'\n', &mut line)? {
+            0 if head.limit() == 0 => return Err(io::Error::other("its header is over 1 MiB")),
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            _ if line.trim_ascii().is_empty() => break,
+            _ => push_field(&mut record.fields, &line),
+        }
+    }
+    let length = record
+        .field("Content-Length")
+        .and_then(|text| text.parse::<u64>().ok());
+    let length = length.ok_or_else(|| io::Error::other("it has no Content-Length"))?;
+    record
+        .fields
+        .retain(|(name, _)| !name.eq_ignore_ascii_case("Content-Length"));
+    let read = if length > BLOCK_BYTES {
+        record.fields.retain(|(name, _)| !name.ends_with("-Digest"));
+        record = record.with("WARC-Truncated", "length");
+        io::copy(&mut input.take(length), &mut io::sink())?
+    } else {
+        input.take(length).read_to_end(&mut record.block)? as u64
+    };
+    match read == length {
+        true => Ok(Some(record)),
+        false => Err(io::ErrorKind::UnexpectedEof.into()),
+    }
+}
