@@ -3,6 +3,7 @@
 //! A service made by tonic is added to [`GrpcServices`] with the scope that it asks for. Calls pass the same checks as those of
 //! the HTTP interface; what is refused gets gRPC's own status.
 
+mod methods;
 mod reflection;
 
 use crate::{Problem, ProblemKind, ReplyBody, table::Access};
@@ -12,6 +13,7 @@ use hyper::body::Incoming;
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
+pub use methods::{duplex, stream, unary};
 pub use reflection::Reflection;
 
 type Run = Box<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync>;
@@ -47,6 +49,18 @@ impl GrpcServices {
             })
         });
         self.0.insert(S::NAME, (access, run));
+        self
+    }
+
+    /// Adds a service whose calls a function answers, with [`unary`], [`stream`] or [`duplex`].
+    #[must_use]
+    pub fn with_calls(
+        mut self,
+        name: &'static str,
+        access: Access,
+        answer: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
+    ) -> Self {
+        self.0.insert(name, (access, Box::new(answer)));
         self
     }
 
@@ -109,6 +123,11 @@ fn timeout(headers: &HeaderMap) -> Option<Duration> {
 
 /// Turns a refusal into gRPC's form: status 200, and the code in a header.
 pub(crate) fn refused(problem: &Problem) -> Response<ReplyBody> {
+    status(problem).into_http().map(ReplyBody::Grpc)
+}
+
+/// Returns the gRPC status for a refusal.
+pub fn status(problem: &Problem) -> Status {
     use ProblemKind as P;
     let code = match problem.kind {
         P::Unauthenticated => Code::Unauthenticated,
@@ -117,12 +136,12 @@ pub(crate) fn refused(problem: &Problem) -> Response<ReplyBody> {
             Code::ResourceExhausted
         }
         P::UnknownRoute | P::MethodNotAllowed => Code::Unimplemented,
-        P::NoLeader | P::Unavailable => Code::Unavailable,
+        P::NoLeader | P::Unavailable | P::ReadTimeout | P::OutcomeUnknown => Code::Unavailable,
+        P::NotFound => Code::NotFound,
         P::BadRequest => Code::InvalidArgument,
         _ => Code::Internal,
     };
-    let response = Status::new(code, problem.detail.clone()).into_http();
-    response.map(ReplyBody::Grpc)
+    Status::new(code, problem.detail.clone())
 }
 
 #[cfg(test)]

@@ -66,6 +66,11 @@ pub struct Asked<'a> {
 }
 
 impl Asked<'_> {
+    /// The caller of a change, for a service whose tables are in another group.
+    pub fn caller(&self) -> Option<Caller> {
+        self.caller.clone()
+    }
+
     /// Replicates a command of a service.
     ///
     /// # Panics

@@ -15,6 +15,7 @@ pub use crate::{columns::ColumnsSection, search::SearchSection};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, TlsSection, parse_grant};
 pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
+pub use holdfast_crawl::CrawlSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
 pub use holdfast_links::{LinksSection, SiteSection};
@@ -70,6 +71,8 @@ pub struct NodeConfig {
     pub search: SearchSection,
     /// `[columns]`: the column store.
     pub columns: ColumnsSection,
+    /// `[crawl]`: the crawler and its frontier.
+    pub crawl: CrawlSection,
     /// `[tls]`: how clients' connections are kept secret.
     pub tls: TlsSection,
     /// `[peer_tls]`: how members authenticate each other.
@@ -369,20 +372,24 @@ impl NodeConfig {
     }
 
     fn first_fault(&self) -> Option<String> {
-        self.fault_of_members()
-            .or_else(|| self.fault_of_exposure())
-            .or_else(|| self.http.fault(self.auth.is_on()))
-            .or_else(|| self.auth.fault())
-            .or_else(|| self.links.fault())
-            .or_else(|| self.dht.fault())
-            .or_else(|| self.blobs.fault(self.tls.is_on()))
-            .or_else(|| self.discovery.fault(&self.dht, &self.node))
-            .or_else(|| self.ledger.fault(self.node.insecure))
-            .or_else(|| self.columns.fault(self.node.insecure || self.auth.is_on()))
-            .or_else(|| self.tls.fault())
-            .or_else(|| self.peer_tls.fault())
-            .or_else(|| self.fault_of_times())
-            .or_else(|| self.fault_of_sizes())
+        let has_no_folder = self.node.data.as_os_str().is_empty();
+        (has_no_folder
+            .then(|| "node.data is empty: name a folder, or leave the key out".to_owned()))
+        .or_else(|| self.fault_of_members())
+        .or_else(|| self.fault_of_exposure())
+        .or_else(|| self.http.fault(self.auth.is_on()))
+        .or_else(|| self.auth.fault())
+        .or_else(|| self.links.fault())
+        .or_else(|| self.crawl.fault())
+        .or_else(|| self.dht.fault())
+        .or_else(|| self.blobs.fault(self.tls.is_on()))
+        .or_else(|| self.discovery.fault(&self.dht, &self.node))
+        .or_else(|| self.ledger.fault(self.node.insecure))
+        .or_else(|| self.columns.fault(self.node.insecure || self.auth.is_on()))
+        .or_else(|| self.tls.fault())
+        .or_else(|| self.peer_tls.fault())
+        .or_else(|| self.fault_of_times())
+        .or_else(|| self.fault_of_sizes())
     }
 
     fn fault_of_members(&self) -> Option<String> {

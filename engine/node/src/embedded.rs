@@ -35,15 +35,7 @@ impl Embedded {
     }
 
     async fn start_here(host: Host, config: NodeConfig) -> Result<Embedded, NodeError> {
-        config.validate()?;
-        let lineage = Lineage {
-            founders: config.members().into_keys().collect(),
-            recovery: RecoveryId::default(),
-        };
-        let (path, identity) = (config.node.data.clone(), identity(&config, lineage));
-        let folder = host
-            .blocking(move |disk| DataFolder::open(disk, &path, &identity))
-            .await?;
+        let folder = open_folder(&host, &config).await?;
         match serve(&host, &config, &folder).await {
             Ok((replica, tables, links)) => Ok(Embedded {
                 host,
@@ -84,6 +76,18 @@ impl Embedded {
         let folder = self.folder;
         self.host.blocking(move |disk| folder.close(disk)).await;
     }
+}
+
+/// Checks a configuration, and takes its data folder.
+pub(crate) async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
+    config.validate()?;
+    let lineage = Lineage {
+        founders: config.members().into_keys().collect(),
+        recovery: RecoveryId::default(),
+    };
+    let (path, identity) = (config.node.data.clone(), identity(config, lineage));
+    let opened = host.blocking(move |disk| DataFolder::open(disk, &path, &identity));
+    Ok(opened.await?)
 }
 
 async fn serve(

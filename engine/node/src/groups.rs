@@ -44,7 +44,6 @@ pub(crate) struct Groups {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Want {
     Always,
-    #[cfg_attr(not(any(feature = "columns", feature = "search")), expect(dead_code))]
     OnceFounded,
 }
 
@@ -111,6 +110,7 @@ impl Groups {
         &self,
         name: &str,
         consistency: Consistency,
+        spare: PathBuf,
     ) -> Option<Result<Taken, Problem>> {
         let wanted = self
             .wanted
@@ -122,8 +122,7 @@ impl Groups {
         }
         let group = self.lock().get(name).cloned();
         Some(match group.filter(|_| !self.faults().contains_key(name)) {
-            // Machines that keep segments copy nothing.
-            Some(group) => group.capture(consistency, PathBuf::new()).await,
+            Some(group) => group.capture(consistency, spare).await,
             None => Err(Problem::new(
                 ProblemKind::Unavailable,
                 format!(

@@ -71,12 +71,12 @@ pub mod blobs;
 pub mod client;
 mod columns;
 pub mod config;
+mod crawl;
 mod credentials;
 pub mod discovery;
 mod disk_group;
 mod embedded;
 pub mod folder;
-#[cfg(any(feature = "columns", feature = "search"))]
 mod founding;
 mod groups;
 mod known_peers;
@@ -91,6 +91,7 @@ mod services;
 mod upkeep;
 pub mod wire;
 
+pub use crawl::LoneCrawler;
 pub use embedded::Embedded;
 pub use holdfast_api as http;
 pub use holdfast_api::{audit, metrics};

@@ -50,6 +50,20 @@ fn main() -> ExitCode {
             }
             None => production::run(|host| cli::links::run(host, links, connection)),
         },
+        cli::Command::Crawl(_) if connection.names_nodes() => conflict(
+            "`crawl URL` runs here and asks no node; `crawl start URL` starts a job on a server",
+        ),
+        cli::Command::Crawl(crawl) if crawl.local.state.is_some() => {
+            production::run(|host| crawl.run(host, connection))
+        }
+        cli::Command::Crawl(crawl) => production::run_scratch(|host| crawl.run(host, connection)),
+        cli::Command::Sitemap(sitemap) if sitemap.local.state.is_some() => {
+            production::run(|host| sitemap.run(host, connection))
+        }
+        cli::Command::Sitemap(sitemap) => {
+            production::run_scratch(|host| sitemap.run(host, connection))
+        }
+        cli::Command::Warc(warc) => warc.run(&connection),
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
         #[cfg(feature = "search")]
         cli::Command::Search(search) => {

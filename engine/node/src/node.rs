@@ -474,6 +474,7 @@ async fn serve(
     let (api, search) = crate::search::start(api, config, &starter, &rig.planted);
     #[cfg(not(feature = "search"))]
     let search = None;
+    let (api, crawl) = crate::crawl::start(api, config, &starter, &links_settings, &rig.planted)?;
     #[cfg(feature = "columns")]
     let (api, columns, columns_drain) =
         crate::columns::start(api, config, &starter, doors, &rig.planted).await;
@@ -483,6 +484,7 @@ async fn serve(
         .map(|ledger| ledger.task)
         .into_iter()
         .chain(search)
+        .chain(crawl)
         .chain(columns)
         .collect();
     let api = Arc::new(api);

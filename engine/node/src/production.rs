@@ -79,6 +79,15 @@ pub fn without_parents(path: &Path) -> io::Result<PathBuf> {
     Ok(resolved)
 }
 
+/// Returns the file of trusted certificates: the one that was named, or else the one that OpenSSL's variable names.
+pub fn roots_file(named: Option<&Path>) -> io::Result<Option<PathBuf>> {
+    let of_environment = environment("SSL_CERT_FILE").map(PathBuf::from);
+    named
+        .or(of_environment.as_deref())
+        .map(without_parents)
+        .transpose()
+}
+
 /// Returns the working directory.
 pub fn working_directory() -> io::Result<PathBuf> {
     std::env::current_dir()

@@ -22,6 +22,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_columns::api::SERVICE,
     #[cfg(feature = "search")]
     &holdfast_search::api::SERVICE,
+    &holdfast_crawl::api::SERVICE,
     &records::SERVICE,
     &system::SERVICE,
 ];

@@ -264,13 +264,12 @@ impl Api {
     }
 
     /// The parts of the node that all operations use.
-    #[cfg(feature = "columns")]
     pub(crate) fn backend(&self) -> Arc<Backend> {
         self.0.backend.clone()
     }
 
     /// The state that a service has added.
-    #[cfg(feature = "columns")]
+    #[cfg(any(feature = "columns", feature = "search"))]
     pub(crate) fn part<T: std::any::Any>(&self) -> Option<&T> {
         self.0.parts.get()
     }
@@ -322,10 +321,14 @@ impl Api {
 
     /// The same with the gRPC services that `change` makes of the node's.
     #[must_use]
-    pub fn with_grpc(mut self, change: Option<fn(GrpcServices) -> GrpcServices>) -> Self {
-        if let Some(change) = change {
-            self.0.grpc = change(self.0.grpc);
-        }
+    pub fn with_grpc(self, change: Option<fn(GrpcServices) -> GrpcServices>) -> Self {
+        self.adding_grpc(change.unwrap_or(std::convert::identity))
+    }
+
+    /// The same with further gRPC services.
+    #[must_use]
+    pub(crate) fn adding_grpc(mut self, add: impl FnOnce(GrpcServices) -> GrpcServices) -> Self {
+        self.0.grpc = add(self.0.grpc);
         self
     }
 

@@ -211,7 +211,7 @@ fn copy_parts(
                 write_all_at(reader.disk, file, at, &bytes)?;
                 at += bytes.len() as u64;
             }
-            if group.is_some() {
+            if group.is_some_and(|group| group != crate::crawl::GROUP) {
                 SegmentFiles::reassign(reader.disk, file, from, to)?;
             }
             if !Mutant::RestoreUnsynced.is_in(target.mutant) {

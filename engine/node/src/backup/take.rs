@@ -7,6 +7,7 @@ use super::{
 use crate::{
     Mutant,
     blobs::NodeBlobs,
+    crawl,
     folder::replica_of,
     http::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339},
     upkeep::Upkeep,
@@ -20,9 +21,6 @@ use holdfast_replica::{
 };
 use std::{collections::BTreeMap, io, path::PathBuf};
 use tokio::sync::mpsc;
-
-/// The name of the temporary copy of the tables. A start removes files that end in `.tmp`.
-const SPARE: &str = "backup.tmp";
 
 /// The data on the disk of one group, which stay as they are until this is dropped.
 pub(crate) struct Taken {
@@ -91,7 +89,11 @@ impl Backup {
         let founded = node.replica.cluster().borrow().groups.clone();
         let (mut groups, mut files, mut left_out) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (name, founding) in founded {
-            let Some(taken) = node.groups.capture(&name, consistency).await else {
+            let Some(taken) = node
+                .groups
+                .capture(&name, consistency, spare(node, &name))
+                .await
+            else {
                 left_out.push(name);
                 continue;
             };
@@ -99,7 +101,7 @@ impl Backup {
             files.push((format!("{GROUP}{name}"), file));
             groups.insert(name, Place { number, ..place });
         }
-        let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node)).await?;
+        let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node, TABLES)).await?;
         // After a start, a machine on the disk is ahead of its log until a leader confirms that. It would skip new entries up to there.
         for place in groups.values_mut().chain([&mut main.place]) {
             if !Mutant::RestoredLogBehind.is_in(node.mutant) {
@@ -141,11 +143,12 @@ impl Backup {
         })
     }
 
-    /// Removes the copy of the tables.
+    /// Removes the copies of tables.
     pub async fn clear_up(node: &Upkeep) {
-        let spare = spare(node);
-        // If it stays, the next backup says so.
-        let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
+        for spare in [TABLES, crawl::GROUP].map(|part| spare(node, part)) {
+            // If it stays, the next backup says so.
+            let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
+        }
     }
 
     /// Sends all of it, as fast as the receiver takes it. Returns the number of bytes.
@@ -172,8 +175,9 @@ impl Backup {
     }
 }
 
-fn spare(node: &Upkeep) -> PathBuf {
-    replica_of(&node.data).join(SPARE)
+/// The place for a temporary copy of a part. Only tables are copied. A start removes files that end in `.tmp`.
+fn spare(node: &Upkeep, part: &str) -> PathBuf {
+    replica_of(&node.data).join(format!("backup-{part}.tmp"))
 }
 
 struct Out<'a> {

@@ -4,6 +4,8 @@ pub mod backup;
 pub mod cluster;
 #[cfg(feature = "columns")]
 pub mod columns;
+pub mod crawl;
+mod credentials;
 pub mod dht;
 pub mod keys;
 pub mod kv;
@@ -14,7 +16,9 @@ pub mod restore;
 #[cfg(feature = "search")]
 pub mod search;
 pub mod serve;
+pub mod sitemap;
 pub mod status;
+pub mod warc;
 
 use crate::production::{environment, without_parents};
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, error::ErrorKind};
@@ -70,6 +74,9 @@ pub enum Command {
     /// Check sites for broken links
     #[command(subcommand)]
     Links(links::Links),
+    Crawl(crawl::Crawl),
+    Sitemap(sitemap::Sitemap),
+    Warc(warc::Warc),
     /// Ask and store in the BitTorrent DHT
     #[command(subcommand)]
     Dht(dht::Dht),
@@ -146,7 +153,12 @@ const MAX_CREDENTIAL_BYTES: u64 = 1 << 20;
 pub struct Connection {
     /// A node's client address; give several to go on when one is down [default: HOLDFAST_ENDPOINT of the
     /// environment, with commas between several; else 127.0.0.1:7480]
-    #[arg(long = "endpoint", value_name = "HOST:PORT", global = true)]
+    #[arg(
+        long = "endpoint",
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        global = true
+    )]
     endpoints: Vec<String>,
     /// How long to go on trying, such as 5s [default: 15s]
     #[arg(long, value_name = "DURATION", global = true,

@@ -112,6 +112,33 @@ pub fn given(matches: &ArgMatches) -> Option<Result<Given, String>> {
     }))
 }
 
+/// Returns the flags of a service's command, for a command that is written by hand and takes the same request.
+pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
+    let operation = offered(service).find(|one| one.verb.name == verb);
+    let all = operation
+        .expect("the service has this command")
+        .arguments()
+        .into_iter();
+    all.filter(|one| !without.contains(&one.member.as_str()))
+        .map(Flag)
+        .collect()
+}
+
+/// A flag that is derived from a member of a request.
+pub struct Flag(Argument);
+
+impl Flag {
+    /// Describes it to the parser of the command line.
+    pub fn described(self) -> Arg {
+        self.0.described()
+    }
+
+    /// Reads the member, if it was given.
+    pub fn member(self, matches: &ArgMatches) -> Result<Option<(String, Value)>, String> {
+        Ok(self.0.value(matches)?.map(|value| (self.0.member, value)))
+    }
+}
+
 /// Reads standard input for a member that is given by place as `-`, such as a value or a list of events.
 fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(), String> {
     let placed = operation
@@ -258,10 +285,15 @@ impl Argument {
             }
             _ if !choices.is_empty() => arg.value_parser(choices),
             ("date-time", _) => arg.value_name("TIME").value_parser(time),
+            ("span", _) => arg.value_name("DURATION"),
+            ("size", _) => arg.value_name("SIZE"),
             ("file", _) => arg.value_name("FILE"),
             ("scope", _) => arg.value_name("SCOPE").value_parser(scope),
             (_, "boolean") => arg.action(ArgAction::SetTrue),
-            (_, "integer") => arg.value_name("N").value_parser(value_parser!(i64)),
+            (_, "integer") => arg
+                .value_name("N")
+                .allow_negative_numbers(true)
+                .value_parser(value_parser!(i64)),
             (_, "string") => arg.allow_negative_numbers(true),
             _ => arg.value_name("JSON").value_parser(document),
         }

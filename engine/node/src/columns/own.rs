@@ -1,11 +1,14 @@
 //! The data of other services, as tables of the schema `holdfast`.
 
 use crate::api::Api;
-use holdfast_api::{Backend, Consistency, Problem, ProblemKind, Scope, backend::unread};
+use holdfast_api::{
+    Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, parse_rfc3339,
+};
 use holdfast_columns::{
     OwnTable,
     sql::{Field, Type, Value},
 };
+use holdfast_crawl::{CrawlHandle, CrawledPage, newest_jobs, pages_after};
 use holdfast_ledger::{MAX_RESULTS, QueryFilter, Transfer};
 use holdfast_ledger_service::LedgerHandle;
 use holdfast_links::{
@@ -63,6 +66,43 @@ const LINKS: &[Column<LinkResult>] = &[
         link.checked_at.map(time).into()
     }),
 ];
+
+const PAGES: &[Column<(String, CrawledPage)>] = &[
+    ("job", Type::Text, |(job, _)| job.as_str().into()),
+    ("number", Type::Int64, |(_, page)| number(page.number)),
+    ("url", Type::Text, |(_, page)| page.url.as_str().into()),
+    ("outcome", Type::Text, |(_, page)| {
+        page.outcome.name().into()
+    }),
+    ("status", Type::Int32, |(_, page)| {
+        page.status.map(number).into()
+    }),
+    ("detail", Type::Text, |(_, page)| page.detail.clone().into()),
+    ("media_type", Type::Text, |(_, page)| {
+        page.media_type.as_str().into()
+    }),
+    ("bytes", Type::Int64, |(_, page)| number(page.bytes)),
+    ("title", Type::Text, |(_, page)| page.title.clone().into()),
+    ("depth", Type::Int64, |(_, page)| number(page.depth)),
+    ("rank", Type::Float64, |(_, page)| Value::Float(page.rank)),
+    ("similar_to", Type::Text, |(_, page)| {
+        page.similar_to.clone().into()
+    }),
+    ("fetched_at", Type::TimestampTz, |(_, page)| {
+        date(Some(&page.fetched_at))
+    }),
+    ("modified_at", Type::TimestampTz, |(_, page)| {
+        date(page.modified_at.as_deref())
+    }),
+    ("visits", Type::Int64, |(_, page)| number(page.visits)),
+    ("changes", Type::Int64, |(_, page)| number(page.changes)),
+];
+
+fn date(text: Option<&str>) -> Value {
+    text.and_then(parse_rfc3339)
+        .map(|read| time(read.as_nanos()))
+        .into()
+}
 
 /// Ids have up to 39 digits, which no decimal holds, so they are texts.
 const TRANSFERS: &[Column<Transfer>] = &[
@@ -172,6 +212,37 @@ fn links(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<LinkResult>, SqlEr
     }
 }
 
+/// The next pages of a crawl job, or else the first ones of an older job.
+fn pages(reader: Reader<'_>, last: Option<Row>) -> Result<Vec<(String, CrawledPage)>, SqlError> {
+    let mut place = last.map(|last| (last[0].text().into_owned(), last[1].int() as u64));
+    loop {
+        if let Some((job, after)) = &place {
+            let pages = pages_after(reader, job, *after, MAX_PAGE)?;
+            if !pages.is_empty() {
+                return Ok(pages.into_iter().map(|page| (job.clone(), page)).collect());
+            }
+        }
+        let Some(older) =
+            newest_jobs(reader, place.as_ref().map(|(job, _)| job.as_str()), 1)?.pop()
+        else {
+            return Ok(Vec::new());
+        };
+        place = Some((older.id, 0));
+    }
+}
+
+async fn crawled(
+    crawl: Option<CrawlHandle>,
+    last: Option<Row>,
+) -> Result<Vec<(String, CrawledPage)>, Problem> {
+    let crawl = crawl.ok_or_else(|| {
+        Problem::bad_request("this node has no crawler: say crawl.enabled = true")
+    })?;
+    crawl
+        .read(Consistency::Linearizable, move |reader| pages(reader, last))
+        .await
+}
+
 async fn transfers(
     backend: Arc<Backend>,
     ledger: Option<LedgerHandle>,
@@ -201,7 +272,14 @@ pub(super) fn tables(api: &Api) -> Vec<OwnTable> {
         [(); 3].map(|()| api.backend()),
         api.part::<LedgerHandle>().cloned(),
     );
+    let crawl = api.part::<CrawlHandle>().cloned();
     vec![
+        table(
+            "crawl_pages",
+            holdfast_crawl::api::READS,
+            PAGES,
+            move |last| crawled(crawl.clone(), last),
+        ),
         table("audit", Scope::ADMIN, AUDIT, move |last| {
             of_tables(of_audit.clone(), move |reader| {
                 audit_entries(reader, last.map(|last| last[0].int() as i64), MAX_RECORDS)

@@ -30,7 +30,7 @@ impl NodeConfig {
         }
         let sections = differing!(
             node, cluster, raft, limits, http, auth, audit, kv, links, dht, blobs, discovery,
-            ledger, search, columns, tls, peer_tls
+            ledger, search, columns, crawl, tls, peer_tls
         );
         sections.into_iter().flatten().collect()
     }

@@ -27,14 +27,7 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Reads a file, or standard input for `-`, unless it has more than `most` bytes.
 pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
-    let (mut bytes, input): (_, Box<dyn Read>) = (
-        Vec::new(),
-        if path == "-" {
-            Box::new(io::stdin())
-        } else {
-            Box::new(File::open(path)?)
-        },
-    );
+    let (mut bytes, input) = (Vec::new(), open_input(path)?);
     if path.metadata().is_ok_and(|file| file.len() > most)
         || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most
     {
@@ -43,6 +36,41 @@ pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
         )));
     }
     Ok(bytes)
+}
+
+/// Opens a file, or standard input for `-`.
+pub fn open_input(path: &Path) -> io::Result<Box<dyn Read + Send>> {
+    Ok(match path == "-" {
+        true => Box::new(io::stdin()),
+        false => Box::new(File::open(path)?),
+    })
+}
+
+/// Gives a file that others may read these bytes in one step, unless it has them already.
+pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    if fs::read(path).is_ok_and(|known| known == bytes) {
+        return Ok(());
+    }
+    let unfinished = path.with_added_extension("partial");
+    let written = fs::write(&unfinished, bytes).and_then(|()| fs::rename(&unfinished, path));
+    written.inspect_err(|_| drop(fs::remove_file(&unfinished)))
+}
+
+/// Removes the files of a folder whose names pass a test.
+pub fn remove_files(folder: &Path, is_unwanted: impl Fn(&str) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_str().is_some_and(&is_unwanted) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the seconds since 1970 at which a file was last written.
+pub fn modified(path: &Path) -> Option<u64> {
+    let time = path.metadata().and_then(|file| file.modified()).ok()?;
+    Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }
 
 /// Creates or empties a file.

@@ -7,7 +7,11 @@ use crate::{
     api::READS,
     ofrep::{selected, selector},
 };
-use holdfast_api::{Backend, Problem, ProblemKind as P, grpc::GrpcServices, table::Access};
+use holdfast_api::{
+    Backend, Problem, ProblemKind as P,
+    grpc::{GrpcServices, stream, unary},
+    table::Access,
+};
 use holdfast_flags::{Answer, ErrorCode, Flag, Kind, Library};
 use holdfast_host::{
     BoxFuture,
@@ -20,19 +24,12 @@ use serde_json::{Map, Value, json};
 use std::{
     collections::BTreeMap,
     convert::Infallible,
-    future::Future,
     sync::Arc,
     task::{Context, Poll},
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{
-    Request, Response, Status,
-    body::Body,
-    codegen::Service,
-    server::{Grpc, NamedService},
-};
-use tonic_prost::ProstCodec;
+use tonic::{Request, Response, Status, body::Body, codegen::Service, server::NamedService};
 
 /// Most messages that wait for a slow client.
 const WAITING: usize = 4;
@@ -213,27 +210,6 @@ fn from_any(value: Any) -> Value {
     }
 }
 
-/// A method of a service, as tonic calls it.
-struct Method<F>(F);
-
-impl<F, Q, A, W> Service<Request<Q>> for Method<F>
-where
-    F: FnMut(Request<Q>) -> W,
-    W: Future<Output = Result<Response<A>, Status>>,
-{
-    type Response = Response<A>;
-    type Error = Status;
-    type Future = W;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: Request<Q>) -> W {
-        self.0(request)
-    }
-}
-
 /// One of flagd's services.
 #[derive(Clone)]
 struct Face<const SERVICE: usize> {
@@ -300,33 +276,7 @@ fn status(problem: Problem) -> Status {
     }
 }
 
-async fn unary<Q, A, W>(
-    request: http::Request<Body>,
-    answer: impl FnMut(Request<Q>) -> W,
-) -> http::Response<Body>
-where
-    Q: Message + Default + 'static,
-    A: Message + 'static,
-    W: Future<Output = Result<Response<A>, Status>>,
-{
-    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
-    grpc.unary(Method(answer), request).await
-}
-
 type Told<A> = Response<ReceiverStream<Result<A, Status>>>;
-
-async fn stream<Q, A, W>(
-    request: http::Request<Body>,
-    answer: impl FnMut(Request<Q>) -> W,
-) -> http::Response<Body>
-where
-    Q: Message + Default + 'static,
-    A: Message + 'static,
-    W: Future<Output = Result<Told<A>, Status>>,
-{
-    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
-    grpc.server_streaming(Method(answer), request).await
-}
 
 impl<const SERVICE: usize> Face<SERVICE> {
     async fn evaluate(self, request: http::Request<Body>) -> http::Response<Body> {

@@ -95,7 +95,11 @@ impl LinksWorker {
         tables: TablesHandle,
         settings: &LinksSettings,
     ) -> Result<LinksWorker, ConfigError> {
-        let client = Client::new(host, client_config(settings), &settings.roots)?;
+        let client = Client::new(
+            host,
+            settings.client_config("link checker"),
+            &settings.roots,
+        )?;
         let nonce = host.rng("links").next_u64();
         let robots = RobotsCache::new(
             &client,
@@ -127,32 +131,35 @@ impl Drop for LinksWorker {
     }
 }
 
-fn client_config(settings: &LinksSettings) -> ClientConfig {
-    let mut config = ClientConfig {
-        addresses: settings.addresses,
-        own_headers: settings.own_headers.clone(),
-        ..ClientConfig::default()
-    };
-    config.user_agent = match settings.user_agent.is_empty() {
-        false => settings.user_agent.clone(),
-        true => format!(
-            "Mozilla/5.0 (compatible; {}/{}; link checker)",
-            settings.product.as_str(),
-            env!("CARGO_PKG_VERSION")
-        ),
-    };
-    config.accept = "text/html,application/xhtml+xml,*/*;q=0.8".to_owned();
-    config.timeouts.total = settings.timeout;
-    config.timeouts.head = settings.timeout;
-    config.timeouts.body = settings.timeout;
-    config.timeouts.connect = settings.connect_timeout;
-    config.timeouts.tls = settings.connect_timeout;
-    config.mutant = settings.mutant.and_then(Mutant::http);
-    config.limits.max_redirects = MAX_REDIRECTS;
-    config.limits.max_per_origin = settings.per_host;
-    config.limits.max_connections = settings.in_flight * 2;
-    config.limits.max_idle = settings.in_flight;
-    config
+impl LinksSettings {
+    /// The settings of an HTTP client. Its usual `User-Agent` names this purpose.
+    pub fn client_config(&self, purpose: &str) -> ClientConfig {
+        let mut config = ClientConfig {
+            addresses: self.addresses,
+            own_headers: self.own_headers.clone(),
+            ..ClientConfig::default()
+        };
+        config.user_agent = match self.user_agent.is_empty() {
+            false => self.user_agent.clone(),
+            true => format!(
+                "Mozilla/5.0 (compatible; {}/{}; {purpose})",
+                self.product.as_str(),
+                env!("CARGO_PKG_VERSION")
+            ),
+        };
+        config.accept = "text/html,application/xhtml+xml,*/*;q=0.8".to_owned();
+        config.timeouts.total = self.timeout;
+        config.timeouts.head = self.timeout;
+        config.timeouts.body = self.timeout;
+        config.timeouts.connect = self.connect_timeout;
+        config.timeouts.tls = self.connect_timeout;
+        config.mutant = self.mutant.and_then(Mutant::http);
+        config.limits.max_redirects = MAX_REDIRECTS;
+        config.limits.max_per_origin = self.per_host;
+        config.limits.max_connections = self.in_flight * 2;
+        config.limits.max_idle = self.in_flight;
+        config
+    }
 }
 
 /// Begins scheduled jobs and sweeps up after deleted ones while this node leads.

@@ -52,6 +52,35 @@ impl SearchHandle {
             mutant,
         }
     }
+
+    /// Puts documents in JSON into an index by their ids; `None` deletes one. Fails at the first that is refused.
+    pub async fn write(
+        &self,
+        backend: &Backend,
+        index: &str,
+        documents: Vec<(String, Option<String>)>,
+    ) -> Result<(), Problem> {
+        let write = |(id, source): (String, Option<String>)| Write {
+            index: index.to_owned(),
+            id: Some(id),
+            action: source.map_or(Action::Delete, Action::Put),
+            if_version: None,
+        };
+        let reach = Reach {
+            handle: self,
+            backend,
+            consistency: Consistency::Linearizable,
+        };
+        let mut results = reach
+            .write(documents.into_iter().map(write).collect())
+            .await
+            .into_iter();
+        results.try_for_each(|result| match result {
+            // There is nothing to delete.
+            Err(Refusal::Index(error)) if error.kind == ErrorKind::NoIndex => Ok(()),
+            result => Ok(result.map(drop)?),
+        })
+    }
 }
 
 /// The reason why a request was not carried out.

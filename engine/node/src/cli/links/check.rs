@@ -1,7 +1,7 @@
 use super::{How, wishes::Wishes};
 use crate::{
     cli::Connection,
-    production::{self, Output, stop_signal, without_parents},
+    production::{self, Output, stop_signal},
 };
 use clap::Args;
 use holdfast_host::Host;
@@ -30,8 +30,6 @@ const BROKEN: u8 = 1;
 const UNCHECKED: u8 = 2;
 /// Exit code when a signal has ended it: that of a shell for SIGINT.
 const INTERRUPTED: u8 = 130;
-/// The variable of the environment that names a file of trusted certificates, as OpenSSL reads it.
-const ROOTS_VARIABLE: &str = "SSL_CERT_FILE";
 /// How often it is looked at least how far the job is, and the pause that there is at least.
 const LOOK: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_millis(20);
@@ -227,9 +225,7 @@ impl Check {
             own.ignore_robots = true;
             links.places = Some(folder.places.clone());
         }
-        let of_environment = || production::environment(ROOTS_VARIABLE).map(PathBuf::from);
-        let roots = self.roots.clone().or_else(of_environment);
-        links.roots = roots.as_deref().map(without_parents).transpose()?;
+        links.roots = production::roots_file(self.roots.as_deref())?;
         Ok(config)
     }
 

@@ -1,0 +1,74 @@
+//! Answers gRPC methods whose messages are declared by hand.
+
+use prost::Message;
+use std::task::{Context, Poll};
+use tokio_stream::Stream;
+use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service, server::Grpc};
+use tonic_prost::ProstCodec;
+
+/// A method of a service, as tonic calls it.
+struct Method<F>(F);
+
+impl<F, Q, A, W> Service<Request<Q>> for Method<F>
+where
+    F: FnMut(Request<Q>) -> W,
+    W: Future<Output = Result<Response<A>, Status>>,
+{
+    type Response = Response<A>;
+    type Error = Status;
+    type Future = W;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Q>) -> W {
+        self.0(request)
+    }
+}
+
+/// Answers one message with one.
+pub async fn unary<Q, A, W>(
+    request: http::Request<Body>,
+    answer: impl FnMut(Request<Q>) -> W,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    W: Future<Output = Result<Response<A>, Status>>,
+{
+    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
+    grpc.unary(Method(answer), request).await
+}
+
+/// Answers one message with a stream.
+pub async fn stream<Q, A, S, W>(
+    request: http::Request<Body>,
+    answer: impl FnMut(Request<Q>) -> W,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    S: Stream<Item = Result<A, Status>> + Send + 'static,
+    W: Future<Output = Result<Response<S>, Status>>,
+{
+    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
+    grpc.server_streaming(Method(answer), request).await
+}
+
+/// Answers a stream with a stream.
+pub async fn duplex<Q, A, S>(
+    request: http::Request<Body>,
+    mut answer: impl FnMut(Streaming<Q>) -> S + Send,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    S: Stream<Item = Result<A, Status>> + Send + 'static,
+{
+    let answer = |asked: Request<Streaming<Q>>| {
+        std::future::ready(Ok(Response::new(answer(asked.into_inner()))))
+    };
+    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
+    grpc.streaming(Method(answer), request).await
+}

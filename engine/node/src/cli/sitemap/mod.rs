@@ -1,0 +1,401 @@
+//! `engine sitemap`: writes and checks sitemaps.
+
+mod pages;
+
+use super::{
+    Connection, Failure,
+    crawl::{Local, Stopped},
+    finish, print_json,
+};
+use crate::production::files::{create_folder, open_input, remove_files, replace_file};
+use clap::Args;
+use holdfast_api::{
+    Typed,
+    client::{Call, Effect, decode},
+    typed::{members, request},
+};
+use holdfast_crawl::{
+    CrawlJob, Status,
+    api::{FileRequest, SitemapFile, SitemapRequest, Sitemaps},
+    sitemap::of_job,
+};
+use holdfast_host::{Host, race::both};
+use holdfast_node::LoneCrawler;
+use holdfast_web::{
+    address::whole,
+    sitemap::{self, BYTE_LIMIT, File, Gzip, Listing, Omission, Summary, Writer},
+};
+use serde_json::json;
+use std::{
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+    sync::mpsc,
+};
+use url::Url;
+
+/// Write a sitemap from a site, a folder, a list of URLs, a web archive or a crawl job.
+///
+/// It writes sitemap.xml. Above 50,000 URLs or 50 MiB, that is an index of the files sitemap-1.xml.gz, sitemap-2.xml.gz and so on.
+/// Redirects, copies, and pages that are marked noindex or name another canonical URL are left out.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit codes: 0 done, 1 failed, or a checked file has faults, 2 bad usage, 130 interrupted"
+)]
+pub struct Sitemap {
+    /// A site's URL; a folder of HTML files; a WARC file; or a file with a URL in each line, CSV or JSON, `-` for standard input
+    #[arg(required_unless_present = "job", value_name = "SOURCE")]
+    sources: Vec<String>,
+    /// The folder to write into; sitemap files of an earlier run are replaced
+    #[arg(short, long, value_name = "DIR", default_value = ".")]
+    out: PathBuf,
+    /// The URL of the folder where the sitemap is published; only URLs below it are listed [default: the root of the first URL]
+    #[arg(long, value_name = "URL")]
+    site: Option<String>,
+    /// Take the pages of this crawl job of a server
+    #[arg(long, value_name = "JOB", conflicts_with_all = ["sources", "gzip", "no_gzip"])]
+    job: Option<String>,
+    /// Write an index and compressed files, also for a small site
+    #[arg(long)]
+    gzip: bool,
+    /// Compress nothing
+    #[arg(long, conflicts_with = "gzip")]
+    no_gzip: bool,
+    /// For a folder: list `about.html` as `about`
+    #[arg(long)]
+    clean_urls: bool,
+    /// For a folder: take lastmod from the files' times, unless a page names its own
+    #[arg(long)]
+    mtime: bool,
+    /// Check these sitemap files against the schemas and limits, and write nothing
+    #[arg(long, conflicts_with = "job")]
+    check: bool,
+    #[command(flatten)]
+    pub local: Local,
+}
+
+fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// The folder that a sitemap is written into.
+struct Out {
+    folder: PathBuf,
+    names: Vec<String>,
+}
+
+impl Out {
+    fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        if name != "sitemap.xml" && !File::is_part(name) {
+            return Err(io::Error::other(format!(
+                "`{name}` is no name of a sitemap's file"
+            )));
+        }
+        create_folder(&self.folder).map_err(in_file(&self.folder))?;
+        let path = self.folder.join(name);
+        self.names.push(name.to_owned());
+        replace_file(&path, bytes).map_err(in_file(&path))
+    }
+}
+
+/// The totals of a sitemap that is written.
+struct Written {
+    site: String,
+    urls: u64,
+    omitted: String,
+}
+
+impl Written {
+    fn new(base: &Url, summary: &Summary) -> Written {
+        Written {
+            site: base.to_string(),
+            urls: summary.urls,
+            omitted: summary.to_string(),
+        }
+    }
+}
+
+impl Sitemap {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        let site = self.site.as_deref().map(|site| {
+            let url = whole(site).and_then(|site| {
+                Url::parse(&site).map_err(|error| format!("`{site}` is no URL: {error}"))
+            });
+            url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
+        });
+        let is_file = |source: &&String| *source == "-" || Path::new(source).exists();
+        let (out, files) = (
+            Out {
+                folder: self.out.clone(),
+                names: Vec::new(),
+            },
+            self.sources.iter().filter(is_file).count(),
+        );
+        let result = match (site.transpose(), &self.job) {
+            (Err(usage), _) => Err(usage),
+            (Ok(site), Some(job)) => {
+                return finish(self.of_server(&host, &connection, job, site, out).await);
+            }
+            _ if connection.names_nodes() => {
+                Err(Stopped::Usage("only --job asks a node".to_owned()))
+            }
+            _ if self.check => self.check_files(),
+            (Ok(site), _) if files == 0 => self.of_site(&host, &connection, site, out).await,
+            (Ok(site), _) if files == self.sources.len() => {
+                self.of_files(&host, &connection, site, out).await
+            }
+            _ => Err(Stopped::Usage(
+                "some sources are files and some are not: is a name mistyped?".to_owned(),
+            )),
+        };
+        Stopped::exit(result)
+    }
+
+    fn gzip(&self) -> Gzip {
+        match (self.gzip, self.no_gzip) {
+            (true, _) => Gzip::Always,
+            (_, true) => Gzip::Never,
+            _ => Gzip::Parts,
+        }
+    }
+
+    /// Removes the files of an earlier run that the index no longer names, and tells the result.
+    fn conclude(&self, connection: &Connection, out: &Out, written: &Written) -> io::Result<()> {
+        let Written {
+            site,
+            urls,
+            omitted,
+        } = written;
+        if !self.local.quiet || *urls == 0 {
+            eprint!("{omitted}");
+        }
+        if *urls == 0 {
+            return Err(io::Error::other(format!(
+                "there is no page to list below {site}, so nothing was written"
+            )));
+        }
+        remove_files(&out.folder, |name| {
+            File::is_part(name) && !out.names.iter().any(|own| own == name)
+        })?;
+        if connection.json {
+            return print_json(&json!({"site": site, "urls": urls, "files": out.names}));
+        }
+        let parts = match out.names.len() {
+            1 => String::new(),
+            files => format!(" in {} files, with the index", files - 1),
+        };
+        let (path, site) = (out.folder.join("sitemap.xml"), site.trim_end_matches('/'));
+        writeln!(
+            io::stdout(),
+            "{urls} URLs{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
+            path.display()
+        )
+    }
+
+    async fn of_site(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Stopped> {
+        let is_list = |source: &&String| {
+            [".csv", ".tsv", ".json", ".jsonl", ".warc", ".warc.gz"]
+                .iter()
+                .any(|end| source.ends_with(end))
+        };
+        if let Some(missing) = self
+            .sources
+            .iter()
+            .filter(|source| !source.contains("://"))
+            .find(is_list)
+        {
+            return Err(Stopped::Usage(format!("there is no file `{missing}`")));
+        }
+        let write = async |crawler: &LoneCrawler, job: &CrawlJob| {
+            // A part of a site must not replace its whole sitemap.
+            if job.status == Status::Finished {
+                let made = of_job(host, &crawler.tables, &job.id, site, self.gzip()).await;
+                let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
+                made.files
+                    .iter()
+                    .try_for_each(|(name, bytes)| out.write(name, bytes))?;
+                self.conclude(connection, &out, &Written::new(&made.base, &made.summary))?;
+            }
+            Ok(())
+        };
+        self.local
+            .crawl(host, connection, self.sources.clone(), None, write)
+            .await
+    }
+
+    async fn of_server(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        job: &str,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Failure> {
+        let client = connection
+            .client_for(host, Some(std::time::Duration::from_secs(600)))
+            .await?;
+        let asked = SitemapRequest {
+            job: job.to_owned(),
+            site: site.map(String::from),
+        };
+        let listed = client.ask::<Sitemaps>(&asked).await?;
+        for file in listed.files {
+            let wanted = FileRequest {
+                job: asked.job.clone(),
+                name: file.name,
+                site: asked.site.clone(),
+            };
+            let (target, _) = request(SitemapFile::PATH, &SitemapFile::OPERATION, members(&wanted));
+            let answer = client
+                .send(&Call::new(http::Method::GET, target, Effect::Read))
+                .await?;
+            if !answer.status.is_success() {
+                decode::<()>(&answer)?;
+            }
+            out.write(&wanted.name, &answer.body)?;
+        }
+        Ok(self.conclude(
+            connection,
+            &out,
+            &Written {
+                site: listed.site,
+                urls: listed.urls,
+                omitted: listed.omitted,
+            },
+        )?)
+    }
+
+    /// Reads on one thread, and compresses and writes on another.
+    async fn of_files(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Stopped> {
+        let (full, waiting) = mpsc::sync_channel::<File>(2);
+        let source = pages::Source {
+            paths: self.sources.iter().map(PathBuf::from).collect(),
+            clean_urls: self.clean_urls,
+            mtime: self.mtime,
+            news: self.local.job.0.news.clone(),
+        };
+        let filter = self.local.job.0.url_filter().map_err(Stopped::Usage)?;
+        let mut filling = Filling {
+            site,
+            gzip: self.gzip(),
+            writer: None,
+            full,
+            filter: Box::new(filter),
+        };
+        let (mut read, mut stored) = (None, None);
+        let reading =
+            host.blocking(move |_| source.read(&mut filling).and_then(|()| filling.finish()));
+        let storing = host.blocking(move |_| {
+            let all = waiting
+                .into_iter()
+                .try_for_each(|file| out.write(&file.name.clone(), &file.into_bytes()));
+            all.map(|()| out)
+        });
+        both(async { read = Some(reading.await) }, async {
+            stored = Some(storing.await)
+        })
+        .await;
+        let (out, written) = (stored.expect("it has ended")?, read.expect("it has ended")?);
+        Ok(self.conclude(connection, &out, &written)?)
+    }
+
+    fn check_files(&self) -> Result<(), Stopped> {
+        let mut faulty = 0;
+        for source in &self.sources {
+            if source.contains("://") {
+                return Err(Stopped::Usage(format!(
+                    "--check reads files: download {source} first"
+                )));
+            }
+            let mut bytes = Vec::new();
+            let mut read =
+                |input: &mut dyn Read| input.take(BYTE_LIMIT as u64 + 1).read_to_end(&mut bytes);
+            let all =
+                open_input(source.as_ref()).and_then(|mut input| match source.ends_with(".gz") {
+                    true => read(&mut flate2::read::MultiGzDecoder::new(input)),
+                    false => read(&mut input),
+                });
+            all.map_err(in_file(source.as_ref()))?;
+            let (checked, mut out) = (sitemap::check(&bytes), io::stdout().lock());
+            checked.faults.iter().try_for_each(|fault| {
+                writeln!(out, "{source}:{}: {}", fault.line, fault.message)
+            })?;
+            match checked.faults.is_empty() {
+                true => writeln!(out, "{source}: valid, {} entries", checked.entries)?,
+                false => faulty += 1,
+            }
+        }
+        match faulty {
+            0 => Ok(()),
+            _ => Err(Stopped::Failed(format!("files with faults: {faulty}"))),
+        }
+    }
+}
+
+/// A sitemap that is filled from files. Unless its site was named, the first URL decides it.
+struct Filling {
+    site: Option<Url>,
+    gzip: Gzip,
+    writer: Option<Writer>,
+    full: mpsc::SyncSender<File>,
+    filter: Box<dyn Fn(&str) -> bool + Send>,
+}
+
+impl Filling {
+    fn add(&mut self, page: Result<Listing, (Omission, String)>) -> io::Result<()> {
+        let url = page.as_ref().map_or_else(|(_, url)| url, |page| &page.url);
+        if !(self.filter)(url) {
+            return Ok(());
+        }
+        if self.site.is_none() {
+            // A title may stand above the first URL.
+            if !url.contains(['/', '.']) || url.trim().contains(' ') && !url.contains("://") {
+                return Ok(());
+            }
+            let root = whole(url)
+                .ok()
+                .and_then(|url| Url::parse(&url).and_then(|url| url.join("/")).ok());
+            let unknown = || {
+                io::Error::other(format!(
+                    "`{url}` does not name its site: say it with --site https://example.com/"
+                ))
+            };
+            self.site = Some(root.ok_or_else(unknown)?);
+        }
+        let site = self.site.as_ref().expect("it was set");
+        let writer = self
+            .writer
+            .get_or_insert_with(|| Writer::new(site, self.gzip));
+        match page {
+            Ok(page) => writer.add(page).map_or(Ok(()), |file| {
+                self.full.send(file).map_err(io::Error::other)
+            }),
+            Err((why, url)) => {
+                writer.omit(why, &url);
+                Ok(())
+            }
+        }
+    }
+
+    fn finish(self) -> Result<Written, Stopped> {
+        let nothing = || Stopped::Failed("no page was found, so nothing was written".to_owned());
+        let (site, writer) = self.site.zip(self.writer).ok_or_else(nothing)?;
+        let (files, summary) = writer.finish();
+        files
+            .into_iter()
+            .try_for_each(|file| self.full.send(file).map_err(io::Error::other))?;
+        Ok(Written::new(&site, &summary))
+    }
+}

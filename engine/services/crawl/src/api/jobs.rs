@@ -1,0 +1,367 @@
+//! Starts, stops and describes jobs.
+
+use super::{OF_CHANGES, OF_READS, READS, WRITES};
+use crate::{
+    Command, CrawlHandle, CrawlJob, CrawledPage, Options, Refusal, find_job, newest_jobs,
+    pages_after,
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Consistency, Problem, Scope, Typed,
+    call::cut,
+    list_request,
+    page::{ListRequest, PageRequest, Position},
+    show,
+    table::{Operation, Reply},
+};
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The most jobs, and the most pages, of one reply.
+const JOBS: usize = 100;
+const PAGES: usize = 1000;
+
+#[derive(Serialize, Deserialize)]
+struct JobsBefore(String);
+
+impl Position for JobsBefore {
+    const LIST: u8 = 20;
+}
+
+#[derive(Serialize, Deserialize)]
+struct PagesAfter(u64);
+
+impl Position for PagesAfter {
+    const LIST: u8 = 21;
+}
+
+/// Names a job.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "CrawlJobRequest")]
+pub struct JobRequest {
+    /// The id of the job.
+    pub job: String,
+}
+
+async fn change(asked: &Asked<'_>, command: Command) -> Result<Answer<CrawlJob>, Problem> {
+    let proposed = CrawlHandle::of(asked.parts)?
+        .propose(asked.caller(), &command)
+        .await?;
+    Ok(Answer::from(proposed.outcome.job().unwrap_or_default()).replayed(proposed.replayed))
+}
+
+/// Checks that a job exists, so that a mistyped id does not found the group.
+async fn existing(asked: &Asked<'_>, id: &str) -> Result<CrawlJob, Problem> {
+    let named = id.to_owned();
+    let found = CrawlHandle::of(asked.parts)?.read(Consistency::Linearizable, move |reader| {
+        find_job(reader, &named)
+    });
+    Ok(found.await?.ok_or_else(|| Refusal::NoJob(id.to_owned()))?)
+}
+
+fn describe(job: &CrawlJob) -> String {
+    let mut lines = vec![
+        ("job", job.id.clone()),
+        ("url", job.url.clone()),
+        ("status", job.status.to_string()),
+    ];
+    let further = [
+        ("reason", &job.reason),
+        ("last result", &job.updated_at),
+        ("ended", &job.finished_at),
+    ];
+    lines.extend([
+        ("started", job.created_at.clone()),
+        ("results", job.totals()),
+    ]);
+    lines.extend(
+        further
+            .into_iter()
+            .filter_map(|(name, text)| Some((name, text.clone()?))),
+    );
+    show::lines(&lines) + &job.report()
+}
+
+/// Starts a job.
+pub struct Start;
+
+impl Typed for Start {
+    type Request = Options;
+    type Reply = CrawlJob;
+    const PATH: &'static str = List::PATH;
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::POST,
+        "crawlStart",
+        WRITES,
+        "Start a job on a server",
+        Reply {
+            status: 201,
+            ..Reply::json::<CrawlJob>("The job.")
+        },
+    )
+    .with_body::<Self>("Its start URLs, rules and budgets.")
+    .refusing(OF_CHANGES)
+    .verb(
+        "start",
+        &[("urls", ""), ("ignore_parameters", "ignore-parameter")],
+    );
+
+    fn show(job: &CrawlJob) -> String {
+        format!("{}\n", job.id)
+    }
+
+    fn carry_out(asked: Asked<'_>, request: Options) -> Carrying<'_, CrawlJob> {
+        Box::pin(async move {
+            let options = request.checked().map_err(Problem::bad_request)?;
+            if options.index.is_some() {
+                if !CrawlHandle::of(asked.parts)?.has_search {
+                    return Err(Problem::bad_request(
+                        "this node has no search, so a job cannot have an index",
+                    ));
+                }
+                asked.identity.check(Scope::new("search:write"))?;
+            }
+            change(
+                &asked,
+                Command::Start(serde_json::to_string(&options).expect("options encode")),
+            )
+            .await
+        })
+    }
+}
+
+/// Describes a job.
+pub struct Show;
+
+impl Typed for Show {
+    type Request = JobRequest;
+    type Reply = CrawlJob;
+    const PATH: &'static str = "/v1/crawl/jobs/{job}";
+    const OPERATION: Operation =
+        Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
+            .refusing(OF_READS)
+            .verb("show", &[]);
+
+    fn show(job: &CrawlJob) -> String {
+        describe(job)
+    }
+
+    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
+        Box::pin(async move { Ok(existing(&asked, &request.job).await?.into()) })
+    }
+}
+
+/// Pauses a job.
+pub struct Pause;
+
+impl Typed for Pause {
+    type Request = JobRequest;
+    type Reply = CrawlJob;
+    const PATH: &'static str = "/v1/crawl/jobs/{job}/pause";
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::POST,
+        "crawlPause",
+        WRITES,
+        "Pause a job; requests under way still count",
+        Reply::json::<CrawlJob>("The job."),
+    )
+    .refusing(OF_CHANGES)
+    .verb("pause", &[]);
+
+    fn show(job: &CrawlJob) -> String {
+        format!("{}: {}\n", job.status, job.totals())
+    }
+
+    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
+        Box::pin(async move {
+            let job = existing(&asked, &request.job).await?.id;
+            change(&asked, Command::Pause { job, reason: None }).await
+        })
+    }
+}
+
+/// Resumes a job.
+pub struct Resume;
+
+impl Typed for Resume {
+    type Request = JobRequest;
+    type Reply = CrawlJob;
+    const PATH: &'static str = "/v1/crawl/jobs/{job}/resume";
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::POST,
+        "crawlResume",
+        WRITES,
+        "Let a paused job go on, or one that has ended visit its pages again",
+        Reply::json::<CrawlJob>("The job."),
+    )
+    .refusing(OF_CHANGES)
+    .verb("resume", &[]);
+
+    fn show(job: &CrawlJob) -> String {
+        Pause::show(job)
+    }
+
+    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
+        Box::pin(async move {
+            let job = existing(&asked, &request.job).await?.id;
+            change(&asked, Command::Resume { job, options: None }).await
+        })
+    }
+}
+
+/// Deletes a job.
+pub struct Delete;
+
+impl Typed for Delete {
+    type Request = JobRequest;
+    type Reply = ();
+    const PATH: &'static str = Show::PATH;
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::DELETE,
+        "crawlDelete",
+        WRITES,
+        "Stop and delete a job; its archive and its index stay",
+        Reply::nothing("It is gone."),
+    )
+    .refusing(OF_CHANGES)
+    .verb("delete", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, ()> {
+        Box::pin(async move {
+            let handle = CrawlHandle::of(asked.parts)?;
+            // A repeated request finds no job, and must still get its first answer.
+            if !handle.group.founder.is_founded().await? {
+                return Err(Refusal::NoJob(request.job).into());
+            }
+            let proposed = handle
+                .propose(asked.caller(), &Command::Delete(request.job))
+                .await?;
+            Ok(Answer::from(()).replayed(proposed.replayed))
+        })
+    }
+}
+
+/// A page of the list of jobs.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CrawlJobs")]
+pub struct JobsReply {
+    /// The newest first.
+    pub jobs: Vec<CrawlJob>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+/// Lists the jobs.
+pub struct List;
+
+impl Typed for List {
+    type Request = ListRequest;
+    type Reply = JobsReply;
+    const PATH: &'static str = "/v1/crawl/jobs";
+    const OPERATION: Operation =
+        Operation::read::<Self>("crawlList", READS, "List the jobs", "A page of them.")
+            .refusing(OF_READS)
+            .verb("list", &[]);
+
+    fn show(reply: &JobsReply) -> String {
+        let line = |job: &CrawlJob| {
+            format!(
+                "{}\t{}\t{}\t{}\n",
+                job.id,
+                job.status,
+                job.url,
+                job.totals()
+            )
+        };
+        reply.jobs.iter().map(line).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, JobsReply> {
+        Box::pin(async move {
+            let PageRequest { limit, from } = request.page::<JobsBefore>(JOBS)?;
+            let before = from.map(|before| before.0);
+            let handle = CrawlHandle::of(asked.parts)?;
+            let read = handle.read(request.consistency, move |reader| {
+                newest_jobs(reader, before.as_deref(), limit + 1)
+            });
+            let mut jobs = read.await?;
+            let next = cut(&mut jobs, limit, |job| JobsBefore(job.id.clone()));
+            Ok(Answer::from(JobsReply {
+                jobs,
+                next: next.clone(),
+            })
+            .then(next))
+        })
+    }
+}
+
+list_request! {
+    /// Asks for the URLs that a job has visited.
+    pub struct PagesRequest {
+        /// The id of the job.
+        pub job: String,
+    }
+}
+
+/// A page of the list of visited URLs.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CrawledPages")]
+pub struct PagesReply {
+    /// In the order of their first visits.
+    pub pages: Vec<CrawledPage>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+/// Lists the URLs that a job has visited.
+pub struct Pages;
+
+impl Typed for Pages {
+    type Request = PagesRequest;
+    type Reply = PagesReply;
+    const PATH: &'static str = "/v1/crawl/jobs/{job}/pages";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "crawlPages",
+        READS,
+        "List the URLs that a job has visited",
+        "A page of them.",
+    )
+    .refusing(OF_READS)
+    .verb("pages", &[]);
+
+    fn show(reply: &PagesReply) -> String {
+        let line = |page: &CrawledPage| {
+            let status = page
+                .status
+                .map_or("-".to_owned(), |status| status.to_string());
+            let about = page
+                .detail
+                .as_ref()
+                .or(page.title.as_ref())
+                .map_or("", String::as_str);
+            let about = about.replace(char::is_control, " ");
+            format!("{status}\t{}\t{}\t{about}\n", page.outcome.name(), page.url)
+        };
+        reply.pages.iter().map(line).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: PagesRequest) -> Carrying<'_, PagesReply> {
+        Box::pin(async move {
+            let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
+            let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
+            let read = CrawlHandle::of(asked.parts)?.read(request.consistency, move |reader| {
+                find_job(reader, &id)?
+                    .map(|_| pages_after(reader, &id, after, limit + 1))
+                    .transpose()
+            });
+            let mut pages = read.await?.ok_or(Refusal::NoJob(request.job))?;
+            let next = cut(&mut pages, limit, |page| PagesAfter(page.number));
+            Ok(Answer::from(PagesReply {
+                pages,
+                next: next.clone(),
+            })
+            .then(next))
+        })
+    }
+}

@@ -1,0 +1,40 @@
+//! The REST operations of the crawler.
+
+mod jobs;
+mod sitemaps;
+
+use holdfast_api::{
+    ProblemKind as P, Scope,
+    backend::{COMMAND, READ},
+    table::Service,
+    typed_paths,
+};
+pub use jobs::{
+    Delete, JobRequest, JobsReply, List, Pages, PagesReply, PagesRequest, Pause, Resume, Show,
+    Start,
+};
+pub use sitemaps::{FileReply, FileRequest, SitemapFile, SitemapReply, SitemapRequest, Sitemaps};
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "crawl",
+    about: "Crawl jobs, their pages and their sitemaps. URLFrontier's clients use the frontier over gRPC.",
+    paths: typed_paths!("crawl":
+        List, Start;
+        Show, Delete;
+        Pause;
+        Resume;
+        Pages;
+        Sitemaps;
+        SitemapFile;
+    ),
+    foreign: sitemaps::PUBLIC,
+    ..Service::BARE
+};
+
+/// The scope of reads.
+pub const READS: Scope = Scope::new("crawl:read");
+/// The scope of changes, and of all calls of URLFrontier's interface.
+pub const WRITES: Scope = Scope::new("crawl:write");
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor], READ];
+const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus], COMMAND, READ];

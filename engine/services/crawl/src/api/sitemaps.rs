@@ -1,0 +1,210 @@
+//! Serves the sitemaps of jobs.
+
+use super::{OF_READS, READS};
+use crate::{CrawlHandle, Refusal, job::Job, sitemap::Sitemap};
+use holdfast_api::{
+    Asked, Carrying, Consistency, Parts, Problem, ProblemKind, Query, ReplyBody, Typed,
+    table::{Access, Answering, Call, Operation, Path, Reply},
+};
+use http::{HeaderValue, Response, header};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use url::Url;
+
+/// The path for search engines, to which a site's web server passes their requests on.
+pub(super) const PUBLIC: &[Path] = &[Path {
+    template: "/sitemaps/{job}/{name}",
+    label: "sitemaps",
+    parameters: &[],
+    operations: &[SERVE],
+}];
+
+const SERVE: Operation = {
+    let mut open = SitemapFile::OPERATION;
+    (open.id, open.access, open.types) = ("sitemapsServe", Access::Open, None);
+    open
+};
+
+/// Asks for the sitemap of a job.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SitemapRequest {
+    /// The id of the job.
+    pub job: String,
+    /// The URL of the folder in which it will be published; by default the root of the job's first site.
+    pub site: Option<String>,
+}
+
+/// A file of a sitemap.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SitemapFile")]
+pub struct FileReply {
+    /// Its name.
+    pub name: String,
+    /// Its length.
+    pub bytes: usize,
+}
+
+/// The files of a sitemap.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Sitemap")]
+pub struct SitemapReply {
+    /// The folder that it is for.
+    pub site: String,
+    /// The number of its pages.
+    pub urls: u64,
+    /// Its files; `sitemap.xml` is the last. There are none without pages.
+    pub files: Vec<FileReply>,
+    /// A line for each kind of thing that was left out.
+    pub omitted: String,
+}
+
+async fn sitemap(
+    parts: &Parts,
+    id: &str,
+    site: Option<&str>,
+    access: Access,
+) -> Result<Arc<Sitemap>, Problem> {
+    let base = site.map(|site| {
+        let url = Url::parse(site)
+            .ok()
+            .filter(|url| matches!(url.scheme(), "http" | "https"));
+        url.ok_or_else(|| Problem::bad_request(format!("site: `{site}` is no http or https URL")))
+    });
+    let (handle, named, is_public) = (
+        CrawlHandle::of(parts)?,
+        id.to_owned(),
+        access == Access::Open,
+    );
+    let consistency = if is_public {
+        Consistency::Stale
+    } else {
+        Consistency::Linearizable
+    };
+    let job = handle
+        .read(consistency, move |reader| Job::by_id(reader, &named))
+        .await?;
+    let job = match job {
+        Some(job) if !is_public || job.told.options.publish_sitemap => job,
+        _ if is_public => {
+            return Err(Problem::new(
+                ProblemKind::NotFound,
+                "no job of this id publishes its sitemap",
+            ));
+        }
+        _ => return Err(Refusal::NoJob(id.to_owned()).into()),
+    };
+    handle.published.get(handle, &job, base.transpose()?).await
+}
+
+/// Lists the files of a job's sitemap.
+pub struct Sitemaps;
+
+impl Typed for Sitemaps {
+    type Request = SitemapRequest;
+    type Reply = SitemapReply;
+    const PATH: &'static str = "/v1/crawl/jobs/{job}/sitemap";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "crawlSitemap",
+        READS,
+        "List the files of a job's sitemap",
+        "The files.",
+    )
+    .refusing(OF_READS);
+
+    fn carry_out(asked: Asked<'_>, request: SitemapRequest) -> Carrying<'_, SitemapReply> {
+        Box::pin(async move {
+            let made = sitemap(
+                asked.parts,
+                &request.job,
+                request.site.as_deref(),
+                Access::Scope(READS),
+            )
+            .await?;
+            let files = made.files.iter().map(|(name, bytes)| FileReply {
+                name: name.clone(),
+                bytes: bytes.len(),
+            });
+            let (site, omitted) = (made.base.to_string(), made.summary.to_string());
+            Ok(SitemapReply {
+                site,
+                urls: made.summary.urls,
+                files: files.collect(),
+                omitted,
+            }
+            .into())
+        })
+    }
+}
+
+/// Asks for a file of a job's sitemap.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "SitemapFileRequest")]
+pub struct FileRequest {
+    /// The id of the job.
+    pub job: String,
+    /// The name of the file, such as `sitemap.xml`.
+    pub name: String,
+    /// The URL of the folder in which the sitemap will be published; by default the root of the job's first site.
+    pub site: Option<String>,
+}
+
+/// Reads a file of a job's sitemap. Its answer is no JSON, so a client sends the request itself.
+pub struct SitemapFile;
+
+impl Typed for SitemapFile {
+    type Request = FileRequest;
+    type Reply = ();
+    const PATH: &'static str = "/v1/crawl/jobs/{job}/sitemap/{name}";
+    const OPERATION: Operation = {
+        let mut read = Operation::read::<Self>(
+            "crawlSitemapFile",
+            READS,
+            "Read a file of a job's sitemap",
+            "",
+        );
+        read.reply = Reply::text(
+            "application/xml",
+            "The file; gzip if its name ends in `.gz`.",
+        );
+        read.refusing(OF_READS).by(serve)
+    };
+
+    fn carry_out(_: Asked<'_>, _: FileRequest) -> Carrying<'_, ()> {
+        unreachable!("`serve` answers")
+    }
+}
+
+fn serve(call: Call<'_>) -> Answering<'_> {
+    Box::pin(async move {
+        let [job, name] =
+            ["job", "name"].map(|part| String::from_utf8_lossy(&call.path.get(part)).into_owned());
+        let (access, mut site) = (call.operation.access, None);
+        // Strangers get the one sitemap that is kept, whatever they add to its URL.
+        if access != Access::Open {
+            let mut query = Query::parse(call.head.uri.query())?;
+            site = query.text("site")?;
+            query.finish()?;
+        }
+        let made = sitemap(call.parts, &job, site.as_deref(), access).await?;
+        let found = made.files.iter().find(|file| file.0 == name);
+        let missing = || {
+            Problem::new(
+                ProblemKind::NotFound,
+                format!("the sitemap has no file `{name}`"),
+            )
+        };
+        let mut response = Response::new(ReplyBody::full(found.ok_or_else(missing)?.1.clone()));
+        let media = if name.ends_with(".gz") {
+            "application/gzip"
+        } else {
+            "application/xml"
+        };
+        response
+            .headers_mut()
+            .insert(header::CONTENT_TYPE, HeaderValue::from_static(media));
+        Ok(response)
+    })
+}

@@ -1,0 +1,429 @@
+//! URLFrontier's gRPC interface, by which StormCrawler and others use the frontier. This file has the calls that change it.
+
+mod messages;
+mod reads;
+
+use crate::{
+    Command, CrawlHandle, Done,
+    api::WRITES,
+    foreign::{self, Answer, Call, Item, Setting, Take},
+    millis,
+};
+use futures_util::{Stream, StreamExt, stream};
+use holdfast_api::{
+    Consistency, Problem,
+    grpc::{self, GrpcServices, duplex},
+    table::Access,
+};
+use holdfast_tables::{Reader, SqlError};
+use messages::*;
+use prost::Message;
+use tonic::{Request, Response, Status, Streaming, body::Body};
+
+/// The crawl of calls that name none.
+const DEFAULT: &str = "DEFAULT";
+/// The seconds for which a URL is leased unless the client says otherwise.
+const LEASE: u32 = 30;
+/// The most bytes of a key or a crawl's id, of a URL, and of its metadata.
+const BYTES: (usize, usize, usize) = (255, 8 << 10, 64 << 10);
+/// The most messages that are taken at once, and the most bytes of a command.
+const MESSAGES: usize = 4096;
+const COMMAND_BYTES: usize = 512 << 10;
+/// The statuses of an acknowledgement.
+const OK: i32 = 0;
+const SKIPPED: i32 = 1;
+const FAIL: i32 = 2;
+
+/// Adds URLFrontier's service to those of a node. `nodes` are the members' names.
+#[must_use]
+pub fn with_frontier(
+    services: GrpcServices,
+    handle: &CrawlHandle,
+    nodes: impl Fn() -> Vec<String> + Send + Sync + 'static,
+) -> GrpcServices {
+    let frontier = Frontier(handle.clone());
+    services.with_calls(
+        "urlfrontier.URLFrontier",
+        Access::Scope(WRITES),
+        move |request| match request.uri().path().ends_with("/ListNodes") {
+            true => {
+                let values = nodes();
+                Box::pin(unary(request, move |_: Nothing| {
+                    std::future::ready(Ok(Texts {
+                        values: values.clone(),
+                    }))
+                }))
+            }
+            false => Box::pin(frontier.clone().answer(request)),
+        },
+    )
+}
+
+#[derive(Clone)]
+struct Frontier(CrawlHandle);
+
+fn crawl_of(name: String) -> String {
+    if name.is_empty() {
+        DEFAULT.to_owned()
+    } else {
+        name
+    }
+}
+
+/// The key of a URL's queue: its host, unless the client names one.
+fn key_of(key: String, url: &str) -> Option<String> {
+    let host = || Some(url::Url::parse(url).ok()?.host_str()?.to_owned());
+    Some(key)
+        .filter(|key| !key.is_empty())
+        .or_else(host)
+        .filter(|key| key.len() <= BYTES.0)
+}
+
+fn in_millis(seconds: impl Into<u64>) -> i64 {
+    seconds.into().saturating_mul(1000).min(i64::MAX as u64 / 2) as i64
+}
+
+/// Returns an item for the log, unless the URL can never be stored.
+fn item(info: Info, refetch: Option<u64>) -> Option<Item> {
+    let item = Item {
+        key: key_of(info.key, &info.url)?,
+        crawl: crawl_of(info.crawl),
+        url: info.url,
+        metadata: Metadata {
+            metadata: info.metadata,
+        }
+        .encode_to_vec()
+        .into(),
+        refetch: refetch.map(in_millis),
+    };
+    let fits = item.crawl.len() <= BYTES.0
+        && (1..=BYTES.1).contains(&item.url.len())
+        && item.metadata.len() <= BYTES.2;
+    fits.then_some(item)
+}
+
+fn info(crawl: &str, key: &str, url: String, metadata: &[u8]) -> Info {
+    let metadata = Metadata::decode(metadata).unwrap_or_default().metadata;
+    Info {
+        url,
+        key: key.to_owned(),
+        metadata,
+        crawl: crawl.to_owned(),
+    }
+}
+
+async fn unary<Q, A, W>(
+    request: http::Request<Body>,
+    answer: impl Fn(Q) -> W,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    W: Future<Output = Result<A, Problem>>,
+{
+    let answer = |asked: Request<Q>| {
+        let answer = answer(asked.into_inner());
+        async move {
+            answer
+                .await
+                .map(Response::new)
+                .map_err(|problem| grpc::status(&problem))
+        }
+    };
+    grpc::unary(request, answer).await
+}
+
+async fn listed<Q, A, W>(
+    request: http::Request<Body>,
+    answer: impl Fn(Q) -> W,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    W: Future<Output = Result<Vec<A>, Problem>>,
+{
+    let answer = |asked: Request<Q>| {
+        let answer = answer(asked.into_inner());
+        async move {
+            let all = answer.await.map_err(|problem| grpc::status(&problem))?;
+            Ok(Response::new(stream::iter(all.into_iter().map(Ok))))
+        }
+    };
+    grpc::stream(request, answer).await
+}
+
+impl Frontier {
+    async fn answer(self, request: http::Request<Body>) -> http::Response<Body> {
+        let own = &self;
+        let method = request.uri().path().rsplit('/').next().unwrap_or_default();
+        match method {
+            "PutURLs" => duplex(request, |items| own.acknowledge(items, of_item)).await,
+            "PutDiscovered" => duplex(request, |batches| own.acknowledge(batches, of_batch)).await,
+            "GetURLs" => listed(request, |asked| own.take(asked)).await,
+            "ListURLs" => listed(request, |asked| own.list_urls(asked)).await,
+            "ListCrawls" => unary(request, |_: Nothing| own.list_crawls()).await,
+            "ListQueues" => unary(request, |asked| own.list_queues(asked)).await,
+            "GetStats" => unary(request, |asked| own.stats(asked)).await,
+            "GetActive" => unary(request, |_: Nothing| own.is_active()).await,
+            "GetURLStatus" => unary(request, |asked| own.status(asked)).await,
+            "CountURLs" => unary(request, |asked| own.count(asked)).await,
+            "PurgeURLs" => unary(request, |asked| own.purge(asked)).await,
+            "DeleteCrawl" => {
+                unary(request, |asked: Text| {
+                    own.remove(Call::DeleteCrawl(crawl_of(asked.value)))
+                })
+                .await
+            }
+            "DeleteQueue" => {
+                let remove = |QueueName { key, crawl }| {
+                    own.remove(Call::DeleteQueue {
+                        crawl: crawl_of(crawl),
+                        key,
+                    })
+                };
+                unary(request, remove).await
+            }
+            "SetActive" => {
+                unary(request, |asked: Flag| {
+                    own.done(Call::SetActive(asked.state))
+                })
+                .await
+            }
+            "BlockQueueUntil" => {
+                let block = |asked: Block| {
+                    own.set(
+                        asked.crawl,
+                        asked.key,
+                        Setting::BlockedUntil(in_millis(asked.time)),
+                    )
+                };
+                unary(request, block).await
+            }
+            "SetDelay" => {
+                let set = |asked: QueueNumber| {
+                    own.set(
+                        asked.crawl,
+                        asked.key,
+                        Setting::Delay(in_millis(asked.number)),
+                    )
+                };
+                unary(request, set).await
+            }
+            "SetCrawlLimit" => {
+                let set = |asked: QueueNumber| {
+                    own.set(asked.crawl, asked.key, Setting::Limit(asked.number.into()))
+                };
+                unary(request, set).await
+            }
+            "SetLogLevel" => {
+                Status::unimplemented("`engine serve --log` sets what a node logs").into_http()
+            }
+            _ => Status::unimplemented("there is no such method").into_http(),
+        }
+    }
+
+    async fn call(&self, call: Call) -> Result<Answer, Problem> {
+        match self.0.propose(None, &Command::Foreign(call)).await?.outcome {
+            Done::Foreign(answer) => Ok(answer),
+            _ => Ok(Answer::Nothing),
+        }
+    }
+
+    async fn read<T: Default + Send + 'static>(
+        &self,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.0.read(Consistency::Linearizable, read).await
+    }
+
+    fn now(&self) -> i64 {
+        millis(self.0.backend.host.unix_time())
+    }
+
+    async fn done(&self, call: Call) -> Result<Nothing, Problem> {
+        self.call(call).await.map(|_| Nothing {})
+    }
+
+    async fn set(&self, crawl: String, key: String, setting: Setting) -> Result<Nothing, Problem> {
+        match setting {
+            Setting::Delay(delay) if key.is_empty() => {
+                self.done(Call::SetDefaultDelay(delay)).await
+            }
+            _ if key.is_empty() || key.len().max(crawl.len()) > BYTES.0 => {
+                Err(Problem::bad_request(
+                    "a queue's key has from 1 to 255 bytes, and a crawl's id at most 255",
+                ))
+            }
+            _ => {
+                self.done(Call::Set {
+                    crawl: crawl_of(crawl),
+                    key,
+                    setting,
+                })
+                .await
+            }
+        }
+    }
+
+    async fn remove(&self, call: Call) -> Result<Count, Problem> {
+        match self.call(call).await? {
+            Answer::Removed(value, _) => Ok(Count { value }),
+            _ => Ok(Count::default()),
+        }
+    }
+
+    async fn purge(&self, asked: Purge) -> Result<Count, Problem> {
+        let (crawl, age) = (crawl_of(asked.crawl), i64::from(asked.days) * 86_400_000);
+        let (mut queues, mut value) = (reads::Walk::new(&crawl, asked.key), 0);
+        while let Some(queue) = queues.next(self).await? {
+            let mut next = Some(String::new());
+            while let Some(after) = next.take() {
+                let call = Call::Purge {
+                    crawl: crawl.clone(),
+                    key: queue.key.clone(),
+                    after,
+                    age,
+                };
+                if let Answer::Removed(count, last) = self.call(call).await? {
+                    (value, next) = (value + count, last);
+                }
+            }
+        }
+        Ok(Count { value })
+    }
+
+    async fn take(&self, asked: Wanted) -> Result<Vec<Info>, Problem> {
+        let bound = |most: u32| if most == 0 { usize::MAX } else { most as usize };
+        let take = Take {
+            crawl: asked.any_crawl.is_none().then(|| crawl_of(asked.crawl)),
+            key: Some(asked.key).filter(|key| !key.is_empty()),
+            queues: bound(asked.queues),
+            urls_per_queue: bound(asked.urls_per_queue),
+            lease: in_millis(if asked.lease == 0 { LEASE } else { asked.lease }),
+        };
+        // Clients ask all the time. While there is nothing, that writes nothing.
+        let (looked, now) = (take.clone(), self.now());
+        if self
+            .read(move |reader| foreign::ripe(reader, &looked, now, 1))
+            .await?
+            .is_empty()
+        {
+            return Ok(Vec::new());
+        }
+        match self.call(Call::Take(take)).await? {
+            Answer::Taken(all) => Ok(all
+                .into_iter()
+                .map(|one| info(&one.crawl, &one.key, one.url, &one.metadata))
+                .collect()),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Stores the URLs of all messages that have arrived, and acknowledges each message once that is durable. The client's stream is
+    /// not read meanwhile, which slows down a client that is too fast.
+    fn acknowledge<Q: Send + 'static, A: Send + 'static>(
+        &self,
+        messages: Streaming<Q>,
+        open: fn(Q) -> Opened<A>,
+    ) -> impl Stream<Item = Result<A, Status>> + Send + use<Q, A> {
+        let own = self.clone();
+        let stored = messages.ready_chunks(MESSAGES).then(move |messages| {
+            let own = own.clone();
+            async move {
+                let mut opened: Vec<_> = messages
+                    .into_iter()
+                    .map(|message| message.map(open))
+                    .collect();
+                let items = opened
+                    .iter_mut()
+                    .flatten()
+                    .flat_map(|opened| &mut opened.items);
+                let items = items.map(Option::take).collect();
+                let mut statuses = own.put(items).await.into_iter();
+                let mut ack = |opened: Opened<A>| {
+                    (opened.ack)(
+                        opened.id,
+                        statuses.by_ref().take(opened.items.len()).collect(),
+                    )
+                };
+                stream::iter(
+                    opened
+                        .into_iter()
+                        .map(|opened| opened.map(&mut ack))
+                        .collect::<Vec<_>>(),
+                )
+            }
+        });
+        stored.flatten()
+    }
+
+    /// Returns a status for each item.
+    async fn put(&self, items: Vec<Option<Item>>) -> Vec<i32> {
+        let mut statuses = vec![SKIPPED; items.len()];
+        let mut items = items
+            .into_iter()
+            .enumerate()
+            .filter_map(|(place, item)| Some((place, item?)))
+            .peekable();
+        while items.peek().is_some() {
+            let (mut places, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+            while let Some((place, item)) = items.next_if(|_| bytes < COMMAND_BYTES) {
+                bytes +=
+                    item.crawl.len() + item.key.len() + item.url.len() + item.metadata.len() + 8;
+                places.push(place);
+                batch.push(item);
+            }
+            let stored = match self.call(Call::Put(batch)).await {
+                Ok(Answer::Put(stored)) => stored,
+                _ => Vec::new(),
+            };
+            for (at, place) in places.into_iter().enumerate() {
+                statuses[place] = stored
+                    .get(at)
+                    .map_or(FAIL, |is_stored| if *is_stored { OK } else { SKIPPED });
+            }
+        }
+        statuses
+    }
+}
+
+/// The URLs of a message, and how to acknowledge it.
+struct Opened<A> {
+    id: String,
+    items: Vec<Option<Item>>,
+    ack: fn(String, Vec<i32>) -> A,
+}
+
+fn of_item(message: UrlItem) -> Opened<Ack> {
+    let (info, refetch) = match (message.known, message.discovered) {
+        (Some(known), _) => (known.info, Some(known.refetch)),
+        (_, discovered) => (discovered.and_then(|discovered| discovered.info), None),
+    };
+    let info = info.unwrap_or_default();
+    let id = if message.id.is_empty() {
+        info.url.clone()
+    } else {
+        message.id
+    };
+    Opened {
+        id,
+        items: vec![item(info, refetch)],
+        ack: |id, statuses| Ack {
+            id,
+            status: statuses[0],
+        },
+    }
+}
+
+fn of_batch(batch: Batch) -> Opened<BatchAck> {
+    let items = batch
+        .items
+        .into_iter()
+        .map(|info| item(info, None))
+        .collect();
+    Opened {
+        id: batch.id,
+        items,
+        ack: |id, statuses| BatchAck { id, statuses },
+    }
+}

@@ -1,0 +1,248 @@
+//! The calls of URLFrontier's interface that only read. Long ones read in pieces, between which the frontier may change.
+
+use super::{Frontier, crawl_of, info, key_of, messages::*};
+use crate::{
+    foreign,
+    frontier::{DONE, Entry, NEW, PIECE, Queue},
+};
+use holdfast_api::{Problem, ProblemKind};
+use std::collections::{BTreeMap, VecDeque};
+
+/// The usual and the greatest length of a list.
+const LISTED: (usize, usize) = (100, 10_000);
+
+fn length(size: u32) -> Result<usize, Problem> {
+    match size as usize {
+        0 => Ok(LISTED.0),
+        size if size <= LISTED.1 => Ok(size),
+        _ => Err(Problem::bad_request(
+            "a list has at most 10,000 items; ask for the rest with `start`",
+        )),
+    }
+}
+
+/// Goes through the queues of a crawl, or through the one with a key.
+pub(super) struct Walk {
+    crawl: String,
+    key: String,
+    /// The last key that was read; `None` at the end.
+    after: Option<String>,
+    /// Each with the number of its leased URLs, if that is counted as of this time.
+    read: VecDeque<(Queue, i64)>,
+    counts_at: Option<i64>,
+}
+
+impl Walk {
+    pub fn new(crawl: &str, key: String) -> Walk {
+        Walk {
+            crawl: crawl.to_owned(),
+            key,
+            after: Some(String::new()),
+            read: VecDeque::new(),
+            counts_at: None,
+        }
+    }
+
+    pub async fn next(&mut self, frontier: &Frontier) -> Result<Option<Queue>, Problem> {
+        Ok(self.next_counted(frontier).await?.map(|(queue, _)| queue))
+    }
+
+    async fn next_counted(&mut self, frontier: &Frontier) -> Result<Option<(Queue, i64)>, Problem> {
+        if let Some(after) = self.after.take_if(|_| self.read.is_empty()) {
+            let (crawl, key, counts_at) = (self.crawl.clone(), self.key.clone(), self.counts_at);
+            let read = frontier.read(move |reader| {
+                let queues = match foreign::number(reader, &crawl)? {
+                    Some(crawl) if key.is_empty() => Queue::after(reader, crawl, &after, PIECE)?,
+                    Some(crawl) => Queue::find(reader, crawl, &key)?.into_iter().collect(),
+                    None => Vec::new(),
+                };
+                let counted = |queue: Queue| {
+                    counts_at
+                        .map_or(Ok(0), |now| queue.leased(reader, now))
+                        .map(|n| (queue, n))
+                };
+                queues.into_iter().map(counted).collect()
+            });
+            self.read = read.await?;
+            self.after = self
+                .read
+                .back()
+                .filter(|_| self.read.len() == PIECE)
+                .map(|(last, _)| last.key.clone());
+        }
+        Ok(self.read.pop_front())
+    }
+}
+
+/// Returns a test for URLs that contain a text.
+fn filter(text: &str, ignore_case: bool) -> impl Fn(&Entry) -> bool + use<> {
+    let text = if ignore_case {
+        text.to_lowercase()
+    } else {
+        text.to_owned()
+    };
+    move |entry| match ignore_case {
+        true => entry.url.to_lowercase().contains(&text),
+        false => entry.url.contains(&text),
+    }
+}
+
+fn url_item(crawl: &str, key: &str, entry: Entry) -> UrlItem {
+    let refetch = match entry.state {
+        DONE => 0,
+        NEW => entry.created,
+        _ => entry.rank,
+    };
+    let known = Known {
+        info: Some(info(crawl, key, entry.url, &entry.note)),
+        refetch: refetch as u64 / 1000,
+    };
+    UrlItem {
+        known: Some(known),
+        created: entry.created as u64 / 1000,
+        ..UrlItem::default()
+    }
+}
+
+impl Frontier {
+    pub(super) async fn list_crawls(&self) -> Result<Texts, Problem> {
+        Ok(Texts {
+            values: self.read(foreign::crawls).await?,
+        })
+    }
+
+    pub(super) async fn is_active(&self) -> Result<Flag, Problem> {
+        let is_off = self.read(|reader| Ok(!foreign::is_active(reader)?)).await?;
+        Ok(Flag { state: !is_off })
+    }
+
+    pub(super) async fn list_queues(&self, asked: Paging) -> Result<Queues, Problem> {
+        let (crawl, most, now) = (crawl_of(asked.crawl), length(asked.size)?, self.now());
+        let (mut queues, mut values, mut place) = (Walk::new(&crawl, String::new()), Vec::new(), 0);
+        while values.len() < most
+            && let Some(queue) = queues.next(self).await?
+        {
+            if asked.include_inactive || (queue.open > 0 && queue.blocked_until <= now) {
+                values.extend((place >= asked.start).then_some(queue.key));
+                place += 1;
+            }
+        }
+        Ok(Queues {
+            size: values.len() as u32,
+            values,
+            total: 0,
+            start: asked.start,
+            crawl,
+        })
+    }
+
+    pub(super) async fn stats(&self, asked: QueueName) -> Result<Stats, Problem> {
+        let mut stats = Stats {
+            crawl: crawl_of(asked.crawl),
+            ..Stats::default()
+        };
+        let mut queues = Walk {
+            counts_at: Some(self.now()),
+            ..Walk::new(&stats.crawl, asked.key)
+        };
+        let (mut completed, mut active) = (0, 0);
+        while let Some((queue, leased)) = queues.next_counted(self).await? {
+            stats.size += queue.open as u64;
+            stats.in_process += leased as u32;
+            stats.queues += 1;
+            completed += (queue.known - queue.open) as u64;
+            active += u64::from(queue.open > 0);
+        }
+        stats.counts = BTreeMap::from([
+            ("completed".to_owned(), completed),
+            ("active_queues".to_owned(), active),
+        ]);
+        Ok(stats)
+    }
+
+    pub(super) async fn status(&self, asked: UrlName) -> Result<UrlItem, Problem> {
+        let (crawl, key) = (
+            crawl_of(asked.crawl),
+            key_of(asked.key, &asked.url).unwrap_or_default(),
+        );
+        let found = self.read(move |reader| {
+            let entry =
+                foreign::queue(reader, &crawl, &key)?.map(|queue| queue.entry(reader, &asked.url));
+            Ok(entry
+                .transpose()?
+                .flatten()
+                .map(|entry| url_item(&crawl, &key, entry)))
+        });
+        found.await?.ok_or_else(|| {
+            Problem::new(ProblemKind::NotFound, "the frontier does not know this URL")
+        })
+    }
+
+    /// Passes on the URLs of a queue for as long as `each` returns true.
+    async fn scan(
+        &self,
+        queue: &Queue,
+        mut each: impl FnMut(Entry) -> bool,
+    ) -> Result<(), Problem> {
+        let mut next = Some(String::new());
+        while let Some(after) = next.take() {
+            let queue = queue.clone();
+            let entries = self
+                .read(move |reader| queue.entries_after(reader, &after, PIECE))
+                .await?;
+            next = entries
+                .last()
+                .filter(|_| entries.len() == PIECE)
+                .map(|last| last.url.clone());
+            if !entries.into_iter().all(&mut each) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn list_urls(&self, asked: ListUrls) -> Result<Vec<UrlItem>, Problem> {
+        let (crawl, most, mut skip) = (
+            crawl_of(asked.crawl),
+            length(asked.size)?,
+            i64::from(asked.start),
+        );
+        let (mut queues, mut items) = (Walk::new(&crawl, asked.key), Vec::new());
+        let is_wanted = filter(&asked.filter, asked.ignore_case);
+        while items.len() < most
+            && let Some(queue) = queues.next(self).await?
+        {
+            if asked.filter.is_empty() && queue.known <= skip {
+                skip -= queue.known;
+                continue;
+            }
+            let each = |entry| {
+                match is_wanted(&entry) {
+                    true if skip > 0 => skip -= 1,
+                    true => items.push(url_item(&crawl, &queue.key, entry)),
+                    false => {}
+                }
+                items.len() < most
+            };
+            self.scan(&queue, each).await?;
+        }
+        Ok(items)
+    }
+
+    pub(super) async fn count(&self, asked: CountUrls) -> Result<Count, Problem> {
+        let (mut queues, mut value) = (Walk::new(&crawl_of(asked.crawl), asked.key), 0);
+        let is_wanted = filter(&asked.filter, asked.ignore_case);
+        while let Some(queue) = queues.next(self).await? {
+            if asked.filter.is_empty() {
+                value += queue.known as u64;
+                continue;
+            }
+            let each = |entry| {
+                value += u64::from(is_wanted(&entry));
+                true
+            };
+            self.scan(&queue, each).await?;
+        }
+        Ok(Count { value })
+    }
+}

@@ -1,0 +1,99 @@
+//! The way from a request to the crawler's tables.
+
+use crate::{Command, Crawls, Done, Refusal, sitemap::Published};
+use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind, backend::unread};
+use holdfast_replica::DiskAccess;
+use holdfast_tables::{CallError, Caller, Proposed, Reader, SqlError, Tables, TablesHandle};
+use std::{any::Any, sync::Arc};
+use tokio::sync::watch;
+
+/// Reaches the frontier and the jobs from any node. Clones reach the same.
+#[derive(Clone)]
+pub struct CrawlHandle {
+    pub(crate) group: LateGroup,
+    pub(crate) backend: Arc<Backend>,
+    pub(crate) has_search: bool,
+    pub(crate) published: Arc<Published>,
+}
+
+impl CrawlHandle {
+    /// Makes a handle to a group that starts when it is founded. Jobs may name an index if the node has search.
+    pub fn new(group: LateGroup, backend: Arc<Backend>, has_search: bool) -> CrawlHandle {
+        CrawlHandle {
+            group,
+            backend,
+            has_search,
+            published: Arc::default(),
+        }
+    }
+
+    pub(crate) fn of(parts: &Parts) -> Result<&CrawlHandle, Problem> {
+        let off = "this node has no crawler: its configuration says `crawl.enabled = false`";
+        parts
+            .get()
+            .ok_or_else(|| Problem::new(ProblemKind::NotFound, off))
+    }
+
+    /// Reads the tables. Before the first job or URL there are none, and the answer is the default one.
+    pub async fn read<T: Default + Send + 'static>(
+        &self,
+        consistency: Consistency,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.group.check()?;
+        let call = move |access: DiskAccess<'_>| {
+            let machine: &mut dyn Any = access.machine;
+            let tables = machine
+                .downcast_mut::<Tables>()
+                .expect("the group keeps tables");
+            tables.read(access.disk, access.now, read)
+        };
+        let found = self
+            .group
+            .call(&self.backend.host, consistency, call)
+            .await?
+            .transpose();
+        Ok(found
+            .map_err(|error| self.backend.not_carried_out(CallError::Database(error)))?
+            .unwrap_or_default())
+    }
+
+    /// Replicates a command. Founds the group if need be.
+    pub(crate) async fn propose(
+        &self,
+        caller: Option<Caller>,
+        command: &Command,
+    ) -> Result<Proposed<Done>, Problem> {
+        self.group.check()?;
+        self.backend.begin_proposal()?;
+        self.group.founder.found().await?;
+        let replica = self
+            .group
+            .group
+            .replica(&self.backend.host)
+            .await
+            .map_err(unread)?;
+        let tables = TablesHandle::new(replica, watch::channel(0).1);
+        let proposed = tables.propose::<Crawls>(caller, command).await;
+        let Proposed {
+            index,
+            replayed,
+            outcome,
+        } = proposed.map_err(|error| self.backend.not_carried_out(error))?;
+        Ok(Proposed {
+            index,
+            replayed,
+            outcome: outcome?,
+        })
+    }
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        let kind = match refusal {
+            Refusal::NoJob(_) => ProblemKind::NotFound,
+            Refusal::NotNow(_) | Refusal::Fenced => ProblemKind::WrongStatus,
+        };
+        Problem::new(kind, refusal.to_string())
+    }
+}

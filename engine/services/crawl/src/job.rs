@@ -1,0 +1,247 @@
+//! Jobs: what clients are told of them, and how they are stored.
+
+use crate::{
+    Options,
+    command::Note,
+    frontier::{NEW, Queue, SCHEDULED},
+    unreadable,
+};
+use holdfast_api::units::format_bytes;
+use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, fmt};
+
+/// The state of a job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(rename = "CrawlStatus")]
+pub enum Status {
+    /// It fetches pages, or waits for their next visit.
+    #[default]
+    Running,
+    /// It waits to be resumed.
+    Paused,
+    /// It has fetched everything, or used up a budget.
+    Finished,
+    /// It has ended without reading a page.
+    Failed,
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(["running", "paused", "finished", "failed"][*self as usize])
+    }
+}
+
+/// One kind of thing that a job has met.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CrawlNote")]
+pub struct Noted {
+    /// A description.
+    pub what: String,
+    /// The number of times.
+    pub count: u64,
+    /// The first case.
+    pub example: String,
+}
+
+/// A crawl of one or many sites.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CrawlJob {
+    /// Its id.
+    pub id: String,
+    /// Its first start URL.
+    pub url: String,
+    /// Its state.
+    pub status: Status,
+    /// Jobs with a higher number are served first.
+    pub priority: i32,
+    /// The time at which it was started (RFC 3339).
+    pub created_at: String,
+    /// The time of its last result.
+    pub updated_at: Option<String>,
+    /// The time at which it ended.
+    pub finished_at: Option<String>,
+    /// Says why it has stopped early, or why a start page could not be read.
+    pub reason: Option<String>,
+    /// The number of URLs that were read.
+    pub pages: u64,
+    /// The number of URLs that redirect.
+    pub redirects: u64,
+    /// The number of URLs that could not be read.
+    pub failed: u64,
+    /// The number of URLs that robots.txt forbids.
+    pub forbidden: u64,
+    /// The number of URLs that wait for their first visit.
+    pub waiting: u64,
+    /// The number of visits after the first one of a URL.
+    pub revisits: u64,
+    /// The number of revisits that found a page changed.
+    pub changes: u64,
+    /// The bytes of all bodies that were read.
+    pub bytes: u64,
+    /// Links that were not followed, and pages that were not read in full, by kind.
+    pub notes: BTreeMap<String, Noted>,
+    /// Its options. Of the start URLs, they have only the first.
+    pub options: Options,
+}
+
+impl CrawlJob {
+    /// Sums up its results in one line.
+    pub fn totals(&self) -> String {
+        let further = [
+            (self.redirects, "redirects"),
+            (self.failed, "failed"),
+            (self.forbidden, "forbidden"),
+            (self.waiting, "waiting"),
+            (self.revisits, "revisits"),
+            (self.changes, "changes"),
+        ];
+        let further = further.iter().filter(|(count, _)| *count > 0);
+        let further: String = further
+            .map(|(count, what)| format!(", {count} {what}"))
+            .collect();
+        format!(
+            "{} pages, {}{further}",
+            self.pages,
+            format_bytes(self.bytes)
+        )
+    }
+
+    /// Writes a line for each of its notes.
+    pub fn report(&self) -> String {
+        let line =
+            |note: &Noted| format!("{}: {}, such as {}\n", note.what, note.count, note.example);
+        self.notes.values().map(line).collect()
+    }
+
+    pub(crate) fn note(&mut self, note: Note, count: u64, example: &str) {
+        let (name, what) = note.words();
+        let noted = self.notes.entry(name.to_owned()).or_insert_with(|| Noted {
+            what: what.to_owned(),
+            count: 0,
+            example: example[..example.floor_char_boundary(300)].to_owned(),
+        });
+        noted.count += count;
+    }
+}
+
+/// A job as it is stored.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Job {
+    #[serde(skip)]
+    pub number: i64,
+    pub told: CrawlJob,
+    /// The number of its roots.
+    pub roots: usize,
+    /// Its first root after redirects.
+    pub home: String,
+    /// The number of URLs that count against its budget, and of those among them that wait for another attempt.
+    pub fetched: i64,
+    pub retrying: i64,
+    /// The time that it has run, and the epoch and clock at which that was last added to.
+    pub ran: i64,
+    pub ticked: Option<(i64, i64)>,
+    /// True if a budget has ended it.
+    pub is_spent: bool,
+    /// The length of its archive on each node.
+    pub archived: BTreeMap<u64, u64>,
+    /// Set while its queues are gone through, after it had ended.
+    pub reopening: Option<Reopening>,
+    /// Rises whenever its sitemap may have changed.
+    pub version: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Reopening {
+    /// True if the pages are to be visited again.
+    pub refetches: bool,
+    /// The last queue that is done, and the last URL of the next one.
+    pub queue: String,
+    pub url: String,
+}
+
+impl Job {
+    fn read(row: &Row<'_>) -> Result<Job, SqlError> {
+        let job = serde_json::from_str(row.get_ref(1)?.as_str()?).map_err(unreadable)?;
+        Ok(Job {
+            number: row.get(0)?,
+            ..job
+        })
+    }
+
+    pub fn by_id(reader: Reader<'_>, id: &str) -> Result<Option<Job>, SqlError> {
+        reader.first(
+            "SELECT number, job FROM crawl_crawls WHERE name = ?1 AND is_job = 1",
+            [id],
+            Job::read,
+        )
+    }
+
+    pub fn by_number(reader: Reader<'_>, number: i64) -> Result<Option<Job>, SqlError> {
+        let sql = "SELECT number, job FROM crawl_crawls WHERE number = ?1 AND job IS NOT NULL";
+        reader.first(sql, [number], Job::read)
+    }
+
+    pub fn running(reader: Reader<'_>) -> Result<Vec<Job>, SqlError> {
+        reader.all(
+            "SELECT number, job FROM crawl_crawls WHERE is_running ORDER BY number",
+            [],
+            Job::read,
+        )
+    }
+
+    pub fn save(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        let json = serde_json::to_string(self).map_err(unreadable)?;
+        let sql = "UPDATE crawl_crawls SET is_running = ?2, job = ?3 WHERE number = ?1";
+        change
+            .execute(
+                sql,
+                params![self.number, self.told.status == Status::Running, json],
+            )
+            .map(drop)
+    }
+
+    pub fn root_urls(&self, reader: Reader<'_>) -> Result<Vec<String>, SqlError> {
+        reader.all(
+            "SELECT url FROM crawl_roots WHERE crawl = ?1 ORDER BY url",
+            [self.number],
+            |row| row.get(0),
+        )
+    }
+
+    /// The number of new URLs that the budgets leave for a queue, beside `taken` that are under way in others.
+    pub fn room(&self, queue: &Queue, taken: usize) -> usize {
+        let options = &self.told.options;
+        let of_job = (options.most_pages() - self.fetched - taken as i64).max(0);
+        queue
+            .room(options.max_pages_per_host.map_or(0, i64::from))
+            .min(of_job as usize)
+    }
+
+    pub fn save_queue(&self, change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
+        match self.room(queue, 0) {
+            0 => queue.save(change, &[SCHEDULED]),
+            _ => queue.save(change, &[SCHEDULED, NEW]),
+        }
+    }
+}
+
+/// Reads a job by its id.
+pub fn find(reader: Reader<'_>, id: &str) -> Result<Option<CrawlJob>, SqlError> {
+    Ok(Job::by_id(reader, id)?.map(|job| job.told))
+}
+
+/// Reads the newest jobs whose ids come before `before`.
+pub fn newest(
+    reader: Reader<'_>,
+    before: Option<&str>,
+    most: usize,
+) -> Result<Vec<CrawlJob>, SqlError> {
+    let sql = "SELECT number, job FROM crawl_crawls WHERE name < ?1 AND is_job = 1 ORDER BY name DESC LIMIT ?2";
+    reader.all(sql, params![before.unwrap_or("~"), most as i64], |row| {
+        Ok(Job::read(row)?.told)
+    })
+}

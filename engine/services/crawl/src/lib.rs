@@ -1,0 +1,65 @@
+//! A polite crawler on a replicated URL frontier.
+//!
+//! - [`Crawls`] is a service of tables, in a Raft group of its own. Its frontier has a queue of URLs for each host, on the disk.
+//! - A [`Worker`] on the leader fetches the URLs of [`CrawlJob`]s and proposes the results. Other crawlers use the frontier through
+//!   URLFrontier's gRPC interface.
+//! - [`api`] has the REST operations, and [`sitemap`] turns a job's pages into sitemaps.
+//!
+//! A URL stays in its queue until its result is in the log, and a result comes after the links that it has found. So a crash loses
+//! nothing, and repeats only the requests whose results were not in the log yet.
+
+pub mod api;
+mod command;
+mod config;
+mod foreign;
+mod frontier;
+mod grpc;
+mod handle;
+mod job;
+mod mutant;
+mod options;
+mod page;
+mod record;
+mod rules;
+mod service;
+pub mod sitemap;
+mod worker;
+
+pub use command::{Command, Done, Refusal};
+pub use config::CrawlSection;
+pub use grpc::with_frontier;
+pub use handle::CrawlHandle;
+pub use job::{CrawlJob, Noted, Status};
+pub use mutant::Mutant;
+pub use options::{Options, Scope, Size, Span};
+pub use page::{CrawledPage, Outcome, pages_after};
+pub use service::Crawls;
+pub use worker::{Archives, Index, Worker, WorkerSettings};
+
+/// Reads a job by its id.
+pub use job::find as find_job;
+/// Reads the newest jobs.
+pub use job::newest as newest_jobs;
+
+fn encode(value: &impl serde::Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("plain data encodes")
+}
+
+/// Decodes a column that [`encode`] has written.
+fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, holdfast_tables::SqlError> {
+    postcard::from_bytes(bytes).map_err(unreadable)
+}
+
+fn unreadable(error: impl std::error::Error + Send + Sync + 'static) -> holdfast_tables::SqlError {
+    holdfast_tables::SqlError::ToSqlConversionFailure(Box::new(error))
+}
+
+fn millis(time: holdfast_host::UnixTime) -> i64 {
+    (time.as_nanos() / 1_000_000) as i64
+}
+
+/// Writes milliseconds since 1970 in RFC 3339, to the second.
+fn date(millis: i64) -> String {
+    let nanos = (millis.max(0) as u64).saturating_mul(1_000_000);
+    holdfast_api::rfc3339(holdfast_host::UnixTime::from_nanos(nanos))
+}

@@ -1,0 +1,463 @@
+//! Takes the crawler's results into a job's tables.
+//!
+//! PageRank is estimated by pushing: a URL gets one unit when it is found, and at each visit it passes on 85 % of what it has got since
+//! the last one.
+
+use crate::{
+    Mutant, Outcome,
+    command::{Found, Kind, Link, Note, Print, Report, Trail, Visit, Visited},
+    date, encode,
+    frontier::{DONE, Entry, NEW, SCHEDULED, SERIAL_BITS, Touched},
+    job::Job,
+    millis,
+    page::Page,
+    rules::{host_of, origin},
+};
+use holdfast_tables::{Change, SqlError, params};
+use holdfast_web::{sitemap::Facts, soft404::MIN_WORDS};
+use std::collections::BTreeMap;
+
+/// The PageRank of a page that nothing links to.
+pub(crate) const UNIT: i64 = 1 << 16;
+/// Further attempts after a failure that may pass, and the milliseconds before the first. Each waits four times as long.
+const RETRIES: (u32, i64) = (2, 1000);
+/// A page that never changes is visited so many times less often than one that always does.
+const SLOWEST: i64 = 32;
+/// So many times a job's budget of URLs may wait, and at least so many.
+const WAITING: (u64, u64) = (10, 100_000);
+/// The most fingerprints with the same quarter that are compared.
+const CANDIDATES: i64 = 16;
+
+/// A URL that one command has found, maybe in several places.
+struct Gathered {
+    link: Link,
+    depth: u32,
+    cash: i64,
+    trail: Trail,
+}
+
+/// A job while one command changes it.
+pub(crate) struct Recording<'a> {
+    change: &'a Change<'a>,
+    job: Job,
+    queues: Touched,
+    /// The crawler's clock.
+    now: i64,
+    gathered: Vec<Gathered>,
+    places: BTreeMap<String, usize>,
+    mutant: Option<Mutant>,
+}
+
+impl<'a> Recording<'a> {
+    pub fn new(change: &'a Change<'a>, job: Job, now: i64, mutant: Option<Mutant>) -> Self {
+        let queues = Touched::new(job.number, now);
+        Recording {
+            change,
+            job,
+            queues,
+            now,
+            gathered: Vec::new(),
+            places: BTreeMap::new(),
+            mutant,
+        }
+    }
+
+    pub fn take(&mut self, report: Report) -> Result<(), SqlError> {
+        match report {
+            Report::Found(found) => self.found(found),
+            Report::Visited(visited) => self.visited(*visited)?,
+            Report::Noted {
+                note,
+                count,
+                example,
+            } => self.job.told.note(note, count, &example),
+            Report::Robots { queue, copy } => {
+                let sql = "INSERT OR REPLACE INTO crawl_robots VALUES (?1, ?2)";
+                self.change.execute(sql, params![queue, encode(&copy)])?;
+            }
+            Report::SlowDown { host, pause } => self.owe(&host, pause)?,
+            Report::Left { queue, pause } => {
+                let sql = "SELECT key FROM crawl_queues WHERE id = ?1";
+                let key: String = self.change.one(sql, [queue], |row| row.get(0))?;
+                self.queues.open(self.change, &key)?.ready_at = self.now + pause;
+                self.owe(host_of(&key), pause)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn owe(&self, host: &str, pause: i64) -> Result<(), SqlError> {
+        let sql = match pause {
+            0 => "DELETE FROM crawl_hosts WHERE name = ?1 AND pause > ?2",
+            _ => {
+                "INSERT INTO crawl_hosts VALUES (?1, ?2) ON CONFLICT DO UPDATE SET pause = ?2 WHERE pause != ?2"
+            }
+        };
+        self.change.execute(sql, params![host, pause]).map(drop)
+    }
+
+    /// Gathers links, so that those in a site's navigation are written once.
+    pub fn found(&mut self, found: Found) {
+        let Found {
+            depth,
+            cash,
+            trail,
+            links,
+        } = found;
+        for link in links {
+            let cash = cash + if link.is_fresh { UNIT } else { 0 };
+            match self.places.get(&link.url) {
+                Some(place) => {
+                    let known = &mut self.gathered[*place];
+                    known.link.kind = known.link.kind.min(link.kind);
+                    (known.depth, known.cash) = (known.depth.min(depth), known.cash + cash);
+                }
+                None => {
+                    self.places.insert(link.url.clone(), self.gathered.len());
+                    self.gathered.push(Gathered {
+                        link,
+                        depth,
+                        cash,
+                        trail,
+                    });
+                }
+            }
+        }
+    }
+
+    /// Writes the links and the queues. The job itself is left to the caller.
+    pub fn finish(mut self) -> Result<Job, SqlError> {
+        for gathered in std::mem::take(&mut self.gathered) {
+            self.add(gathered)?;
+        }
+        self.queues
+            .all()
+            .try_for_each(|queue| self.job.save_queue(self.change, queue))?;
+        Ok(self.job)
+    }
+
+    /// The high bits of a new URL's rank: lower ones are fetched first. Four steps are twice the PageRank, or four links nearer.
+    fn priority(&self, entry: &Entry) -> i64 {
+        let steps = (entry.cash as u128 * 16 / UNIT as u128)
+            .saturating_pow(4)
+            .ilog2()
+            - 16;
+        let priority = match Kind::of(entry.kind.into()) {
+            Kind::Root => 0,
+            // A page that is fetched by a longer way would lose the links that the shorter one has room for.
+            _ if self.job.told.options.max_depth.is_some() => 1 + entry.depth,
+            kind if kind.is_list() => 1,
+            _ => 256 + entry.depth - steps,
+        };
+        i64::from(priority.min(1 << 20)) << SERIAL_BITS
+    }
+
+    fn add(
+        &mut self,
+        Gathered {
+            link,
+            depth,
+            cash,
+            trail,
+        }: Gathered,
+    ) -> Result<(), SqlError> {
+        let change = self.change;
+        if link.kind == Kind::Root {
+            let sql = "INSERT OR IGNORE INTO crawl_roots VALUES (?1, ?2)";
+            self.job.roots += change.execute(sql, params![self.job.number, link.url])?;
+        }
+        let queue = self.queues.open(change, origin(&link.url))?;
+        let (id, known) = (queue.id, queue.entry(**change, &link.url)?);
+        if let Some(mut entry) = known {
+            entry.cash = (entry.cash + cash).min(UNIT << 30);
+            entry.depth = entry.depth.min(depth);
+            let rank = self.priority(&entry) | (entry.rank & ((1 << SERIAL_BITS) - 1));
+            if entry.state == NEW && rank != entry.rank {
+                return self
+                    .queues
+                    .open(change, origin(&link.url))?
+                    .update(change, &entry, NEW, rank);
+            }
+            let sql = "UPDATE crawl_urls SET cash = ?3, depth = ?4 WHERE queue = ?1 AND url = ?2";
+            return change
+                .execute(sql, params![id, entry.url, entry.cash, entry.depth])
+                .map(drop);
+        }
+        if let Some(note) = self.refusal(id, &link)? {
+            self.job.told.note(note, 1, &link.url);
+            return Ok(());
+        }
+        let mut entry = Entry {
+            url: link.url,
+            created: millis(change.time()),
+            kind: link.kind as u8,
+            depth,
+            cash: (UNIT + cash).min(UNIT << 30),
+            note: encode(&trail),
+            ..Entry::default()
+        };
+        entry.rank = self.priority(&entry);
+        self.job.told.waiting += 1;
+        self.queues
+            .open(change, origin(&entry.url))?
+            .insert(change, &entry)
+    }
+
+    /// Tells why a URL that is not known yet stays out of the frontier.
+    fn refusal(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
+        let told = &self.job.told;
+        if told.waiting >= (told.options.most_pages() as u64 * WAITING.0).max(WAITING.1) {
+            return Ok(Some(Note::FrontierFull));
+        }
+        let Some(family) = link
+            .family
+            .filter(|_| !Mutant::CalendarEndless.is_in(self.mutant))
+        else {
+            return Ok(None);
+        };
+        let sql = "INSERT INTO crawl_families VALUES (?1, ?2, 1) ON CONFLICT DO UPDATE SET members = members + 1 WHERE members < ?3";
+        let counted = self
+            .change
+            .execute(sql, params![queue, family.name, family.most])?;
+        Ok((counted == 0).then_some(family.note))
+    }
+
+    fn visited(&mut self, visited: Visited) -> Result<(), SqlError> {
+        let change = self.change;
+        let queue = self.queues.open(change, origin(&visited.url))?;
+        let Some(mut entry) = queue.entry(**change, &visited.url)? else {
+            return Ok(());
+        };
+        let kind = Kind::of(entry.kind.into());
+        if entry.state == NEW {
+            let counts = !kind.is_list() && !matches!(visited.visit, Visit::Forbidden);
+            queue.fetched += i64::from(counts);
+            self.job.fetched += i64::from(counts);
+            self.job.told.waiting -= 1;
+        }
+        self.job.retrying -= i64::from(entry.attempts > 0);
+        self.job.told.updated_at = Some(date(visited.wall));
+        let is_retried = matches!(visited.visit, Visit::Missed(_)) && entry.attempts < RETRIES.0;
+        let is_nothing = kind == Kind::Guess
+            && entry.page.is_none()
+            && !matches!(visited.visit, Visit::Read(_) | Visit::Redirected(_));
+        let after = if is_retried && !is_nothing {
+            self.job.retrying += 1;
+            entry.attempts += 1;
+            Some(RETRIES.1 << (2 * (entry.attempts - 1)))
+        } else {
+            entry.attempts = 0;
+            match is_nothing {
+                true => self
+                    .job
+                    .told
+                    .options
+                    .revisit
+                    .map(|span| span.millis() * SLOWEST),
+                false => self.keep(&mut entry, visited)?,
+            }
+        };
+        let (state, rank) = after.map_or((DONE, 0), |after| (SCHEDULED, self.now + after));
+        self.queues
+            .open(change, origin(&entry.url))?
+            .update(change, &entry, state, rank)
+    }
+
+    /// Stores the outcome of a visit. Returns the time until the next one, if there is one.
+    fn keep(&mut self, entry: &mut Entry, visited: Visited) -> Result<Option<i64>, SqlError> {
+        let before = Page::find(**self.change, entry.page)?;
+        let mut page = before.clone().unwrap_or(Page {
+            first_at: visited.wall,
+            ..Page::default()
+        });
+        let is_forgotten = matches!(visited.visit, Visit::Unchanged)
+            && Mutant::UnchangedForgotten.is_in(self.mutant);
+        let (queue, print) = match &visited.visit {
+            Visit::Read(read) if before.is_none() => (visited.queue, read.print),
+            _ => (visited.queue, None),
+        };
+        let facts = self.describe(&mut page, entry, visited);
+        page.similar_to = print.map_or(Ok(page.similar_to), |print| self.similar(queue, print))?;
+        let has_changed = before
+            .as_ref()
+            .is_some_and(|before| before.changes != page.changes);
+        let shortest = self.job.told.options.revisit.map(|span| span.millis());
+        page.interval = shortest.map_or(0, |shortest| {
+            let next = if has_changed {
+                page.interval / 2
+            } else {
+                page.interval * 3 / 2
+            };
+            next.clamp(shortest, shortest * SLOWEST)
+        });
+        self.count(&entry.url, before.as_ref(), &page);
+        let (stored, replaces) = (encode(&page), facts.is_some());
+        let facts = facts.flatten().map(|facts| encode(&facts));
+        self.job.version += u64::from(replaces);
+        match entry.page {
+            Some(id) => {
+                let sql =
+                    "UPDATE crawl_pages SET page = ?2, facts = iif(?3, ?4, facts) WHERE id = ?1";
+                self.change
+                    .execute(sql, params![id, stored, replaces, facts])?;
+            }
+            None => {
+                let sql =
+                    "INSERT INTO crawl_pages (crawl, url, page, facts) VALUES (?1, ?2, ?3, ?4)";
+                entry.page = Some(
+                    self.change
+                        .insert(sql, params![self.job.number, entry.url, stored, facts])?,
+                );
+            }
+        }
+        // One of several pages that are alike stands for all.
+        if let Some(print) =
+            print.filter(|print| page.similar_to.is_none() && print.words >= MIN_WORDS)
+        {
+            for quarter in quarters(print) {
+                let sql = "INSERT INTO crawl_prints VALUES (?1, ?2, ?3, ?4, ?5)";
+                self.change.execute(
+                    sql,
+                    params![queue, quarter, entry.page, print.simhash, print.words],
+                )?;
+            }
+        }
+        Ok(shortest.filter(|_| !is_forgotten).map(|_| page.interval))
+    }
+
+    /// Changes a page as a visit has found it. Returns its facts for the sitemap, unless the earlier ones hold.
+    fn describe(
+        &mut self,
+        page: &mut Page,
+        entry: &mut Entry,
+        visited: Visited,
+    ) -> Option<Option<Facts>> {
+        let kind = Kind::of(entry.kind.into());
+        let whole = if kind.is_list() {
+            Outcome::Sitemap
+        } else {
+            Outcome::Read
+        };
+        (page.fetched_at, page.status, page.visits) =
+            (visited.wall, visited.status, page.visits + 1);
+        let facts;
+        (page.outcome, page.detail, facts) = match visited.visit {
+            Visit::Unchanged => (whole, None, None),
+            Visit::Missed(why) | Visit::Unasked(why) => (Outcome::Failed, Some(why), None),
+            Visit::Failed(why) => (Outcome::Failed, Some(why), Some(None)),
+            Visit::Forbidden => (Outcome::Forbidden, None, Some(None)),
+            Visit::Redirected(target) => {
+                if entry.url == self.job.home {
+                    self.job.home.clone_from(&target);
+                }
+                entry.spent = visited.cash;
+                let facts = Facts::of_redirect(&target);
+                (
+                    Outcome::Redirected,
+                    Some(target),
+                    Some(Some(facts).filter(|_| !kind.is_list())),
+                )
+            }
+            Visit::Read(read) => {
+                if page.content == 0 {
+                    page.modified_at = read.modified;
+                } else if page.content != read.content {
+                    // The header may be that of a template, and older than the change.
+                    let told = read.modified.filter(|told| Some(*told) > page.modified_at);
+                    page.modified_at = Some(told.unwrap_or(visited.wall));
+                    page.changes += 1;
+                }
+                self.job.told.bytes += read.bytes;
+                entry.spent = visited.cash;
+                (page.media, page.bytes, page.content) = (read.media, read.bytes, read.content);
+                page.validators = read.validators;
+                page.title = read.facts.as_ref().and_then(|facts| facts.title.clone());
+                (whole, None, Some(read.facts))
+            }
+        };
+        // A 304 would say that facts hold which are gone.
+        if facts.is_some() && page.outcome != whole {
+            page.validators = Default::default();
+        }
+        if kind == Kind::Root {
+            let (told, start) = (
+                &mut self.job.told,
+                format!("{} cannot be read: ", entry.url),
+            );
+            told.reason.take_if(|reason| reason.starts_with(&start));
+            let why = match page.outcome {
+                Outcome::Forbidden => {
+                    Some("robots.txt forbids it (ignore-robots is for your own site)")
+                }
+                Outcome::Failed => page.detail.as_deref(),
+                _ => None,
+            };
+            told.reason = told.reason.take().or(why.map(|why| start + why));
+        }
+        facts
+    }
+
+    fn count(&mut self, url: &str, before: Option<&Page>, page: &Page) {
+        let told = &mut self.job.told;
+        for (outcome, step) in [
+            (before.map(|page| page.outcome), -1),
+            (Some(page.outcome), 1),
+        ] {
+            let counter = match outcome {
+                Some(Outcome::Read) => &mut told.pages,
+                Some(Outcome::Redirected) => &mut told.redirects,
+                Some(Outcome::Failed) => &mut told.failed,
+                Some(Outcome::Forbidden) => &mut told.forbidden,
+                Some(Outcome::Sitemap) | None => continue,
+            };
+            *counter = counter.saturating_add_signed(step);
+        }
+        if let Some(before) = before {
+            told.revisits += 1;
+            told.changes += u64::from(page.changes - before.changes);
+        }
+        match (page.outcome, &page.detail, &page.similar_to) {
+            _ if before.is_some_and(|before| before.outcome == page.outcome) => {}
+            (Outcome::Failed, Some(why), _) => {
+                told.note(Note::Failed, 1, &format!("{url} ({why})"))
+            }
+            (Outcome::Forbidden, ..) => told.note(Note::Forbidden, 1, url),
+            (.., Some(other)) => told.note(Note::Similar, 1, &format!("{url} (like {other})")),
+            _ => {}
+        }
+    }
+
+    /// Finds an earlier page of the queue with nearly the same words.
+    fn similar(&self, queue: i64, print: Print) -> Result<Option<String>, SqlError> {
+        for quarter in quarters(print) {
+            let sql = "SELECT page, simhash, words FROM crawl_prints WHERE queue = ?1 AND quarter = ?2 ORDER BY page LIMIT ?3";
+            let known: Vec<(i64, Print)> =
+                self.change
+                    .all(sql, params![queue, quarter, CANDIDATES], |row| {
+                        Ok((
+                            row.get(0)?,
+                            Print {
+                                simhash: row.get(1)?,
+                                words: row.get(2)?,
+                                shape: 0,
+                            },
+                        ))
+                    })?;
+            if let Some((page, _)) = known
+                .into_iter()
+                .find(|(_, other)| print.has_words_of(*other))
+            {
+                return self.change.first(
+                    "SELECT url FROM crawl_pages WHERE id = ?1",
+                    [page],
+                    |row| row.get(0),
+                );
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn quarters(print: Print) -> [i64; 4] {
+    [0, 1, 2, 3].map(|which| (which << 16) | ((print.simhash >> (16 * which)) & 0xffff))
+}

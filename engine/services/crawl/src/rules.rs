@@ -1,0 +1,316 @@
+//! Decides which URLs a job follows, and how fast.
+
+use crate::{
+    Options, Scope,
+    command::{Family, Kind, Link, Note},
+};
+use holdfast_web::{
+    Robots, address,
+    sitemap::url_hash,
+    traps,
+    urls::{self, canonical},
+};
+use regex_lite::Regex;
+use std::{collections::BTreeSet, time::Duration};
+use url::{Host, Url};
+
+/// The most start URLs of a job, and the most bytes of its other options.
+const STARTS: usize = 10_000;
+const OPTION_BYTES: usize = 16 << 10;
+/// The longest URL that is followed.
+const URL_BYTES: usize = 4096;
+const DELAY: Duration = Duration::from_millis(250);
+const MAX_DELAY: Duration = Duration::from_secs(60);
+const MAX_DEPTH: u32 = 1000;
+const PAGE_BYTES: (u64, u64) = (10 << 20, 128 << 20);
+/// URLs with so many parameters are counted by path, and so many of each path are followed: filters combine without end.
+const FILTERS: (usize, u32) = (3, 10_000);
+
+/// The options of a job, ready for use.
+pub(crate) struct Rules {
+    pub options: Options,
+    exclude: Vec<Regex>,
+    include: Vec<Regex>,
+    /// For each root, its [`site`] and the folder that the scope is limited to.
+    roots: BTreeSet<(String, String)>,
+}
+
+/// Returns the scheme, host and port of a canonical URL, which name its queue.
+pub(crate) fn origin(url: &str) -> &str {
+    let host = url.find("//").map_or(0, |at| at + 2);
+    url[host..].find('/').map_or(url, |end| &url[..host + end])
+}
+
+/// Returns the host and port of a canonical URL. Requests over http and https are paced together.
+pub(crate) fn host_of(url: &str) -> &str {
+    origin(url).rsplit('/').next().unwrap_or_default()
+}
+
+fn site(url: &Url) -> &str {
+    let authority = &url[url::Position::BeforeHost..url::Position::AfterPort];
+    authority.strip_prefix("www.").unwrap_or(authority)
+}
+
+fn patterns(name: &str, texts: &[String]) -> Result<Vec<Regex>, String> {
+    let compile = |text: &String| {
+        Regex::new(text).map_err(|error| {
+            format!("{name}: `{text}` is no regular expression ({error}); write `.*` for any text")
+        })
+    };
+    texts.iter().map(compile).collect()
+}
+
+impl Options {
+    /// Returns a test for the URLs that `exclude` and `include` let through.
+    pub fn url_filter(&self) -> Result<impl Fn(&str) -> bool + Send + use<>, String> {
+        let rules = Rules::new(self.clone(), &[])?;
+        Ok(move |url: &str| rules.admits(url, Kind::Page))
+    }
+
+    /// Checks the options, and writes the start URLs in their canonical form.
+    pub fn checked(mut self) -> Result<Options, String> {
+        let given = std::mem::take(&mut self.urls);
+        if !(1..=STARTS).contains(&given.len()) {
+            return Err("a job needs from 1 to 10,000 start URLs".to_owned());
+        }
+        if serde_json::to_string(&self).map_or(0, |all| all.len()) > OPTION_BYTES {
+            return Err("the options have more than 16 KiB".to_owned());
+        }
+        if self
+            .revisit
+            .is_some_and(|span| span.0 < Duration::from_secs(1))
+        {
+            return Err("revisit must be at least 1s".to_owned());
+        }
+        if [self.max_pages, self.max_pages_per_host].contains(&Some(0)) {
+            return Err("a budget of pages must be at least 1; leave it out for none".to_owned());
+        }
+        if self
+            .max_page_bytes
+            .is_some_and(|size| size.0 > PAGE_BYTES.1)
+        {
+            return Err("at most 128MiB of a page can be read".to_owned());
+        }
+        for text in given {
+            let target = urls::parse(&address::whole(text.trim())?, URL_BYTES);
+            let target = target.map_err(|problem| format!("`{text}` is no URL: {problem}"))?;
+            let url = target
+                .url()
+                .ok_or_else(|| format!("`{text}` is no http or https URL"))?;
+            if !url.username().is_empty() || url.password().is_some() {
+                let advice =
+                    "send it as a header: --header, or `links.sites` in a node's configuration";
+                return Err(format!("a start URL has a password; {advice}"));
+            }
+            self.urls.push(canonical(url, &self.ignore_parameters));
+        }
+        Rules::new(self.clone(), &[]).map(|_| self)
+    }
+}
+
+impl Rules {
+    pub fn new(options: Options, roots: &[String]) -> Result<Rules, String> {
+        let root = |url: &String| {
+            let url = Url::parse(url).ok()?;
+            let (folder, last) = url.path().rsplit_once('/')?;
+            let folder = match options.scope {
+                // `/docs` is a folder, and `/docs/index.html` is in one.
+                Some(Scope::Prefix) if last.is_empty() || last.contains('.') => folder,
+                Some(Scope::Prefix) => url.path(),
+                _ => "",
+            };
+            Some((site(&url).to_owned(), folder.to_owned()))
+        };
+        Ok(Rules {
+            exclude: patterns("exclude", &options.exclude)?,
+            include: patterns("include", &options.include)?,
+            roots: roots.iter().filter_map(root).collect(),
+            options,
+        })
+    }
+
+    /// The folders of the roots on a site.
+    fn folders<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a str> {
+        let from = self.roots.range((site.to_owned(), String::new())..);
+        from.take_while(move |root| root.0 == site)
+            .map(|root| root.1.as_str())
+    }
+
+    /// Tells whether the scope has pages on this URL's host.
+    pub fn has_site(&self, url: &Url) -> bool {
+        let is_root = |site| self.folders(site).next().is_some();
+        let own = site(url);
+        match self.options.scope.unwrap_or_default() {
+            Scope::Any => true,
+            Scope::Host | Scope::Prefix => is_root(own),
+            Scope::Domain => {
+                is_root(own)
+                    || own
+                        .match_indices('.')
+                        .any(|(at, _)| is_root(&own[at + 1..]))
+            }
+        }
+    }
+
+    pub fn is_in_scope(&self, url: &Url) -> bool {
+        let is_within = |folder| {
+            let rest = url.path().strip_prefix(folder);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        match self.options.scope {
+            Some(Scope::Prefix) => self.folders(site(url)).any(is_within),
+            _ => self.has_site(url),
+        }
+    }
+
+    /// Applies `exclude` to all URLs, and `include` to pages.
+    fn admits(&self, url: &str, kind: Kind) -> bool {
+        let matches = |all: &[Regex]| all.iter().any(|pattern| pattern.is_match(url));
+        !matches(&self.exclude)
+            && (kind != Kind::Page || self.include.is_empty() || matches(&self.include))
+    }
+
+    /// Returns a link for the frontier, or the reason why it is not followed.
+    pub fn link(&self, url: &Url, kind: Kind, depth: u32) -> Result<Link, Note> {
+        let is_page = kind == Kind::Page;
+        if is_page && !self.is_in_scope(url) {
+            return Err(Note::Outside);
+        }
+        let text = canonical(url, &self.options.ignore_parameters);
+        if !self.admits(&text, kind) {
+            return Err(Note::Excluded);
+        }
+        let deepest = self.options.max_depth.filter(|_| is_page);
+        if depth > deepest.unwrap_or(MAX_DEPTH) {
+            return Err(Note::TooDeep);
+        }
+        let looks = !self.options.follow_traps;
+        if text.len() > URL_BYTES || (looks && traps::by_shape(url).is_some()) {
+            return Err(Note::TrapShape);
+        }
+        let family = (looks && is_page)
+            .then(|| family(url, &text, depth))
+            .flatten();
+        Ok(Link {
+            url: text,
+            kind,
+            family,
+            is_fresh: false,
+        })
+    }
+
+    /// The pause after a request, and whether robots.txt has asked for a longer one than is kept.
+    pub fn pause(&self, url: &Url, robots: &Robots) -> (Duration, bool) {
+        let is_local = match url.host() {
+            Some(Host::Domain(name)) => name == "localhost" || name.ends_with(".localhost"),
+            Some(Host::Ipv4(address)) => address.is_loopback(),
+            Some(Host::Ipv6(address)) => address.is_loopback(),
+            None => false,
+        };
+        let usual = if is_local { Duration::ZERO } else { DELAY };
+        let own = self.options.delay.map_or(usual, |span| span.0);
+        let asked = robots.crawl_delay().filter(|_| !self.options.ignore_robots);
+        let asked = Duration::try_from_secs_f64(asked.unwrap_or_default()).unwrap_or_default();
+        let most = self.options.max_delay.map_or(MAX_DELAY, |span| span.0);
+        (own.max(asked.min(most)), asked > most.max(own))
+    }
+
+    pub fn page_bytes(&self) -> u64 {
+        self.options
+            .max_page_bytes
+            .map_or(PAGE_BYTES.0, |size| size.0)
+    }
+}
+
+fn family(url: &Url, canonical: &str, depth: u32) -> Option<Family> {
+    let family = |name: &str, most, note| Family {
+        name: url_hash(name).cast_signed(),
+        most,
+        note,
+    };
+    let dated = (depth > traps::NEAR)
+        .then(|| traps::without_dates(url))
+        .flatten();
+    let calendar = dated.map(|name| family(&name, traps::MAX_DATES as u32, Note::TrapCalendar));
+    calendar.or_else(|| {
+        let (path, query) = canonical.split_once('?')?;
+        (query.split('&').count() >= FILTERS.0).then(|| family(path, FILTERS.1, Note::TrapFilters))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn follows(scope: Scope, root: &str, url: &str) -> bool {
+        let options = Options {
+            scope: Some(scope),
+            ..Options::default()
+        };
+        let rules = Rules::new(options, &[root.to_owned()]).expect("rules");
+        rules
+            .link(&Url::parse(url).expect("a URL"), Kind::Page, 1)
+            .is_ok()
+    }
+
+    #[test]
+    fn scopes_end_at_whole_names() {
+        for (scope, root, url, wanted) in [
+            (Scope::Host, "https://a.org/x", "http://www.a.org/y", true),
+            (Scope::Host, "https://www.a.org/", "https://a.org/", true),
+            (Scope::Host, "https://a.org/", "https://a.org:8443/", false),
+            (Scope::Host, "https://a.org/", "https://b.a.org/", false),
+            (
+                Scope::Domain,
+                "https://www.a.org/",
+                "https://c.b.a.org/",
+                true,
+            ),
+            (Scope::Domain, "https://a.org/", "https://nota.org/", false),
+            (
+                Scope::Prefix,
+                "https://a.org/docs",
+                "https://a.org/docs/b",
+                true,
+            ),
+            (
+                Scope::Prefix,
+                "https://a.org/docs/",
+                "https://a.org/docs2",
+                false,
+            ),
+            (
+                Scope::Prefix,
+                "https://a.org/docs/a.html",
+                "https://a.org/docs/b",
+                true,
+            ),
+            (Scope::Prefix, "https://a.org/", "https://a.org/b", true),
+            (Scope::Any, "https://a.org/", "https://b.org/", true),
+        ] {
+            assert_eq!(follows(scope, root, url), wanted, "{scope:?} {root} {url}");
+        }
+    }
+
+    #[test]
+    fn start_urls_are_completed_or_refused() {
+        let checked = |url: &str| {
+            Options {
+                urls: vec![url.into()],
+                ..Options::default()
+            }
+            .checked()
+        };
+        let urls = checked("Example.org/a?utm_source=x&b=1#c")
+            .expect("it is one")
+            .urls;
+        assert_eq!(urls, ["https://example.org/a?b=1"]);
+        for (url, part) in [
+            ("ftp://a.org", "no http"),
+            ("https://u:p@a.org", "password"),
+            ("htp://a.org", "write"),
+        ] {
+            assert!(checked(url).expect_err(url).contains(part), "{url}");
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Turns the pages of a job into a sitemap.
+
+use crate::{CrawlHandle, Refusal, date, decode, job::Job, page::Page, rules::origin};
+use bytes::Bytes;
+use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_host::{BoxFuture, Host, Moment};
+use holdfast_tables::{Reader, SqlError, TablesHandle, params};
+use holdfast_web::sitemap::{Facts, File, Gzip, Summary, Survey, Writer};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::Mutex;
+use url::Url;
+
+/// The most pages of one read.
+const PAGES: i64 = 1000;
+/// The sitemap of a running job is made at most once in this time.
+const REFRESH: Duration = Duration::from_secs(10);
+/// The most sitemaps that a node keeps in memory.
+const KEPT: usize = 16;
+
+/// The files of a sitemap.
+#[derive(Debug)]
+pub struct Sitemap {
+    /// The folder in which it is to be published.
+    pub base: Url,
+    /// Names and contents; `sitemap.xml` is the last.
+    pub files: Vec<(String, Bytes)>,
+    /// Its totals.
+    pub summary: Summary,
+}
+
+/// A page that may be listed.
+struct Listed {
+    url: String,
+    page: Page,
+    facts: Facts,
+}
+
+/// The place of a pass over a job's pages.
+#[derive(Clone, Debug)]
+struct Place {
+    job: i64,
+    origin: String,
+    after: String,
+}
+
+impl Place {
+    /// Reads the next pages, in the order of their URLs.
+    fn read(&self, reader: Reader<'_>) -> Result<Vec<Listed>, SqlError> {
+        let sql = "SELECT u.url, p.page, p.facts FROM crawl_urls u CROSS JOIN crawl_pages p ON p.id = u.page \
+                   WHERE u.queue = (SELECT id FROM crawl_queues WHERE crawl = ?1 AND key = ?2) AND u.url > ?3 \
+                   AND p.facts IS NOT NULL ORDER BY u.url LIMIT ?4";
+        reader.all(
+            sql,
+            params![self.job, self.origin, self.after, PAGES],
+            |row| {
+                let (page, facts) = (
+                    decode(row.get_ref(1)?.as_blob()?)?,
+                    decode(row.get_ref(2)?.as_blob()?)?,
+                );
+                Ok(Listed {
+                    url: row.get(0)?,
+                    page,
+                    facts,
+                })
+            },
+        )
+    }
+}
+
+/// Makes the sitemap of a job in the tables of a replica. Without `base`, it is for the root of the first start URL's host.
+pub fn of_job<'a>(
+    host: &'a Host,
+    tables: &'a TablesHandle,
+    id: &'a str,
+    base: Option<Url>,
+    gzip: Gzip,
+) -> BoxFuture<'a, Result<Sitemap, Problem>> {
+    Box::pin(async move {
+        let stale = holdfast_replica::Consistency::Stale;
+        let failed = |error: holdfast_tables::CallError| {
+            Problem::new(ProblemKind::Unavailable, error.to_string())
+        };
+        let named = id.to_owned();
+        let job = tables
+            .read(stale, move |reader| Job::by_id(reader, &named))
+            .await
+            .map_err(failed)?;
+        let job = job.ok_or_else(|| Refusal::NoJob(id.to_owned()))?;
+        let read = |place: Place| async move {
+            tables
+                .read(stale, move |reader| place.read(reader))
+                .await
+                .map_err(failed)
+        };
+        build(host, &job, base, gzip, read).await
+    })
+}
+
+async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
+    host: &Host,
+    job: &Job,
+    base: Option<Url>,
+    gzip: Gzip,
+    read: impl Fn(Place) -> F,
+) -> Result<Sitemap, Problem> {
+    let base = base.or_else(|| Url::parse(origin(&job.home)).ok());
+    let base = base.ok_or_else(|| Problem::bad_request("the job has no site"))?;
+    let start = Place {
+        job: job.number,
+        origin: origin(base.as_str()).to_owned(),
+        after: String::new(),
+    };
+    let (mut survey, mut place) = (Survey::default(), start.clone());
+    while let pages @ [.., last] = &read(place.clone()).await?[..] {
+        place.after.clone_from(&last.url);
+        pages
+            .iter()
+            .for_each(|listed| survey.see(&listed.url, &listed.facts));
+    }
+    let news = job.told.options.news.clone();
+    let ranked = host.blocking(move |_| survey.rank(news)).await;
+    let (mut writer, mut files, mut place) = (Writer::new(&base, gzip), Vec::new(), start);
+    let pack =
+        |file: File| host.blocking(move |_| (file.name.clone(), Bytes::from(file.into_bytes())));
+    loop {
+        let pages = read(place.clone()).await?;
+        let Some(last) = pages.last() else { break };
+        place.after.clone_from(&last.url);
+        for Listed { url, page, facts } in pages {
+            match ranked.listing(url.clone(), facts) {
+                Ok(mut listing) => {
+                    // A change that was seen counts for more than what the page says.
+                    let seen = page.modified_at.map(date);
+                    listing.lastmod = match page.changes {
+                        0 => listing.lastmod.or(seen),
+                        _ => seen,
+                    };
+                    listing.changefreq = page.frequency();
+                    if let Some(file) = writer.add(listing) {
+                        files.push(pack(file).await);
+                    }
+                }
+                Err(why) => writer.omit(why, &url),
+            }
+        }
+    }
+    let (rest, summary) = writer.finish();
+    for file in rest {
+        files.push(pack(file).await);
+    }
+    Ok(Sitemap {
+        base,
+        files,
+        summary,
+    })
+}
+
+/// The sitemaps that a node has made, by job and base. One is made at a time.
+#[derive(Default)]
+pub(crate) struct Published(Mutex<BTreeMap<(i64, Option<Url>), Made>>);
+
+struct Made {
+    version: u64,
+    at: Moment,
+    sitemap: Arc<Sitemap>,
+}
+
+impl Published {
+    /// Returns a job's sitemap, which is made anew if the job's pages have changed.
+    pub async fn get(
+        &self,
+        handle: &CrawlHandle,
+        job: &Job,
+        base: Option<Url>,
+    ) -> Result<Arc<Sitemap>, Problem> {
+        let (host, key) = (&handle.backend.host, (job.number, base));
+        let mut all = self.0.lock().await;
+        let is_running = job.told.status == crate::Status::Running;
+        let holds = |made: &&Made| {
+            made.version == job.version || (is_running && host.now().since(made.at) < REFRESH)
+        };
+        if let Some(made) = all.get(&key).filter(holds) {
+            return Ok(made.sitemap.clone());
+        }
+        let read = |place: Place| handle.read(Consistency::Stale, move |reader| place.read(reader));
+        let sitemap = Arc::new(build(host, job, key.1.clone(), Gzip::Parts, read).await?);
+        all.insert(
+            key,
+            Made {
+                version: job.version,
+                at: host.now(),
+                sitemap: sitemap.clone(),
+            },
+        );
+        if all.len() > KEPT {
+            let oldest = all.values().map(|made| made.at).min();
+            all.retain(|_, made| Some(made.at) != oldest);
+        }
+        Ok(sitemap)
+    }
+}

@@ -1,0 +1,202 @@
+//! Writes what a job fetches into a WARC file.
+//!
+//! The log says how long each node's file is. A node cuts its file to that length before it goes on, so that it has neither a torn
+//! record nor one of a request that is repeated.
+
+use super::{Running, Worker};
+use crate::{date, millis};
+use holdfast_host::{Disk, OpenMode, write_all_at};
+use holdfast_http::{Request, Response};
+use holdfast_web::{
+    urls::path_and_query,
+    warc::{NOT_MODIFIED, Record, record_id},
+};
+use http::{HeaderMap, StatusCode, header};
+use std::{io, path::PathBuf};
+
+/// The place of WARC files.
+#[derive(Clone, Debug)]
+pub enum Archives {
+    /// A folder with a file for each job, named by its id.
+    Folder(PathBuf),
+    /// The file of the only job. It is compressed unless its name ends in `.warc`.
+    File(PathBuf),
+}
+
+impl Archives {
+    /// The file of a job.
+    pub fn path(&self, job: &str) -> PathBuf {
+        match self {
+            Archives::Folder(folder) => folder.join(format!("{job}.warc.gz")),
+            Archives::File(file) => file.clone(),
+        }
+    }
+
+    fn encode(&self, record: &Record) -> Vec<u8> {
+        match self {
+            Archives::File(file) if file.extension().is_some_and(|ending| ending == "warc") => {
+                record.to_bytes()
+            }
+            _ => record.to_gzip(),
+        }
+    }
+}
+
+/// A job's file on this node.
+pub(super) struct Archive {
+    path: PathBuf,
+    pub length: u64,
+    /// The record that begins a new file. It is taken by the first write.
+    info: Option<Vec<u8>>,
+}
+
+impl Archive {
+    pub fn new(worker: &Worker, job: &Running, length: u64) -> Archive {
+        let options = &job.rules.options;
+        let fields = format!(
+            "software: holdfast/{}\r\nformat: WARC File Format 1.1\r\nisPartOf: {}\r\nrobots: {}\r\nhttp-header-user-agent: {}\r\n",
+            env!("CARGO_PKG_VERSION"),
+            job.id,
+            if options.ignore_robots {
+                "ignore"
+            } else {
+                "obey"
+            },
+            worker.client.config().user_agent,
+        );
+        let (id, now) = (
+            record_id(worker.draw()),
+            date(millis(worker.host.unix_time())),
+        );
+        let info = Record::new(
+            "warcinfo",
+            &id,
+            &now,
+            "application/warc-fields",
+            fields.into(),
+        );
+        let archives = &worker.settings.archives;
+        Archive {
+            path: archives.path(&job.id),
+            length,
+            info: Some(archives.encode(&info)),
+        }
+    }
+
+    /// Adds records, durably.
+    pub fn append(mut self, disk: &mut dyn Disk, records: &[u8]) -> Result<Archive, String> {
+        match self.write(disk, records) {
+            Ok(()) => Ok(self),
+            Err(error) => Err(format!(
+                "{} cannot be written: {error}",
+                self.path.display()
+            )),
+        }
+    }
+
+    fn write(&mut self, disk: &mut dyn Disk, records: &[u8]) -> io::Result<()> {
+        let folder = self.path.parent().map(PathBuf::from).unwrap_or_default();
+        let info = self.info.take();
+        if info.is_some() {
+            disk.create_dir(&folder)?;
+        }
+        let file = disk.open(&self.path, OpenMode::Create)?;
+        let written = (|| {
+            if let Some(info) = info {
+                // A file that is shorter was moved away, and another one begins.
+                self.length = self.length.min(disk.len(file)?);
+                disk.set_len(file, self.length)?;
+                disk.sync_dir(&folder)?;
+                if self.length == 0 {
+                    write_all_at(disk, file, 0, &info)?;
+                    self.length = info.len() as u64;
+                }
+            }
+            write_all_at(disk, file, self.length, records)?;
+            self.length += records.len() as u64;
+            disk.sync(file)
+        })();
+        disk.close(file);
+        written
+    }
+}
+
+fn push_headers(block: &mut Vec<u8>, headers: &HeaderMap, length: usize) {
+    // The body is stored without its codings, so these would be wrong.
+    let replaced = [
+        header::CONTENT_ENCODING,
+        header::TRANSFER_ENCODING,
+        header::CONTENT_LENGTH,
+    ];
+    for (name, value) in headers {
+        let is_right = name == header::CONTENT_LENGTH && value == length.to_string().as_str();
+        let prefix = if replaced.contains(name) && !is_right {
+            "x-crawler-"
+        } else {
+            ""
+        };
+        block.extend(
+            [
+                prefix.as_bytes(),
+                name.as_ref(),
+                b": ",
+                value.as_bytes(),
+                b"\r\n",
+            ]
+            .concat(),
+        );
+    }
+}
+
+/// Returns the records of one exchange. Credentials from the node's configuration are not in them.
+pub(super) fn records(
+    worker: &Worker,
+    request: &Request,
+    response: &Response,
+    wall: i64,
+) -> Vec<u8> {
+    let (url, head, config) = (&request.url, &response.head, worker.client.config());
+    let (id, now) = (record_id(worker.draw()), date(wall));
+    // Tools read only this version, also for what came over HTTP/2.
+    let reason = head.status.canonical_reason().unwrap_or_default();
+    let mut block = format!("HTTP/1.1 {} {reason}\r\n", head.status.as_u16()).into_bytes();
+    push_headers(&mut block, &head.headers, response.body.len());
+    block.extend_from_slice(b"\r\n");
+    block.extend_from_slice(&response.body);
+    let record = |kind| Record::new(kind, &id, &now, "application/http;msgtype=response", block);
+    let mut answer = match head.status {
+        StatusCode::NOT_MODIFIED => record("revisit")
+            .with("WARC-Profile", NOT_MODIFIED)
+            .with("WARC-Refers-To-Target-URI", url.as_str()),
+        _ => record("response").with_payload(&response.body),
+    };
+    answer = answer
+        .with("WARC-Target-URI", url.as_str())
+        .with("WARC-IP-Address", &response.remote.ip().to_string());
+    if response.is_truncated {
+        answer = answer.with("WARC-Truncated", "length");
+    }
+    let mut block = format!(
+        "GET {} HTTP/1.1\r\nhost: {}\r\nuser-agent: {}\r\naccept: {}\r\naccept-encoding: {}\r\n",
+        path_and_query(url),
+        url.authority(),
+        config.user_agent,
+        config.accept,
+        config.accept_encoding
+    )
+    .into_bytes();
+    push_headers(&mut block, request.headers(), 0);
+    block.extend_from_slice(b"\r\n");
+    let question = Record::new(
+        "request",
+        &record_id(worker.draw()),
+        &now,
+        "application/http;msgtype=request",
+        block,
+    )
+    .with("WARC-Target-URI", url.as_str())
+    .with("WARC-Concurrent-To", &id);
+    [answer, question]
+        .map(|record| worker.settings.archives.encode(&record))
+        .concat()
+}

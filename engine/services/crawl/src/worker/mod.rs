@@ -1,0 +1,471 @@
+//! The crawler: fetches the URLs of running jobs while its node leads.
+//!
+//! A [`Session`] lasts from a `Begin` in the log until a proposal fails or another node leads. It starts a [`visit`] for each queue
+//! that is ripe. Every request takes its turn at the [`pacer`], and the [`recorder`] proposes the results in batches.
+//!
+//! Each batch that is accepted lets the session send requests for [`LEASE`], counted on its own clock from before the proposal. A
+//! node that takes over waits for longer than that. So two nodes never ask hosts at the same time.
+
+mod archive;
+mod pacer;
+mod read;
+mod recorder;
+mod robots;
+mod visit;
+
+pub use archive::Archives;
+
+use crate::{
+    Command, Crawls, Done, Mutant, Refusal,
+    command::RobotsCopy,
+    decode,
+    frontier::{self, Entry, NEW, Queue},
+    job::Job,
+    millis,
+    page::Page,
+    rules::Rules,
+    unreadable,
+};
+use holdfast_host::{
+    BoxFuture, Host, Moment, TaskHandle,
+    race::{First, first},
+};
+use holdfast_http::{Client, ClientConfig, ConfigError, tls::Roots};
+use holdfast_replica::Consistency;
+use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
+use holdfast_web::robots::ProductToken;
+use pacer::Pacer;
+use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use recorder::Recorded;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::{Semaphore, mpsc, watch};
+
+const LEASE: Duration = Duration::from_secs(4);
+/// The wait of a node that takes over: the lease, and room for a clock that is a quarter too fast.
+const TAKEOVER: Duration = Duration::from_secs(5);
+/// The time between two renewals of the lease while no results come.
+const RENEWAL: Duration = Duration::from_secs(1);
+/// The pause before a new session, and between two pieces of sweeping.
+const AGAIN: Duration = Duration::from_millis(200);
+const SWEEP_PAUSE: Duration = Duration::from_millis(5);
+/// The most queues that are visited at once, beside one for each request in flight.
+const VISITS: usize = 256;
+/// The most URLs of one visit, and of all visits that start together.
+const URLS: (usize, usize) = (32, 2048);
+/// The most results that wait for the recorder.
+const WAITING: usize = 512;
+
+/// Keeps a search index up to date.
+pub trait Index: Send + Sync {
+    /// Writes documents in JSON by their ids. `None` deletes one.
+    fn write<'a>(
+        &'a self,
+        index: &'a str,
+        documents: Vec<(String, Option<String>)>,
+    ) -> BoxFuture<'a, Result<(), String>>;
+}
+
+/// The settings of a [`Worker`].
+#[derive(Clone)]
+pub struct WorkerSettings {
+    /// The crawler's name in robots.txt.
+    pub product: ProductToken,
+    /// Those of its HTTP client.
+    pub client: ClientConfig,
+    /// The certificates that it trusts.
+    pub roots: Roots,
+    /// The most requests under way.
+    pub in_flight: usize,
+    /// The place of the jobs' archives.
+    pub archives: Archives,
+    /// Takes the pages of jobs that name a search index.
+    pub index: Option<Arc<dyn Index>>,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// The crawler of one node. Clones are the same one.
+#[derive(Clone)]
+pub struct Worker {
+    host: Host,
+    client: Client,
+    settings: WorkerSettings,
+    ids: Arc<Mutex<ChaCha8Rng>>,
+    /// The number of visits under way.
+    visits: watch::Sender<usize>,
+}
+
+/// The reason why a session has ended.
+#[derive(Debug, thiserror::Error)]
+enum Ended {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Worker {
+    /// Makes a crawler that does nothing until it is [run](Worker::run).
+    ///
+    /// # Errors
+    /// If the settings make no HTTP client.
+    pub fn new(host: &Host, mut settings: WorkerSettings) -> Result<Worker, ConfigError> {
+        let limits = &mut settings.client.limits;
+        (limits.max_per_origin, limits.max_idle) =
+            (pacer::PER_HOST as usize, 2 * settings.in_flight);
+        limits.max_connections = 3 * settings.in_flight;
+        Ok(Worker {
+            client: Client::new(host, settings.client.clone(), &settings.roots)?,
+            ids: Arc::new(Mutex::new(host.rng("crawl"))),
+            host: host.clone(),
+            settings,
+            visits: watch::Sender::new(0),
+        })
+    }
+
+    /// Crawls whenever this replica leads, until it stops.
+    pub fn run(&self, tables: TablesHandle) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut standing = tables.standing();
+            while let Ok(term) = standing.wait_for(|now| now.leads).await.map(|now| now.term) {
+                let deposed = async {
+                    drop(
+                        standing
+                            .wait_for(|now| !now.leads || now.term != term)
+                            .await,
+                    )
+                };
+                if let First::Other(Err(ended)) = first(deposed, self.lead(&tables)).await {
+                    tracing::warn!(%ended, "the crawler begins again; requests that were under way are repeated");
+                }
+                self.visits.send_replace(0);
+                self.host.sleep(AGAIN).await;
+            }
+        })
+    }
+
+    /// Waits until no request is under way and all results are recorded. Pause the jobs first.
+    pub async fn rested(&self) {
+        let _ = self
+            .visits
+            .subscribe()
+            .wait_for(|visits| *visits == 0)
+            .await;
+    }
+
+    async fn lead(&self, tables: &TablesHandle) -> Result<(), Ended> {
+        let mut changed = tables.changed();
+        let has_work = |reader: Reader<'_>| {
+            Ok(!Job::running(reader)?.is_empty() || frontier::has_garbage(reader)?)
+        };
+        while !tables.read(Consistency::Stale, has_work).await? {
+            changed.changed().await.map_err(|_| stopped())?;
+        }
+        let (node, wall) = (tables.standing().borrow().id, millis(self.host.unix_time()));
+        let Done::Begun {
+            epoch,
+            clock,
+            must_wait,
+        } = propose(tables, &Command::Begin { node, wall }).await?
+        else {
+            return Err(stopped());
+        };
+        let (began, is_hasty) = (
+            self.host.now(),
+            Mutant::TakeoverAtOnce.is_in(self.settings.mutant),
+        );
+        if must_wait && !is_hasty {
+            self.host.sleep(TAKEOVER).await;
+        }
+        let (results, waiting) = mpsc::channel(WAITING);
+        let session = Arc::new(Session {
+            pacer: Pacer::new(
+                &self.host,
+                tables,
+                (epoch > 1 && !is_hasty).then(|| self.host.now()),
+            ),
+            in_flight: Semaphore::new(self.settings.in_flight),
+            lease: watch::Sender::new(Moment::ORIGIN),
+            running: watch::Sender::default(),
+            worker: self.clone(),
+            tables: tables.clone(),
+            begun: Begun {
+                node,
+                epoch,
+                clock,
+                at: began,
+            },
+            results,
+        });
+        let (First::One(ended) | First::Other(ended)) =
+            first(recorder::run(&session, waiting), session.dispatch()).await;
+        ended
+    }
+
+    fn draw(&self) -> u128 {
+        let mut ids = self.ids.lock().expect("no panic under this lock");
+        u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64())
+    }
+}
+
+fn stopped() -> Ended {
+    Ended::Other("the replica has stopped".to_owned())
+}
+
+async fn propose(tables: &TablesHandle, command: &Command) -> Result<Done, Ended> {
+    Ok(tables.propose::<Crawls>(None, command).await?.outcome?)
+}
+
+#[derive(Clone, Copy)]
+struct Begun {
+    node: u64,
+    epoch: i64,
+    /// The crawler's clock, and the node's monotonic one at that time.
+    clock: i64,
+    at: Moment,
+}
+
+/// The state that the tasks of one session share.
+struct Session {
+    worker: Worker,
+    tables: TablesHandle,
+    begun: Begun,
+    pacer: Pacer,
+    in_flight: Semaphore,
+    /// Requests may be under way until then.
+    lease: watch::Sender<Moment>,
+    /// The numbers of the running jobs.
+    running: watch::Sender<Vec<i64>>,
+    results: mpsc::Sender<Recorded>,
+}
+
+/// A running job, as its visits know it.
+struct Running {
+    number: i64,
+    id: String,
+    roots: usize,
+    rules: Rules,
+}
+
+/// The next URLs of a queue.
+struct Batch {
+    job: Arc<Running>,
+    queue: Queue,
+    robots: Option<RobotsCopy>,
+    entries: Vec<(Entry, Option<Page>)>,
+}
+
+/// A queue that is being visited.
+#[derive(Clone, Copy)]
+struct Held {
+    job: i64,
+    /// Its URLs that will count against the job's budget.
+    new: usize,
+}
+
+/// The work that the tables ask for.
+#[derive(Default)]
+struct Plan {
+    jobs: BTreeMap<i64, Arc<Running>>,
+    batches: Vec<Batch>,
+    /// The crawler's clock at which another queue is ripe.
+    next: Option<i64>,
+    /// A job ends after a time.
+    is_timed: bool,
+    must_sweep: bool,
+}
+
+/// Ends a task when it is dropped.
+struct Owned(TaskHandle);
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Session {
+    /// The crawler's clock. It goes on where the last session has left it, and no wall clock can set it back.
+    fn clock(&self) -> i64 {
+        let host = &self.worker.host;
+        match self.has(Mutant::WallClockSchedule) {
+            true => millis(host.unix_time()),
+            false => self.begun.clock + host.now().since(self.begun.at).as_millis() as i64,
+        }
+    }
+
+    fn has(&self, bug: Mutant) -> bool {
+        bug.is_in(self.worker.settings.mutant)
+    }
+
+    /// Starts visits as queues ripen, until the tables fail.
+    async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
+        let (host, mut changed) = (&self.worker.host, self.tables.changed());
+        let (ended, mut left) = mpsc::unbounded_channel();
+        let (mut visits, mut jobs) = (BTreeMap::<i64, (Held, Owned)>::new(), BTreeMap::new());
+        let mut renewed = None;
+        loop {
+            changed.mark_unchanged();
+            while let Ok(queue) = left.try_recv() {
+                visits.remove(&queue);
+            }
+            let held = visits
+                .iter()
+                .map(|(queue, (held, _))| (*queue, *held))
+                .collect();
+            let (now, most) = (self.clock(), VISITS + self.worker.settings.in_flight);
+            let read = move |reader: Reader<'_>| Plan::read(reader, jobs, &held, now, most);
+            // Whoever has paused a job must not take the time of this read for rest.
+            self.worker.visits.send_replace(visits.len() + 1);
+            let plan = self.tables.read(Consistency::Stale, read).await?;
+            jobs = plan.jobs;
+            let running: Vec<i64> = jobs.keys().copied().collect();
+            self.running
+                .send_if_modified(|known| std::mem::replace(known, running) != *known);
+            for batch in plan.batches {
+                let (queue, session, ended) = (batch.queue.id, self.clone(), ended.clone());
+                let held = batch.held();
+                let task = host.spawn("crawl-visit", async move {
+                    visit::run(&session, batch).await;
+                    let _ = ended.send(queue);
+                });
+                visits.insert(queue, (held, Owned(task)));
+            }
+            self.worker.visits.send_replace(visits.len());
+            let mut wait = plan
+                .next
+                .map(|next| Duration::from_millis((next - self.clock()).max(1) as u64));
+            if !visits.is_empty() || plan.is_timed {
+                if renewed.is_none_or(|renewed| host.now().since(renewed) >= RENEWAL) {
+                    // If the recorder is too busy for this, it renews the lease anyway.
+                    let _ = self.results.try_send(Recorded::default());
+                    renewed = Some(host.now());
+                }
+                wait = Some(wait.map_or(RENEWAL, |wait| wait.min(RENEWAL)));
+            }
+            if plan.must_sweep {
+                host.sleep(SWEEP_PAUSE).await;
+                propose(&self.tables, &Command::Sweep).await?;
+                continue;
+            }
+            let news = first(left.recv(), changed.changed());
+            match host
+                .timeout(wait.unwrap_or(Duration::from_secs(86_400)), news)
+                .await
+            {
+                Ok(First::One(Some(queue))) => drop(visits.remove(&queue)),
+                Ok(First::Other(Err(_))) => return Err(stopped()),
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Batch {
+    fn held(&self) -> Held {
+        let new = self.entries.iter().filter(|(entry, _)| entry.state == NEW);
+        Held {
+            job: self.job.number,
+            new: new.count(),
+        }
+    }
+}
+
+impl Plan {
+    /// Reads the work for up to `most` visits. Jobs with a higher priority are served first, then those that have fewer visits.
+    fn read(
+        reader: Reader<'_>,
+        mut known: BTreeMap<i64, Arc<Running>>,
+        held: &BTreeMap<i64, Held>,
+        now: i64,
+        most: usize,
+    ) -> Result<Plan, SqlError> {
+        let mut plan = Plan {
+            must_sweep: frontier::has_garbage(reader)?,
+            ..Plan::default()
+        };
+        let own = |job: i64| held.values().filter(move |held| held.job == job);
+        let (mut jobs, mut urls) = (Job::running(reader)?, 0);
+        jobs.sort_by_cached_key(|job| (-i64::from(job.told.priority), own(job.number).count()));
+        for job in jobs {
+            let running = Running::of(reader, &job, known.remove(&job.number))?;
+            plan.jobs.insert(job.number, running.clone());
+            plan.is_timed |= job.told.options.max_time.is_some();
+            if job.reopening.is_some() {
+                plan.must_sweep = true;
+                continue;
+            }
+            plan.next = plan
+                .next
+                .into_iter()
+                .chain(frontier::next_after(reader, job.number, now)?)
+                .min();
+            let room = most.saturating_sub(held.len() + plan.batches.len());
+            let mut taken = own(job.number).map(|held| held.new).sum();
+            let ripe = Queue::ripe(reader, job.number, now, room + own(job.number).count())?;
+            for queue in ripe
+                .into_iter()
+                .filter(|queue| !held.contains_key(&queue.id))
+                .take(room)
+            {
+                if urls >= URLS.1 {
+                    plan.next = Some(now);
+                    break;
+                }
+                let entries = queue.next(reader, now, URLS.0, job.room(&queue, taken))?;
+                // The visits under way may leave some of the budget. Once it is used up, an empty visit puts the queue to rest.
+                if entries.is_empty() && job.room(&queue, 0) > 0 {
+                    continue;
+                }
+                let sql = "SELECT copy FROM crawl_robots WHERE queue = ?1";
+                let robots =
+                    reader.first(sql, [queue.id], |row| decode(row.get_ref(0)?.as_blob()?))?;
+                let with_page =
+                    |entry: Entry| Page::find(reader, entry.page).map(|page| (entry, page));
+                let entries = entries
+                    .into_iter()
+                    .map(with_page)
+                    .collect::<Result<_, _>>()?;
+                let batch = Batch {
+                    job: running.clone(),
+                    queue,
+                    robots,
+                    entries,
+                };
+                (taken, urls) = (taken + batch.held().new, urls + batch.entries.len());
+                plan.batches.push(batch);
+            }
+        }
+        Ok(plan)
+    }
+}
+
+impl Running {
+    /// Compiles a job's rules, unless those from before still hold.
+    fn of(
+        reader: Reader<'_>,
+        job: &Job,
+        before: Option<Arc<Running>>,
+    ) -> Result<Arc<Running>, SqlError> {
+        let options = &job.told.options;
+        if let Some(before) =
+            before.filter(|known| known.roots == job.roots && known.rules.options == *options)
+        {
+            return Ok(before);
+        }
+        let rules = Rules::new(options.clone(), &job.root_urls(reader)?);
+        let rules = rules.map_err(|why| unreadable(std::io::Error::other(why)))?;
+        Ok(Arc::new(Running {
+            number: job.number,
+            id: job.told.id.clone(),
+            roots: job.roots,
+            rules,
+        }))
+    }
+}

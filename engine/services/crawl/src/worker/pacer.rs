@@ -1,0 +1,127 @@
+//! Keeps the pauses between the requests to each host, across all jobs.
+//!
+//! A pause runs from the end of one answer to the next request, so no delay on the way can shorten it.
+
+use holdfast_host::{Host, Moment};
+use holdfast_replica::Consistency;
+use holdfast_tables::{CallError, TablesHandle};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// The most requests under way to a host that is owed no pause. Any other has one at a time.
+pub(super) const PER_HOST: u32 = 4;
+/// A host is forgotten when it has been free for this long.
+const IDLE: Duration = Duration::from_secs(300);
+/// Forgetting begins at so many hosts.
+const FEW: usize = 1024;
+
+pub(super) struct Pacer {
+    host: Host,
+    tables: TablesHandle,
+    /// The time until which an earlier session may have asked any host.
+    inherited: Option<Moment>,
+    /// The hosts, and their number at which idle ones are forgotten next.
+    hosts: Mutex<(BTreeMap<String, Arc<Slot>>, usize)>,
+}
+
+struct Slot {
+    turns: Arc<Semaphore>,
+    /// The end of the last request, and the end of the pause that is owed.
+    pace: Mutex<(Option<Moment>, Moment)>,
+}
+
+/// The right to send one request. The pause begins when it is dropped.
+pub(super) struct Turn {
+    host: Host,
+    slot: Arc<Slot>,
+    /// The pause that will follow.
+    pub pause: Duration,
+    _permit: OwnedSemaphorePermit,
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no panic under this lock")
+}
+
+impl Pacer {
+    pub fn new(host: &Host, tables: &TablesHandle, inherited: Option<Moment>) -> Pacer {
+        let hosts = Mutex::new((BTreeMap::new(), FEW));
+        Pacer {
+            host: host.clone(),
+            tables: tables.clone(),
+            inherited,
+            hosts,
+        }
+    }
+
+    /// Waits until `pause` has passed since the host's last request, and the pause that this one was owed.
+    pub async fn turn(&self, name: &str, pause: Duration) -> Result<Turn, CallError> {
+        let slot = self.slot(name).await?;
+        let turns = if pause.is_zero() { 1 } else { PER_HOST };
+        let permit = slot
+            .turns
+            .clone()
+            .acquire_many_owned(turns)
+            .await
+            .expect("it is never closed");
+        loop {
+            let (last, free) = *locked(&slot.pace);
+            let until = last.map_or(free, |last| free.max(last.saturating_add(pause)));
+            match until.since(self.host.now()) {
+                Duration::ZERO => {
+                    return Ok(Turn {
+                        host: self.host.clone(),
+                        slot,
+                        pause,
+                        _permit: permit,
+                    });
+                }
+                wait => self.host.sleep(wait).await,
+            }
+        }
+    }
+
+    async fn slot(&self, name: &str) -> Result<Arc<Slot>, CallError> {
+        if let Some(slot) = locked(&self.hosts).0.get(name) {
+            return Ok(slot.clone());
+        }
+        let mut free = Moment::ORIGIN;
+        if let Some(inherited) = self.inherited {
+            let (name, sql) = (
+                name.to_owned(),
+                "SELECT pause FROM crawl_hosts WHERE name = ?1",
+            );
+            let owed = self.tables.read(Consistency::Stale, move |reader| {
+                reader.first(sql, [name], |row| row.get(0))
+            });
+            free = inherited
+                .saturating_add(Duration::from_millis(owed.await?.unwrap_or(0_i64) as u64));
+        }
+        let (now, (hosts, crowd)) = (self.host.now(), &mut *locked(&self.hosts));
+        if hosts.len() >= *crowd {
+            hosts.retain(|_, slot| {
+                Arc::strong_count(slot) > 1 || now.since(locked(&slot.pace).1) < IDLE
+            });
+            *crowd = FEW.max(2 * hosts.len());
+        }
+        let slot = hosts.entry(name.to_owned()).or_insert_with(|| {
+            let turns = Arc::new(Semaphore::new(PER_HOST as usize));
+            Arc::new(Slot {
+                turns,
+                pace: Mutex::new((self.inherited, free)),
+            })
+        });
+        Ok(slot.clone())
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let (now, mut pace) = (self.host.now(), locked(&self.slot.pace));
+        *pace = (Some(now), pace.1.max(now.saturating_add(self.pause)));
+    }
+}

@@ -1,0 +1,457 @@
+//! Turns a response into results: its links, and what is known of the page.
+
+use super::recorder::Recorded;
+use crate::{
+    command::{Found, Kind, Link, Note, Print, Read, Report, Trail, Validators, Visit, Visited},
+    date, decode,
+    frontier::Entry,
+    rules::Rules,
+};
+use holdfast_http::{Head, Response};
+use holdfast_web::{
+    Limits, LinkKind, Page, Problem, css, header,
+    page::{self, Options},
+    sitemap::{self, BYTE_LIMIT, Facts, URL_LIMIT, url_hash, w3c_date},
+    urls,
+};
+use http::StatusCode;
+use serde_json::json;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Read as _,
+    time::UNIX_EPOCH,
+};
+use url::Url;
+
+/// The share of its PageRank, in hundredths, that a page passes on.
+const DAMPING: i64 = 85;
+/// The longest chains of pages that look the same, and of redirects.
+const ALIKE: u16 = 100;
+const REDIRECTS: u8 = 20;
+/// The most links in one report, so that it fits into a command.
+const LINKS: usize = 500;
+/// A page is fresh if a sitemap says that it has changed within so many milliseconds.
+const FRESH: i64 = 7 * 86_400_000;
+/// The longest id of a document in an index.
+const ID_BYTES: usize = 512;
+
+/// The formats that have links.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Html,
+    Css,
+    List,
+}
+
+fn format(head: &Head, kind: Kind) -> Option<Format> {
+    let may_be_list = kind.is_list() || kind == Kind::Root;
+    match head.media_type().as_str() {
+        _ if kind.is_list() => Some(Format::List),
+        "text/html" | "application/xhtml+xml" | "" => Some(Format::Html),
+        "text/css" if kind == Kind::Asset => Some(Format::Css),
+        "text/xml" | "application/xml" | "application/rss+xml" | "application/atom+xml" => {
+            Some(Format::List)
+        }
+        media if may_be_list && (media == "text/plain" || head.url.path().ends_with(".gz")) => {
+            Some(Format::List)
+        }
+        _ => None,
+    }
+}
+
+/// Tells whether a body may have links.
+pub(super) fn wants(head: &Head, kind: Kind) -> bool {
+    head.status.is_success() && format(head, kind).is_some()
+}
+
+/// Returns the result for a URL that has no response.
+pub(super) fn unasked(queue: i64, entry: &Entry, wall: i64, visit: Visit) -> Recorded {
+    let visited = Visited {
+        queue,
+        url: entry.url.clone(),
+        wall,
+        cash: entry.cash,
+        status: None,
+        visit,
+    };
+    Recorded {
+        reports: vec![Report::Visited(visited.into())],
+        ..Recorded::default()
+    }
+}
+
+fn header_text(head: &Head, name: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
+}
+
+/// Returns `Last-Modified` in milliseconds, unless it only says that the page was made for this request.
+fn modified(head: &Head) -> Option<i64> {
+    let time = |name| {
+        let time = httpdate::parse_http_date(&header_text(head, name)?).ok()?;
+        Some(time.duration_since(UNIX_EPOCH).ok()?.as_millis() as i64)
+    };
+    time("last-modified")
+        .filter(|told| *told > 0 && time("date").is_none_or(|now| now - told > 1000))
+}
+
+/// One response while it is read.
+pub(super) struct Reading<'a> {
+    rules: &'a Rules,
+    product: &'a str,
+    queue: i64,
+    entry: &'a Entry,
+    wall: i64,
+    /// The trail that has led here, and then the one that leads on.
+    trail: Trail,
+    depth: u32,
+    links: Vec<Link>,
+    seen: BTreeSet<u64>,
+    notes: BTreeMap<Note, (u64, String)>,
+    document: Option<String>,
+}
+
+impl<'a> Reading<'a> {
+    pub fn new(
+        rules: &'a Rules,
+        product: &'a str,
+        queue: i64,
+        entry: &'a Entry,
+        wall: i64,
+    ) -> Self {
+        Reading {
+            rules,
+            product,
+            queue,
+            entry,
+            wall,
+            trail: decode(&entry.note).unwrap_or_default(),
+            depth: entry.depth + 1,
+            links: Vec::new(),
+            seen: BTreeSet::from([url_hash(&entry.url)]),
+            notes: BTreeMap::new(),
+            document: None,
+        }
+    }
+
+    fn kind(&self) -> Kind {
+        Kind::of(self.entry.kind.into())
+    }
+
+    /// Returns the results, the page's own last.
+    pub fn response(mut self, response: &Response) -> Vec<Recorded> {
+        let (head, status) = (&response.head, response.head.status);
+        let visit = match status {
+            StatusCode::NOT_MODIFIED if self.entry.page.is_some() => Visit::Unchanged,
+            _ if status.is_success() => self.body(response),
+            _ if status.is_redirection() => self.redirect(head),
+            _ if status.is_server_error() || matches!(status.as_u16(), 408 | 429) => {
+                Visit::Missed(status.to_string())
+            }
+            _ => Visit::Failed(status.to_string()),
+        };
+        let Reading {
+            entry,
+            trail,
+            depth,
+            links,
+            ..
+        } = self;
+        let cash = (entry.cash - entry.spent).max(0) * DAMPING / 100 / links.len().max(1) as i64;
+        let found = |links: &[Link]| Recorded {
+            reports: vec![Report::Found(Found {
+                depth,
+                cash,
+                trail,
+                links: links.to_vec(),
+            })],
+            ..Recorded::default()
+        };
+        let mut all: Vec<Recorded> = links.chunks(LINKS).map(found).collect();
+        // What a page has is told once, not at each visit.
+        let notes = self.notes.into_iter().filter(|_| entry.page.is_none());
+        let noted = |(note, (count, example))| Report::Noted {
+            note,
+            count,
+            example,
+        };
+        let mut reports: Vec<Report> = notes.map(noted).collect();
+        let is_gone = entry.page.is_some() && !matches!(visit, Visit::Unchanged | Visit::Missed(_));
+        let is_indexed = self.rules.options.index.is_some() && (self.document.is_some() || is_gone);
+        let id = match entry.url.len() {
+            ..=ID_BYTES => entry.url.clone(),
+            _ => format!("{:016x}", url_hash(&entry.url)),
+        };
+        let (url, status) = (entry.url.clone(), Some(status.as_u16()));
+        let visited = Visited {
+            queue: self.queue,
+            url,
+            wall: self.wall,
+            cash: entry.cash,
+            status,
+            visit,
+        };
+        reports.push(Report::Visited(visited.into()));
+        all.push(Recorded {
+            reports,
+            document: is_indexed.then_some((id, self.document)),
+            ..Recorded::default()
+        });
+        all
+    }
+
+    fn note(&mut self, note: Note, example: &str) {
+        let example = &example[..example.floor_char_boundary(300)];
+        self.notes
+            .entry(note)
+            .or_insert_with(|| (0, example.to_owned()))
+            .0 += 1;
+    }
+
+    fn follow(&mut self, url: &Url, kind: Kind) -> Option<&mut Link> {
+        match self.rules.link(url, kind, self.depth) {
+            Ok(link) if self.seen.insert(url_hash(&link.url)) => Some(self.links.push_mut(link)),
+            Ok(_) => None,
+            Err(note) => {
+                self.note(note, url.as_str());
+                None
+            }
+        }
+    }
+
+    fn redirect(&mut self, head: &Head) -> Visit {
+        let location = header_text(head, "location").unwrap_or_default();
+        let target = urls::resolve(&location, &head.url, Limits::default().url_bytes).ok();
+        let Some(url) = target
+            .as_ref()
+            .and_then(|target| target.url())
+            .filter(|_| !location.is_empty())
+        else {
+            return Visit::Failed(format!("{} without a web address to go to", head.status));
+        };
+        let target = urls::canonical(url, &self.rules.options.ignore_parameters);
+        if target == self.entry.url {
+            return Visit::Failed(
+                "it redirects to itself; it may need cookies, which are not kept".to_owned(),
+            );
+        }
+        (self.depth, self.trail.redirects) =
+            (self.entry.depth, self.trail.redirects.saturating_add(1));
+        match self.trail.redirects > REDIRECTS {
+            true => self.note(Note::TrapRedirects, &target),
+            false => drop(self.follow(url, self.kind())),
+        }
+        Visit::Redirected(target)
+    }
+
+    fn body(&mut self, response: &Response) -> Visit {
+        let (head, body) = (&response.head, &response.body[..]);
+        let short = |name| header_text(head, name).filter(|text| text.len() < 256);
+        let mut read = Read {
+            media: head.media_type().chars().take(100).collect(),
+            bytes: body.len() as u64,
+            content: Facts::digest_of(body),
+            validators: Validators {
+                etag: short("etag"),
+                last_modified: short("last-modified"),
+            },
+            modified: modified(head),
+            ..Read::default()
+        };
+        let (content_type, format) = (header_text(head, "content-type"), format(head, self.kind()));
+        if response.is_truncated && (format.is_some() || self.rules.options.archive) {
+            self.note(Note::Truncated, &self.entry.url);
+        }
+        let before = std::mem::take(&mut self.trail);
+        match format {
+            Some(Format::Html) => self.html(response, content_type.as_deref(), before, &mut read),
+            Some(Format::Css) => {
+                let text = holdfast_web::charset::decode_css(body, content_type.as_deref()).text;
+                for link in css::parse(&text, &head.url, &Limits::default()).links {
+                    self.link(&link, Kind::Asset);
+                }
+            }
+            Some(Format::List)
+                if !self.list(head, body, content_type.as_deref()) && self.kind().is_list() =>
+            {
+                return Visit::Failed("it is no sitemap".to_owned());
+            }
+            None if self.kind() != Kind::Asset => {
+                read.facts =
+                    Facts::of_document(&read.media, self.robots(head, Default::default()).noindex);
+            }
+            Some(Format::List) | None => {}
+        }
+        Visit::Read(read)
+    }
+
+    fn robots(&self, head: &Head, mut robots: header::RobotsMeta) -> header::RobotsMeta {
+        for value in head.headers.get_all("x-robots-tag") {
+            robots.add_header(&String::from_utf8_lossy(value.as_bytes()), self.product);
+        }
+        robots
+    }
+
+    fn link(&mut self, link: &holdfast_web::Link, kind: Kind) -> Option<&mut Link> {
+        match &link.target {
+            Ok(target) => self.follow(target.url()?, kind),
+            Err(_) => {
+                self.note(
+                    Note::BadLink,
+                    &format!("`{}` on {}", link.raw, self.entry.url),
+                );
+                None
+            }
+        }
+    }
+
+    fn problems(&mut self, problems: &[Problem]) {
+        let is_charset = |problem: &Problem| matches!(problem, Problem::Undecodable { .. });
+        for (note, wanted) in [(Note::Charset, true), (Note::Markup, false)] {
+            if let Some(problem) = problems
+                .iter()
+                .find(|problem| is_charset(problem) == wanted)
+            {
+                self.note(note, &format!("{} ({problem})", self.entry.url));
+            }
+        }
+    }
+
+    /// Reads a sitemap or a feed. Returns false if it is neither.
+    fn list(&mut self, head: &Head, body: &[u8], content_type: Option<&str>) -> bool {
+        let mut unpacked = Vec::new();
+        if body.starts_with(b"\x1f\x8b") {
+            // What comes before a fault can still be read.
+            let _ = flate2::read::MultiGzDecoder::new(body)
+                .take(BYTE_LIMIT as u64)
+                .read_to_end(&mut unpacked);
+        }
+        let body = if unpacked.is_empty() { body } else { &unpacked };
+        let limits = Limits {
+            links: 10 * URL_LIMIT,
+            ..Limits::default()
+        };
+        let list = sitemap::read(body, content_type, &head.url, &limits);
+        let has_urls = list.entries.iter().any(|entry| entry.link.target.is_ok());
+        if list.kind == sitemap::Kind::Unknown || (list.kind == sitemap::Kind::Text && !has_urls) {
+            return false;
+        }
+        self.problems(&list.problems);
+        let lately = date(self.wall - FRESH);
+        for entry in &list.entries {
+            let kind = match entry.link.kind {
+                LinkKind::Sitemap => Kind::List,
+                kind if kind.is_navigation() => Kind::Page,
+                _ => continue,
+            };
+            if let Some(link) = self.link(&entry.link, kind) {
+                link.is_fresh = entry
+                    .modified
+                    .as_deref()
+                    .and_then(w3c_date)
+                    .is_some_and(|date| date > lately);
+            }
+        }
+        true
+    }
+
+    fn html(
+        &mut self,
+        response: &Response,
+        content_type: Option<&str>,
+        before: Trail,
+        read: &mut Read,
+    ) {
+        let (head, url, options) = (&response.head, &response.head.url, &self.rules.options);
+        let wanted = Options {
+            fingerprint: true,
+            ..Options::default()
+        };
+        let mut page = page::read_with_content(&response.body, content_type, url, &wanted);
+        page.robots = self.robots(head, page.robots);
+        for value in head.headers.get_all("link") {
+            page.links.extend(header::links(
+                &String::from_utf8_lossy(value.as_bytes()),
+                url,
+                0,
+                &wanted.limits,
+            ));
+        }
+        self.problems(&page.problems);
+        if page.is_shell {
+            self.note(Note::Scripted, url.as_str());
+        }
+        if self.kind() == Kind::Asset {
+            return;
+        }
+        let facts = Facts::of(&page, &response.body, url, &options.ignore_parameters);
+        let text = page.content.as_ref().map_or("", |content| &content.text);
+        if !text.is_empty() {
+            read.content = Facts::digest_of(text.as_bytes())
+                ^ url_hash(page.title.as_deref().unwrap_or_default());
+        }
+        let shape = facts
+            .images
+            .iter()
+            .fold(facts.links.len() as u64, |sum, image| sum ^ url_hash(image))
+            as u16;
+        read.print = page.fingerprint.map(|print| Print {
+            simhash: print.simhash.cast_signed(),
+            words: print.words,
+            shape,
+        });
+        let is_alike = read
+            .print
+            .zip(before.print)
+            .is_some_and(|(own, other)| own.shape == other.shape && own.has_words_of(other));
+        self.trail = Trail {
+            print: read.print,
+            alike: if is_alike {
+                before.alike.saturating_add(1)
+            } else {
+                0
+            },
+            redirects: 0,
+        };
+        match self.trail.alike >= ALIKE && !options.follow_traps {
+            true => self.note(Note::TrapAlike, url.as_str()),
+            false => self.page_links(&page),
+        }
+        if options.index.is_some()
+            && !facts.noindex
+            && !facts.is_redirect
+            && facts.canonical.is_none()
+        {
+            let description = page
+                .content
+                .as_ref()
+                .and_then(|content| content.property("description"));
+            let document = json!({
+                "url": url.as_str(), "host": url.host_str(), "title": page.title, "description": description,
+                "language": facts.language, "text": text, "fetched_at": date(self.wall),
+            });
+            self.document = Some(document.to_string());
+        }
+        read.facts = Some(facts);
+    }
+
+    fn page_links(&mut self, page: &Page) {
+        use LinkKind::{
+            Css, CssImport, Embed, Icon, Image, Media, Poster, Preload, Script, Stylesheet,
+        };
+        let options = &self.rules.options;
+        for link in &page.links {
+            let is_refused = (page.robots.nofollow || link.rel.nofollow) && !options.ignore_robots;
+            match link.kind {
+                kind if kind.is_navigation() && is_refused => self.note(Note::Nofollow, &link.raw),
+                kind if kind.is_navigation() => drop(self.link(link, Kind::Page)),
+                Css | CssImport | Embed | Icon | Image | Media | Poster | Preload | Script
+                | Stylesheet
+                    if options.assets =>
+                {
+                    self.link(link, Kind::Asset);
+                }
+                _ => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Proposes results in batches, after their pages are in the archive and in the search index.
+
+use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
+use crate::{
+    Command,
+    command::{Report, Results, Visit},
+    job::Job,
+};
+use holdfast_replica::Consistency;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::{mpsc, oneshot};
+
+/// A batch is closed at about so many bytes of the log, or of archives and documents.
+const BATCH_BYTES: (usize, usize) = (512 << 10, 16 << 20);
+/// The time for which results gather before a batch that would be small.
+const LINGER: Duration = Duration::from_millis(4);
+const SMALL: usize = 64;
+/// The attempts at writing to an index, and the pause between two.
+const INDEXING: (u32, Duration) = (5, Duration::from_secs(1));
+
+/// Results on their way into the log. Without any, it only renews the lease.
+#[derive(Default)]
+pub(super) struct Recorded {
+    pub job: Option<Arc<Running>>,
+    pub reports: Vec<Report>,
+    /// Records for the job's archive.
+    pub warc: Vec<u8>,
+    /// A document for the job's index.
+    pub document: Option<(String, Option<String>)>,
+    /// Is told when this is in the log.
+    pub done: Option<oneshot::Sender<()>>,
+}
+
+fn log_bytes(report: &Report) -> usize {
+    256 + match report {
+        Report::Found(found) => found.links.iter().map(|link| link.url.len() + 4).sum(),
+        Report::Robots { copy, .. } => copy.file.as_ref().map_or(0, |file| file.len()),
+        Report::Visited(visited) => match &visited.visit {
+            Visit::Read(read) => crate::encode(read).len(),
+            _ => visited.url.len(),
+        },
+        _ => 0,
+    }
+}
+
+/// Records until a proposal fails.
+pub(super) async fn run(
+    session: &Session,
+    mut waiting: mpsc::Receiver<Recorded>,
+) -> Result<(), Ended> {
+    let (host, begun) = (&session.worker.host, session.begun);
+    let mut archives = BTreeMap::new();
+    loop {
+        let mut next = Some(waiting.recv().await.ok_or_else(stopped)?);
+        if waiting.len() < SMALL {
+            host.sleep(LINGER).await;
+        }
+        let mut results = Results {
+            epoch: begun.epoch,
+            node: begun.node,
+            ..Results::default()
+        };
+        let (mut outputs, mut done, mut bytes) = (BTreeMap::new(), Vec::new(), (0, 0));
+        while let Some(recorded) = next {
+            done.extend(recorded.done);
+            if let Some(job) = recorded.job {
+                let text = recorded
+                    .document
+                    .as_ref()
+                    .and_then(|(_, text)| text.as_ref());
+                bytes.0 += recorded.reports.iter().map(log_bytes).sum::<usize>();
+                bytes.1 += recorded.warc.len() + text.map_or(0, String::len);
+                results.reports.extend(
+                    recorded
+                        .reports
+                        .into_iter()
+                        .map(|report| (job.number, report)),
+                );
+                let output = outputs
+                    .entry(job.number)
+                    .or_insert_with(|| (job, Vec::new(), Vec::new()));
+                output.1.extend(recorded.warc);
+                output.2.extend(recorded.document);
+            }
+            let has_room = bytes.0 < BATCH_BYTES.0 && bytes.1 < BATCH_BYTES.1;
+            next = has_room.then(|| waiting.try_recv().ok()).flatten();
+        }
+        for (job, warc, documents) in outputs.into_values() {
+            let written = async {
+                results
+                    .archived
+                    .extend(archive(session, &mut archives, &job, warc).await?);
+                index(session, &job, documents).await
+            };
+            if let Err(why) = written.await {
+                let pause = Command::Pause {
+                    job: job.id.clone(),
+                    reason: Some(why.clone()),
+                };
+                propose(&session.tables, &pause).await?;
+                return Err(Ended::Other(why));
+            }
+        }
+        let sent = host.now();
+        results.clock = session.clock();
+        propose(&session.tables, &Command::Record(results)).await?;
+        session.lease.send_replace(sent.saturating_add(LEASE));
+        for done in done {
+            let _ = done.send(());
+        }
+    }
+}
+
+/// Adds records to a job's archive. Returns the job's number and the new length.
+async fn archive(
+    session: &Session,
+    archives: &mut BTreeMap<i64, Archive>,
+    job: &Running,
+    records: Vec<u8>,
+) -> Result<Option<(i64, u64)>, String> {
+    if records.is_empty() {
+        return Ok(None);
+    }
+    let (worker, number, node) = (&session.worker, job.number, session.begun.node);
+    let archive = match archives.remove(&number) {
+        Some(archive) => archive,
+        None => {
+            let read = session.tables.read(Consistency::Stale, move |reader| {
+                Job::by_number(reader, number)
+            });
+            let Some(known) = read.await.map_err(|error| error.to_string())? else {
+                return Ok(None);
+            };
+            Archive::new(
+                worker,
+                job,
+                known.archived.get(&node).copied().unwrap_or_default(),
+            )
+        }
+    };
+    let archive = worker
+        .host
+        .blocking(move |disk| archive.append(disk, &records))
+        .await?;
+    let length = archive.length;
+    archives.insert(number, archive);
+    Ok(Some((number, length)))
+}
+
+async fn index(
+    session: &Session,
+    job: &Running,
+    documents: Vec<(String, Option<String>)>,
+) -> Result<(), String> {
+    let Some(name) = job
+        .rules
+        .options
+        .index
+        .as_ref()
+        .filter(|_| !documents.is_empty())
+    else {
+        return Ok(());
+    };
+    let index = session
+        .worker
+        .settings
+        .index
+        .as_ref()
+        .ok_or("the node that crawls has no search")?;
+    for _ in 1..INDEXING.0 {
+        if index.write(name, documents.clone()).await.is_ok() {
+            return Ok(());
+        }
+        session.worker.host.sleep(INDEXING.1).await;
+    }
+    let written = index.write(name, documents).await;
+    written.map_err(|why| format!("the index {name} cannot be written: {why}"))
+}

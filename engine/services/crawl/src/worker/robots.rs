@@ -1,0 +1,168 @@
+//! Reads a host's robots.txt, by RFC 9309. No page is fetched before its rules are in the log.
+
+use super::{archive, recorder::Recorded, visit::Visiting};
+use crate::{
+    Mutant,
+    command::{Found, Kind, Note, Report, RobotsCopy, Trail},
+    millis,
+    rules::host_of,
+};
+use bytes::Bytes;
+use holdfast_http::{BodyPolicy, Request};
+use holdfast_web::{
+    Robots,
+    robots::{PARSE_LIMIT_BYTES, StatusRule},
+};
+use std::time::Duration;
+use url::Url;
+
+/// The milliseconds for which a copy holds, and those after which a failed request is made again.
+const VALID: (i64, i64) = (86_400_000, 60_000);
+const ATTEMPTS: u32 = 3;
+const REDIRECTS: u32 = 5;
+
+/// Returns the rules of an origin, or why they are not known. `None`: the visit has to end.
+pub(super) async fn rules(
+    visit: &Visiting<'_>,
+    origin: &Url,
+    known: Option<RobotsCopy>,
+) -> Option<Result<Robots, String>> {
+    let session = visit.session;
+    let parse = |file: &Result<Bytes, String>| match file {
+        Ok(file) => Ok(Robots::parse(file, &session.worker.settings.product)),
+        Err(_) if visit.job.rules.options.ignore_robots => Ok(Robots::allow_all()),
+        Err(why) => Err(why.clone()),
+    };
+    if let Some(copy) = known.as_ref().filter(|copy| copy.until > session.clock()) {
+        return Some(parse(&copy.file));
+    }
+    let earlier = known.and_then(|copy| copy.file.ok());
+    let before = parse(&Ok(earlier.clone().unwrap_or_default())).ok()?;
+    let mut recorded = Recorded::default();
+    let fetched = fetch(
+        visit,
+        origin,
+        visit.pause(origin, &before),
+        &mut recorded.warc,
+    )
+    .await?;
+    let until = session.clock() + if fetched.is_ok() { VALID.0 } else { VALID.1 };
+    let file = fetched.or_else(|why| earlier.ok_or(why));
+    let robots = parse(&file);
+    if let Ok(robots) = &robots {
+        recorded.reports = reports(visit, origin, robots);
+    }
+    recorded.reports.push(Report::Robots {
+        queue: visit.queue,
+        copy: RobotsCopy { until, file },
+    });
+    visit.record_now(recorded).await.then_some(robots)
+}
+
+/// Tells the host's pause, and its sitemaps.
+fn reports(visit: &Visiting<'_>, origin: &Url, robots: &Robots) -> Vec<Report> {
+    let (rules, host) = (&visit.job.rules, host_of(origin.as_str()).to_owned());
+    let mut reports = Vec::new();
+    if rules.pause(origin, robots).1 {
+        let example = format!("{host} ({} s)", robots.crawl_delay().unwrap_or_default());
+        reports.push(Report::Noted {
+            note: Note::DelayCut,
+            count: 1,
+            example,
+        });
+    }
+    reports.push(Report::SlowDown {
+        host,
+        pause: visit.pause(origin, robots).as_millis() as i64,
+    });
+    if !rules.options.no_sitemaps && rules.options.max_depth.is_none() && rules.has_site(origin) {
+        let named = robots
+            .sitemaps()
+            .iter()
+            .map(|url| (url.as_str(), Kind::List));
+        let usual = robots
+            .sitemaps()
+            .is_empty()
+            .then_some(("/sitemap.xml", Kind::Guess));
+        let link = |(url, kind)| {
+            let url = origin
+                .join(url)
+                .ok()
+                .filter(|url| url.scheme().starts_with("http"))?;
+            rules.link(&url, kind, 0).ok()
+        };
+        let links = named.chain(usual).filter_map(link).collect();
+        reports.push(Report::Found(Found {
+            depth: 0,
+            cash: 0,
+            trail: Trail::default(),
+            links,
+        }));
+    }
+    reports
+}
+
+async fn fetch(
+    visit: &Visiting<'_>,
+    origin: &Url,
+    pause: Duration,
+    warc: &mut Vec<u8>,
+) -> Option<Result<Bytes, String>> {
+    let worker = &visit.session.worker;
+    let (mut request, mut attempts, mut redirects) =
+        (Request::get(origin.join("/robots.txt").ok()?), 1, 0);
+    loop {
+        let choose = |_: &_| BodyPolicy::Prefix {
+            max: PARSE_LIMIT_BYTES as u64 + 1,
+        };
+        let mut exchange = visit.exchange(&request, pause, &choose).await?;
+        let is_troubled = visit.back_off(&mut exchange);
+        let why = match &exchange.answer {
+            Err(error) if !is_troubled => return Some(Err(error.to_string())),
+            Err(error) => error.to_string(),
+            Ok(response) => {
+                if visit.job.rules.options.archive {
+                    warc.extend(archive::records(
+                        worker,
+                        &request,
+                        response,
+                        millis(worker.host.unix_time()),
+                    ));
+                }
+                let (status, location) =
+                    (response.head.status, response.head.headers.get("location"));
+                let target = location.and_then(|to| {
+                    request
+                        .url
+                        .join(&String::from_utf8_lossy(to.as_bytes()))
+                        .ok()
+                });
+                match (StatusRule::of(Some(status.as_u16())), target) {
+                    (StatusRule::Parse, _) => {
+                        // Another job may have the host's next turn.
+                        let robots = Robots::parse(&response.body, &worker.settings.product);
+                        exchange.turn.pause = visit.pause(origin, &robots);
+                        return Some(Ok(response.body.clone()));
+                    }
+                    (StatusRule::Follow, Some(target))
+                        if redirects < REDIRECTS && target.scheme().starts_with("http") =>
+                    {
+                        (request, redirects) = (Request::get(target), redirects + 1);
+                        continue;
+                    }
+                    (StatusRule::DisallowAll, _)
+                        if !visit.session.has(Mutant::RobotsErrorAllows) =>
+                    {
+                        format!("its robots.txt answers {status}, which forbids everything")
+                    }
+                    _ => return Some(Ok(Bytes::new())),
+                }
+            }
+        };
+        exchange.turn.pause = exchange.turn.pause.max(Duration::from_millis(500));
+        if attempts == ATTEMPTS {
+            return Some(Err(why));
+        }
+        attempts += 1;
+    }
+}

@@ -1,0 +1,306 @@
+//! A visit fetches the next URLs of one queue, and ends when their results are in the log.
+
+use super::{
+    Batch, Running, Session, archive,
+    pacer::{PER_HOST, Turn},
+    read,
+    recorder::Recorded,
+    robots,
+};
+use crate::{
+    Mutant,
+    command::{Kind, Report, Visit},
+    frontier::Entry,
+    millis,
+    page::Page,
+    rules::host_of,
+};
+use futures_util::{StreamExt, stream};
+use holdfast_host::{
+    Moment,
+    race::{First, first},
+};
+use holdfast_http::{BodyPolicy, FetchError, Head, Origin, Request, Response, retry_after};
+use holdfast_web::{Robots, sitemap::BYTE_LIMIT, urls::path_and_query};
+use std::{
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+use tokio::sync::oneshot;
+use url::Url;
+
+/// A visit starts no request after this time, so that other queues and better URLs get their turn.
+const LONGEST: Duration = Duration::from_secs(3);
+/// The least pause after a host has failed or asked for one, and the longest `Retry-After` that is kept.
+const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
+/// The bytes that are read of a body that nobody needs, so that its connection can be used again.
+const UNWANTED: u64 = 64 << 10;
+
+/// A visit under way.
+pub(super) struct Visiting<'a> {
+    pub session: &'a Session,
+    pub job: &'a Arc<Running>,
+    pub queue: i64,
+    began: Moment,
+    /// The milliseconds for which the host is to be left alone. The visit ends once there are any.
+    backoff: AtomicU64,
+}
+
+/// The answer to a request, while the host's turn is still held.
+pub(super) struct Exchange {
+    pub turn: Turn,
+    pub answer: Result<Response, FetchError>,
+}
+
+pub(super) async fn run(session: &Session, batch: Batch) {
+    let Batch {
+        job,
+        queue,
+        robots,
+        entries,
+    } = batch;
+    let began = session.worker.host.now();
+    let visit = Visiting {
+        session,
+        job: &job,
+        queue: queue.id,
+        began,
+        backoff: AtomicU64::new(0),
+    };
+    let mut pause = Duration::ZERO;
+    if !entries.is_empty()
+        && let Ok(origin) = Url::parse(&queue.key)
+        && let Some(rules) = robots::rules(&visit, &origin, robots).await
+    {
+        pause = visit.pause(&origin, rules.as_ref().unwrap_or(&Robots::allow_all()));
+        let at_once = if pause.is_zero() {
+            PER_HOST as usize
+        } else {
+            1
+        };
+        let fetch = |(place, (entry, page))| visit.fetch(place, entry, page, &rules, pause);
+        stream::iter(entries.into_iter().enumerate())
+            .for_each_concurrent(at_once, fetch)
+            .await;
+    }
+    let pause = (pause.as_millis() as u64).max(visit.backoff.load(Ordering::Relaxed)) as i64;
+    visit
+        .record_now(Recorded {
+            reports: vec![Report::Left {
+                queue: queue.id,
+                pause,
+            }],
+            ..Recorded::default()
+        })
+        .await;
+}
+
+impl Visiting<'_> {
+    pub fn pause(&self, origin: &Url, robots: &Robots) -> Duration {
+        match self.session.has(Mutant::CrawlDelayIgnored) {
+            true => self.job.rules.pause(origin, &Robots::allow_all()).0,
+            false => self.job.rules.pause(origin, robots).0,
+        }
+    }
+
+    pub async fn record(&self, recorded: Recorded) {
+        let recorded = Recorded {
+            job: Some(self.job.clone()),
+            ..recorded
+        };
+        // If the recorder is gone, this task is about to be ended.
+        let _ = self.session.results.send(recorded).await;
+    }
+
+    /// Waits until this and everything before it is in the log. Returns false if it never will be.
+    pub async fn record_now(&self, recorded: Recorded) -> bool {
+        let (done, is_done) = oneshot::channel();
+        self.record(Recorded {
+            done: Some(done),
+            ..recorded
+        })
+        .await;
+        is_done.await.is_ok()
+    }
+
+    /// Sends a request in its host's turn. `None`: the job has stopped, or this node may no longer crawl.
+    pub async fn exchange(
+        &self,
+        request: &Request,
+        pause: Duration,
+        choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
+    ) -> Option<Exchange> {
+        let (session, worker) = (self.session, &self.session.worker);
+        let mut name = host_of(request.url.as_str()).to_owned();
+        if session.has(Mutant::PacedByJob) {
+            name += &self.job.id;
+        }
+        let (mut running, mut lease) = (session.running.subscribe(), session.lease.subscribe());
+        let stopped = async {
+            drop(
+                running
+                    .wait_for(|all| !all.contains(&self.job.number))
+                    .await,
+            )
+        };
+        let admitted = async {
+            let turn = session.pacer.turn(&name, pause).await.ok()?;
+            let place = session.in_flight.acquire().await.ok()?;
+            lease
+                .wait_for(|until| *until > worker.host.now())
+                .await
+                .ok()?;
+            Some((turn, place))
+        };
+        let First::Other(Some((turn, _place))) = first(stopped, admitted).await else {
+            return None;
+        };
+        // The client repeats a request that has met a closed connection.
+        if !pause.is_zero() && !session.has(Mutant::PacedByJob) {
+            let _ =
+                Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
+        }
+        let answer = self
+            .while_leased(worker.client.send(request, choose))
+            .await?;
+        Some(Exchange { turn, answer })
+    }
+
+    /// Drops a request when the lease ends. The clock is read at every poll, since the process may have stood still.
+    async fn while_leased<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let (host, mut work) = (&self.session.worker.host, pin!(work));
+        let until = || *self.session.lease.borrow();
+        let mut alarm = host.clock.sleep_until(until());
+        poll_fn(|context| {
+            while until() > host.now() {
+                if alarm.as_mut().poll(context).is_pending() {
+                    return work.as_mut().poll(context).map(Some);
+                }
+                alarm = host.clock.sleep_until(until());
+            }
+            Poll::Ready(None)
+        })
+        .await
+    }
+
+    /// Lengthens the pause after an answer that says that the host is in trouble. Returns true if it does.
+    pub fn back_off(&self, Exchange { turn, answer }: &mut Exchange) -> bool {
+        let asked = match answer {
+            Ok(response) if matches!(response.head.status.as_u16(), 429 | 503) => {
+                retry_after(&response.head.headers, self.session.worker.host.unix_time())
+            }
+            Err(error) if error.is_transient() => None,
+            _ => return false,
+        };
+        let asked = asked
+            .filter(|_| !self.session.has(Mutant::RetryAfterIgnored))
+            .unwrap_or_default();
+        turn.pause = turn.pause.max(asked.clamp(BACKOFF.0, BACKOFF.1));
+        true
+    }
+
+    async fn fetch(
+        &self,
+        place: usize,
+        entry: Entry,
+        before: Option<Page>,
+        robots: &Result<Robots, String>,
+        pause: Duration,
+    ) {
+        let (worker, options) = (&self.session.worker, &self.job.rules.options);
+        let unasked =
+            |visit| read::unasked(self.queue, &entry, millis(worker.host.unix_time()), visit);
+        let url = match (Url::parse(&entry.url), robots) {
+            (Err(error), _) => Err(Visit::Failed(error.to_string())),
+            (_, Err(why)) => Err(Visit::Unasked(why.clone())),
+            (Ok(url), Ok(robots))
+                if !options.ignore_robots && !robots.allows(path_and_query(&url)) =>
+            {
+                Err(Visit::Forbidden)
+            }
+            (Ok(url), _) => Ok(url),
+        };
+        let request = match url {
+            Ok(url) => conditional(url, before.as_ref()),
+            Err(visit) => return self.record(unasked(visit)).await,
+        };
+        let is_late = place > 0 && worker.host.now().since(self.began) + pause > LONGEST;
+        if is_late || self.backoff.load(Ordering::Relaxed) > 0 {
+            return;
+        }
+        let kind = Kind::of(entry.kind.into());
+        let choose = |head: &Head| match self.job.rules.page_bytes() {
+            _ if kind.is_list() => BodyPolicy::Prefix {
+                max: BYTE_LIMIT as u64,
+            },
+            max if options.archive || read::wants(head, kind) => BodyPolicy::Prefix { max },
+            _ => BodyPolicy::Prefix { max: UNWANTED },
+        };
+        let Some(mut exchange) = self.exchange(&request, pause, &choose).await else {
+            return;
+        };
+        let mut slowed = None;
+        if self.back_off(&mut exchange) {
+            let pause = exchange.turn.pause.as_millis() as u64;
+            self.backoff.fetch_max(pause, Ordering::Relaxed);
+            slowed = Some(Report::SlowDown {
+                host: host_of(&entry.url).to_owned(),
+                pause: pause as i64,
+            });
+        }
+        drop(exchange.turn);
+        let mut all = match exchange.answer {
+            Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
+            Err(error) => vec![unasked(Visit::Failed(error.to_string()))],
+            Ok(response) => self.read(entry, request, response).await,
+        };
+        all[0].reports.extend(slowed);
+        if self.session.has(Mutant::PageBeforeLinks) {
+            self.record_now(all.pop().unwrap_or_default()).await;
+        }
+        for recorded in all {
+            self.record(recorded).await;
+        }
+    }
+
+    /// Reads a response beside the tasks that fetch. The last of the results is the page's own.
+    async fn read(&self, entry: Entry, request: Request, response: Response) -> Vec<Recorded> {
+        let (worker, job, queue) = (self.session.worker.clone(), self.job.clone(), self.queue);
+        let host = worker.host.clone();
+        let wall = millis(host.unix_time());
+        let read = move |_: &mut dyn holdfast_host::Disk| {
+            let product = worker.settings.product.as_str();
+            let mut all =
+                read::Reading::new(&job.rules, product, queue, &entry, wall).response(&response);
+            if let Some(own) = all.last_mut().filter(|_| job.rules.options.archive) {
+                own.warc = archive::records(&worker, &request, &response, wall);
+            }
+            all
+        };
+        host.blocking(read).await
+    }
+}
+
+/// Makes a request that the server may answer with 304.
+fn conditional(url: Url, before: Option<&Page>) -> Request {
+    let known = before
+        .map(|page| page.validators.clone())
+        .unwrap_or_default();
+    let headers = [
+        ("If-None-Match", known.etag),
+        ("If-Modified-Since", known.last_modified),
+    ];
+    headers
+        .into_iter()
+        .fold(Request::get(url), |request, (name, value)| {
+            value
+                .and_then(|value| request.clone().header(name, &value).ok())
+                .unwrap_or(request)
+        })
+}
