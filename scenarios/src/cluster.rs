@@ -11,7 +11,7 @@ use holdfast_node::{
 use holdfast_sim::{
     full::World,
     harness::{Onlooker, observer},
-    plan::{Menu, Recipe},
+    plan::{FaultKind, FaultPlan, Menu, Recipe},
 };
 use std::{any::Any, net::SocketAddr, time::Duration};
 use tokio::sync::Notify;
@@ -42,6 +42,8 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.insecure = true;
     // So that a seed is the same run in builds with and without the heavy services.
     (config.search.enabled, config.columns.enabled) = (false, false);
+    // Only its own scenario needs it.
+    config.crawl.enabled = false;
     config.cluster.peers = (0..nodes)
         .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
         .collect();
@@ -65,6 +67,16 @@ pub(crate) fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
     menu.recipes.extend([Recipe::SyncError, Recipe::Ambush]);
     (menu.horizon_ns, menu.liveness_ns) = (horizon_ns, liveness_ns);
     menu
+}
+
+/// Cuts nodes off only from each other, so that clients, and with them a simulated web, stay in reach.
+pub(crate) fn spare_clients(plan: &mut FaultPlan) {
+    for fault in &mut plan.faults {
+        if let FaultKind::Isolate { targets } = &fault.kind {
+            let side = targets.clone();
+            fault.kind = FaultKind::Partition { side };
+        }
+    }
 }
 
 /// An onlooker that does nothing. With it the world knows who leads, so that faults can strike leaders.

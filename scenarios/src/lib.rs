@@ -7,6 +7,7 @@ pub mod clocks;
 mod cluster;
 #[cfg(feature = "columns")]
 pub mod columns;
+pub mod crawler;
 pub mod discovery;
 pub mod documents;
 pub mod flags;
@@ -43,14 +44,17 @@ pub const BLACK_BOX: &[&str] = &[
     "blob-list",
     "blob-lost",
     "blob-quota",
+    "bounded",
     "busy-loop",
     "cluster-serves",
     "convergence",
+    "coverage",
     "download",
     "drafts-left",
     "equal-state",
     "exactly-once",
     "fetched-bytes",
+    "fetched-once",
     "finds-closest",
     "finds-peers",
     "finds-stored",
@@ -78,18 +82,23 @@ pub const BLACK_BOX: &[&str] = &[
     "one-cas-wins",
     "own-id",
     "peers-told",
+    "polite-gap",
     "put-stores",
     "quota-honest",
     "read-after-put",
     "real-time-order",
     "recall",
+    "recorded-once",
     "recovery",
     "refusal",
     "refusals",
     "refuses-malformed",
     "register",
     "reply-length",
+    "revisit-in-time",
+    "robots-obeyed",
     "samples",
+    "scope",
     "state-machine-safety",
     "storage",
     "token",
@@ -182,6 +191,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     #[cfg(feature = "columns")]
     &columns::ColumnStore,
     &links::BrokenLinks,
+    &crawler::Crawler,
     &kademlia::Kademlia,
     &discovery::Discovery,
 ];

@@ -118,9 +118,9 @@ pub(crate) fn start(
     starter: &Starter,
     links: &LinksSettings,
     planted: &Planted,
-) -> Result<(Api, Option<TaskHandle>), NodeError> {
+) -> (Api, Option<TaskHandle>) {
     if !config.crawl.enabled {
-        return Ok((api, None));
+        return (api, None);
     }
     starter.groups.want(GROUP, Want::OnceFounded);
     let (host, directory) = (&starter.host, starter.folder.join(GROUP).join("tables"));
@@ -164,11 +164,11 @@ pub(crate) fn start(
             .map(ToString::to_string)
             .collect()
     };
-    Ok((
+    (
         api.adding_grpc(|grpc| with_frontier(grpc, &handle, nodes))
             .with_part(handle),
         Some(task),
-    ))
+    )
 }
 
 /// A crawler inside a program: a data folder of its own, a replica without peers, and no interface.

@@ -186,7 +186,8 @@ impl Node {
         }
     }
 
-    /// Compacts old versions of keys, watches their quota, takes up renewed certificates, and logs alarms. The future never completes. Whoever runs a node
+    /// Compacts old versions of keys, watches their quota, takes up renewed certificates, logs alarms, and hands leadership over when
+    /// the disk hangs. The future never completes. Whoever runs a node
     /// for long runs it beside the node, and drops it before the shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         Box::pin(self.upkeep.clone().run())
@@ -200,7 +201,7 @@ impl Node {
     }
 
     /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
-    /// and whose data the folder holds. Another process may use the folder meanwhile. Returns warnings.
+    /// whose data the folder holds, and that no part of them is lost. Another process may use the folder meanwhile. Returns warnings.
     ///
     /// # Errors
     /// The error that a start would return.
@@ -474,7 +475,10 @@ async fn serve(
     let (api, search) = crate::search::start(api, config, &starter, &rig.planted);
     #[cfg(not(feature = "search"))]
     let search = None;
-    let (api, crawl) = crate::crawl::start(api, config, &starter, &links_settings, &rig.planted)?;
+    let (api, crawl) = crate::crawl::start(api, config, &starter, &links_settings, &rig.planted);
+    if let Some(handle) = api.part::<holdfast_crawl::CrawlHandle>() {
+        upkeep.crawl.get_or_init(|| handle.clone());
+    }
     #[cfg(feature = "columns")]
     let (api, columns, columns_drain) =
         crate::columns::start(api, config, &starter, doors, &rig.planted).await;

@@ -16,13 +16,19 @@ use crate::{
     groups::{Groups, Starter},
     wire::Alarm,
 };
+use holdfast_crawl::CrawlHandle;
 use holdfast_host::{Host, race::both};
 use holdfast_kv::{Kv, api::Keeper};
 use holdfast_replica::{Consistency, ReplicaHandle};
-use std::{convert::Infallible, path::PathBuf, time::Duration};
+use std::{
+    convert::Infallible,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 9] = [
+pub(crate) const ALARMS: [(&str, bool); 10] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -32,6 +38,7 @@ pub(crate) const ALARMS: [(&str, bool); 9] = [
     ("quota", true),
     ("certificate", true),
     ("other-cluster", true),
+    ("crawl-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -51,6 +58,8 @@ pub(crate) struct Upkeep {
     /// The data folder.
     pub data: PathBuf,
     pub mutant: Option<Mutant>,
+    /// Set once the node has a crawler.
+    pub crawl: Arc<OnceLock<CrawlHandle>>,
     rivals: Rivals,
 }
 
@@ -69,6 +78,7 @@ impl Upkeep {
             credentials,
             data: config.node.data.clone(),
             mutant,
+            crawl: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -133,7 +143,12 @@ impl Upkeep {
             true => self.host.blocking(move |disk| disk.free_bytes(&data)).await,
             false => None,
         };
+        let crawls = match self.crawl.get() {
+            Some(crawl) => crawl.recent_jobs().await,
+            None => Vec::new(),
+        };
         Reading {
+            crawls,
             now: self.host.now(),
             main,
             groups,

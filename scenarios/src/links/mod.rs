@@ -110,13 +110,7 @@ impl BrokenLinks {
         }
         set_clocks(&mut plan);
         if !errand::choose(&plan).is_cut {
-            // Clients, and with them the web, stay in reach.
-            for fault in &mut plan.faults {
-                if let FaultKind::Isolate { targets } = &fault.kind {
-                    let side = targets.clone();
-                    fault.kind = FaultKind::Partition { side };
-                }
-            }
+            cluster::spare_clients(&mut plan);
         }
         plan
     }

@@ -14,6 +14,30 @@ use holdfast_replica::{MemberStatus, Status};
 use http::Response;
 use std::sync::atomic::Ordering;
 
+/// Writes the numbers of the crawl jobs that are running.
+fn write_crawls(page: &mut Page, jobs: &[holdfast_crawl::CrawlJob]) {
+    page.family(
+        "holdfast_crawl_urls",
+        Kind::Gauge,
+        "URLs of each running crawl job, by their state.",
+    );
+    for job in jobs
+        .iter()
+        .filter(|job| job.status == holdfast_crawl::Status::Running)
+    {
+        let counts = [
+            ("read", job.pages),
+            ("redirected", job.redirects),
+            ("failed", job.failed),
+            ("forbidden", job.forbidden),
+            ("waiting", job.waiting),
+        ];
+        for (state, count) in counts {
+            page.sample(&[("crawl", &job.id), ("state", state)], count as f64);
+        }
+    }
+}
+
 impl State {
     pub(super) async fn metrics_page(&self) -> Result<Response<ReplyBody>, Problem> {
         let mut page = Page::new();
@@ -31,6 +55,7 @@ impl State {
             write_replica(&mut page, status);
         }
         write_timings(&mut page, &reading);
+        write_crawls(&mut page, &reading.crawls);
         self.write_upkeep(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",

@@ -269,7 +269,6 @@ impl Api {
     }
 
     /// The state that a service has added.
-    #[cfg(any(feature = "columns", feature = "search"))]
     pub(crate) fn part<T: std::any::Any>(&self) -> Option<&T> {
         self.0.parts.get()
     }

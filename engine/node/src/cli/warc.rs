@@ -104,8 +104,21 @@ impl Warc {
                 "the record of {wanted} is damaged: {fault}"
             )));
         }
+        if let Some(target) = record
+            .message()
+            .as_ref()
+            .and_then(|message| message.header("Location"))
+        {
+            eprintln!("it redirects to {target}");
+        }
         let decoded = record.message().map(|message| body(&message)).transpose()?;
-        Ok(io::stdout().write_all(&decoded.unwrap_or(record.block))?)
+        io::stdout().write_all(decoded.as_ref().unwrap_or(&record.block))?;
+        match record.field("WARC-Truncated") {
+            Some(why) => Err(Stopped::Failed(format!(
+                "the archive has only the beginning of this body: it is truncated ({why})"
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn list(&self, connection: &Connection) -> Result<(), Stopped> {
@@ -120,17 +133,19 @@ impl Warc {
                 }
                 let (date, kind, url) = (record.field("WARC-Date"), record.kind(), record.target());
                 let status = record.message().and_then(|message| message.status);
+                let is_cut = record.field("WARC-Truncated").is_some();
                 if connection.json {
                     return print_json(
-                        &json!({"date": date, "type": kind, "status": status, "url": url, "bytes": record.block.len()}),
+                        &json!({"date": date, "type": kind, "status": status, "url": url, "bytes": record.block.len(), "truncated": is_cut}),
                     );
                 }
                 let status = status.map_or("-".to_owned(), |status| status.to_string());
                 writeln!(
                     io::stdout(),
-                    "{}\t{kind}\t{status}\t{}",
+                    "{}\t{kind}\t{status}\t{}{}",
                     date.unwrap_or("-"),
-                    url.unwrap_or("-")
+                    url.unwrap_or("-"),
+                    if is_cut { "\ttruncated" } else { "" }
                 )
             })?;
         }

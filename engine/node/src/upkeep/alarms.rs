@@ -35,6 +35,8 @@ pub(crate) struct Reading {
     pub credentials: Vec<String>,
     /// The peers that work as another cluster of the same name.
     pub rivals: Vec<u64>,
+    /// The newest crawl jobs.
+    pub crawls: Vec<holdfast_crawl::CrawlJob>,
 }
 
 impl Reading {
@@ -55,6 +57,10 @@ impl Reading {
         alarms.extend(self.of_quota());
         alarms.extend(self.of_disk());
         alarms.extend(self.of_rivals());
+        alarms.extend(self.crawls.iter().filter(|job| job.is_stuck).map(|job| {
+            let (id, why) = (&job.id, job.reason.as_deref().unwrap_or_default());
+            alarm("crawl-stuck", format!("a crawl job has paused itself: {why}. Mend that, and say `engine crawl resume {id}`"))
+        }));
         alarms.extend(
             self.credentials
                 .iter()
@@ -217,6 +223,7 @@ mod tests {
             peers_refused: 0,
             credentials: Vec::new(),
             rivals: Vec::new(),
+            crawls: Vec::new(),
         };
         change(&mut reading);
         reading

@@ -92,8 +92,8 @@ pub struct Results {
     pub(crate) clock: i64,
     /// Each with the number of its job.
     pub(crate) reports: Vec<(i64, Report)>,
-    /// For some jobs, the length of this node's archive with these results.
-    pub(crate) archived: Vec<(i64, u64)>,
+    /// For some jobs, an archive and its length with these results.
+    pub(crate) archived: Vec<(i64, String, u64)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -234,6 +234,8 @@ pub(crate) enum Visit {
     /// It could not be asked for.
     Unasked(String),
     Failed(String),
+    /// The job's options have changed, and rule it out.
+    Excluded,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -152,10 +152,10 @@ pub(crate) fn apply(change: &Change<'_>, call: Call) -> Result<Answer, SqlError>
         Call::Put(items) => return put(change, items, now).map(Answer::Put),
         Call::Take(asked) => return take(change, &asked, now).map(Answer::Taken),
         Call::SetActive(is_active) => {
-            drop(change.execute("UPDATE crawl_state SET is_active = ?1", [is_active])?)
+            change.execute("UPDATE crawl_state SET is_active = ?1", [is_active])?;
         }
         Call::SetDefaultDelay(delay) => {
-            drop(change.execute("UPDATE crawl_state SET default_delay = ?1", [delay])?)
+            change.execute("UPDATE crawl_state SET default_delay = ?1", [delay])?;
         }
         Call::Set {
             crawl,

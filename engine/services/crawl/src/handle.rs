@@ -1,11 +1,14 @@
 //! The way from a request to the crawler's tables.
 
-use crate::{Command, Crawls, Done, Refusal, sitemap::Published};
+use crate::{Command, CrawlJob, Crawls, Done, Refusal, newest_jobs, sitemap::Published};
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind, backend::unread};
 use holdfast_replica::DiskAccess;
 use holdfast_tables::{CallError, Caller, Proposed, Reader, SqlError, Tables, TablesHandle};
-use std::{any::Any, sync::Arc};
+use std::{any::Any, sync::Arc, time::Duration};
 use tokio::sync::watch;
+
+/// The most jobs that alarms and metrics look at, and the time that this may take.
+const RECENT: (usize, Duration) = (200, Duration::from_secs(1));
 
 /// Reaches the frontier and the jobs from any node. Clones reach the same.
 #[derive(Clone)]
@@ -56,6 +59,24 @@ impl CrawlHandle {
         Ok(found
             .map_err(|error| self.backend.not_carried_out(CallError::Database(error)))?
             .unwrap_or_default())
+    }
+
+    /// Reads the newest jobs as this node has them, for alarms and metrics. It asks no other node, and does not wait for a slow disk.
+    pub async fn recent_jobs(&self) -> Vec<CrawlJob> {
+        let Some(replica) = self.group.group.begun() else {
+            return Vec::new();
+        };
+        let tables = TablesHandle::new(replica, watch::channel(0).1);
+        let read = tables.read(Consistency::Stale.into(), |reader| {
+            newest_jobs(reader, None, RECENT.0)
+        });
+        self.backend
+            .host
+            .timeout(RECENT.1, read)
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or_default()
     }
 
     /// Replicates a command. Founds the group if need be.

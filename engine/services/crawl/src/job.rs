@@ -65,6 +65,10 @@ pub struct CrawlJob {
     pub finished_at: Option<String>,
     /// Says why it has stopped early, or why a start page could not be read.
     pub reason: Option<String>,
+    /// True if it was paused without being asked to, for that reason.
+    pub is_stuck: bool,
+    /// Names a host that it has to wait for, and until when.
+    pub waits: Option<String>,
     /// The number of URLs that were read.
     pub pages: u64,
     /// The number of URLs that redirect.
@@ -116,6 +120,20 @@ impl CrawlJob {
         self.notes.values().map(line).collect()
     }
 
+    /// Takes back the note on a URL.
+    pub(crate) fn retract(&mut self, note: Note, url: &str) {
+        let name = note.words().0;
+        match self.notes.get_mut(name) {
+            Some(noted) if noted.count > 1 => {
+                noted.count -= 1;
+                if noted.example.split(' ').next() == Some(url) {
+                    "those in the list of pages".clone_into(&mut noted.example);
+                }
+            }
+            _ => drop(self.notes.remove(name)),
+        }
+    }
+
     pub(crate) fn note(&mut self, note: Note, count: u64, example: &str) {
         let (name, what) = note.words();
         let noted = self.notes.entry(name.to_owned()).or_insert_with(|| Noted {
@@ -146,8 +164,8 @@ pub(crate) struct Job {
     pub ticked: Option<(i64, i64)>,
     /// True if a budget has ended it.
     pub is_spent: bool,
-    /// The length of its archive on each node.
-    pub archived: BTreeMap<u64, u64>,
+    /// The lengths of its archives, by node and file name.
+    pub archived: BTreeMap<String, u64>,
     /// Set while its queues are gone through, after it had ended.
     pub reopening: Option<Reopening>,
     /// Rises whenever its sitemap may have changed.

@@ -25,12 +25,21 @@ pub enum Outcome {
     Forbidden,
     /// It is a sitemap, and was read.
     Sitemap,
+    /// Later options of its job rule it out.
+    Excluded,
 }
 
 impl Outcome {
     /// Its name in JSON.
     pub fn name(self) -> &'static str {
-        ["read", "redirected", "failed", "forbidden", "sitemap"][self as usize]
+        [
+            "read",
+            "redirected",
+            "failed",
+            "forbidden",
+            "sitemap",
+            "excluded",
+        ][self as usize]
     }
 }
 
@@ -46,6 +55,8 @@ pub(crate) struct Page {
     pub similar_to: Option<String>,
     pub content: u64,
     pub validators: Validators,
+    /// True if its body is in an archive.
+    pub is_archived: bool,
     pub first_at: i64,
     pub fetched_at: i64,
     pub modified_at: Option<i64>,

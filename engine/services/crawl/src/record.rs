@@ -19,8 +19,12 @@ use std::collections::BTreeMap;
 
 /// The PageRank of a page that nothing links to.
 pub(crate) const UNIT: i64 = 1 << 16;
-/// Further attempts after a failure that may pass, and the milliseconds before the first. Each waits four times as long.
-const RETRIES: (u32, i64) = (2, 1000);
+/// The further attempts after a failure that may pass: usually, and when the whole host seems to be down.
+const RETRIES: (u32, u32) = (2, 4);
+/// The milliseconds before the first of them. Each waits four times as long.
+const RETRY_AFTER: i64 = 1000;
+/// A pause of so many milliseconds is told as the reason why a job waits.
+const LONG_PAUSE: i64 = 5000;
 /// A page that never changes is visited so many times less often than one that always does.
 const SLOWEST: i64 = 32;
 /// So many times a job's budget of URLs may wait, and at least so many.
@@ -75,7 +79,12 @@ impl<'a> Recording<'a> {
                 let sql = "INSERT OR REPLACE INTO crawl_robots VALUES (?1, ?2)";
                 self.change.execute(sql, params![queue, encode(&copy)])?;
             }
-            Report::SlowDown { host, pause } => self.owe(&host, pause)?,
+            Report::SlowDown { host, pause } => {
+                if pause >= LONG_PAUSE {
+                    self.tell_wait(&host, "is owed a pause", pause);
+                }
+                self.owe(&host, pause)?;
+            }
             Report::Left { queue, pause } => {
                 let sql = "SELECT key FROM crawl_queues WHERE id = ?1";
                 let key: String = self.change.one(sql, [queue], |row| row.get(0))?;
@@ -84,6 +93,11 @@ impl<'a> Recording<'a> {
             }
         }
         Ok(())
+    }
+
+    fn tell_wait(&mut self, host: &str, cause: &str, pause: i64) {
+        let until = date(millis(self.change.time()) + pause);
+        self.job.told.waits = Some(format!("{host} {cause}, and is asked again at {until}"));
     }
 
     fn owe(&self, host: &str, pause: i64) -> Result<(), SqlError> {
@@ -230,21 +244,36 @@ impl<'a> Recording<'a> {
         };
         let kind = Kind::of(entry.kind.into());
         if entry.state == NEW {
-            let counts = !kind.is_list() && !matches!(visited.visit, Visit::Forbidden);
+            let counts =
+                !kind.is_list() && !matches!(visited.visit, Visit::Forbidden | Visit::Excluded);
             queue.fetched += i64::from(counts);
             self.job.fetched += i64::from(counts);
             self.job.told.waiting -= 1;
         }
         self.job.retrying -= i64::from(entry.attempts > 0);
         self.job.told.updated_at = Some(date(visited.wall));
-        let is_retried = matches!(visited.visit, Visit::Missed(_)) && entry.attempts < RETRIES.0;
+        // Whoever has mistyped a start URL should hear of it soon.
+        let is_down = matches!(visited.status, None | Some(429 | 502..=504)) && kind != Kind::Root;
+        let retries = if is_down { RETRIES.1 } else { RETRIES.0 };
+        let is_retried = matches!(visited.visit, Visit::Missed(_)) && entry.attempts < retries;
+        if !is_retried {
+            let host = format!("{} ", host_of(&entry.url));
+            self.job
+                .told
+                .waits
+                .take_if(|waits| waits.starts_with(&host));
+        }
         let is_nothing = kind == Kind::Guess
             && entry.page.is_none()
             && !matches!(visited.visit, Visit::Read(_) | Visit::Redirected(_));
         let after = if is_retried && !is_nothing {
             self.job.retrying += 1;
             entry.attempts += 1;
-            Some(RETRIES.1 << (2 * (entry.attempts - 1)))
+            let after = RETRY_AFTER << (2 * (entry.attempts - 1));
+            if let (Visit::Missed(why), LONG_PAUSE..) = (&visited.visit, after) {
+                self.tell_wait(host_of(&entry.url), &format!("has failed ({why})"), after);
+            }
+            Some(after)
         } else {
             entry.attempts = 0;
             match is_nothing {
@@ -346,6 +375,7 @@ impl<'a> Recording<'a> {
             Visit::Missed(why) | Visit::Unasked(why) => (Outcome::Failed, Some(why), None),
             Visit::Failed(why) => (Outcome::Failed, Some(why), Some(None)),
             Visit::Forbidden => (Outcome::Forbidden, None, Some(None)),
+            Visit::Excluded => (Outcome::Excluded, None, Some(None)),
             Visit::Redirected(target) => {
                 if entry.url == self.job.home {
                     self.job.home.clone_from(&target);
@@ -370,7 +400,8 @@ impl<'a> Recording<'a> {
                 self.job.told.bytes += read.bytes;
                 entry.spent = visited.cash;
                 (page.media, page.bytes, page.content) = (read.media, read.bytes, read.content);
-                page.validators = read.validators;
+                (page.validators, page.is_archived) =
+                    (read.validators, self.job.told.options.archive);
                 page.title = read.facts.as_ref().and_then(|facts| facts.title.clone());
                 (whole, None, Some(read.facts))
             }
@@ -408,13 +439,19 @@ impl<'a> Recording<'a> {
                 Some(Outcome::Redirected) => &mut told.redirects,
                 Some(Outcome::Failed) => &mut told.failed,
                 Some(Outcome::Forbidden) => &mut told.forbidden,
-                Some(Outcome::Sitemap) | None => continue,
+                Some(Outcome::Sitemap | Outcome::Excluded) | None => continue,
             };
             *counter = counter.saturating_add_signed(step);
         }
         if let Some(before) = before {
             told.revisits += 1;
             told.changes += u64::from(page.changes - before.changes);
+            match before.outcome {
+                _ if before.outcome == page.outcome => {}
+                Outcome::Failed => told.retract(Note::Failed, url),
+                Outcome::Forbidden => told.retract(Note::Forbidden, url),
+                _ => {}
+            }
         }
         match (page.outcome, &page.detail, &page.similar_to) {
             _ if before.is_some_and(|before| before.outcome == page.outcome) => {}

@@ -91,6 +91,19 @@ impl Options {
         {
             return Err("at most 128MiB of a page can be read".to_owned());
         }
+        let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+        let is_name = |name: &str| {
+            name.len() <= 255
+                && name.starts_with(is_plain)
+                && name
+                    .chars()
+                    .all(|letter| is_plain(letter) || "._-".contains(letter))
+        };
+        if let Some(name) = self.index.as_ref().filter(|name| !is_name(name)) {
+            return Err(format!(
+                "`{name}` cannot name an index: use lower-case letters and digits, and after the first one `.`, `_` or `-`"
+            ));
+        }
         for text in given {
             let target = urls::parse(&address::whole(text.trim())?, URL_BYTES);
             let target = target.map_err(|problem| format!("`{text}` is no URL: {problem}"))?;
@@ -164,7 +177,7 @@ impl Rules {
     }
 
     /// Applies `exclude` to all URLs, and `include` to pages.
-    fn admits(&self, url: &str, kind: Kind) -> bool {
+    pub fn admits(&self, url: &str, kind: Kind) -> bool {
         let matches = |all: &[Regex]| all.iter().any(|pattern| pattern.is_match(url));
         !matches(&self.exclude)
             && (kind != Kind::Page || self.include.is_empty() || matches(&self.include))

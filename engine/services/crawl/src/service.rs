@@ -136,6 +136,13 @@ impl Crawls {
             };
         }
         let has_ended = matches!(job.told.status, Status::Finished | Status::Failed);
+        let is_timed_out = before.max_time.is_some_and(|span| job.ran >= span.millis());
+        if job.is_spent && !is_timed_out && before == job.told.options {
+            let why = job.told.reason.unwrap_or_default();
+            return Err(Fault::Refused(Refusal::NotNow(format!(
+                "{why}: raise it to go on"
+            ))));
+        }
         if has_ended || before != job.told.options {
             let unfinished = job.reopening.is_some_and(|earlier| earlier.refetches);
             let refetches = unfinished || (has_ended && !job.is_spent);
@@ -148,7 +155,7 @@ impl Crawls {
             make_room(change)?;
             (job.told.status, job.told.reason, job.told.finished_at) =
                 (Status::Running, None, None);
-            (job.ticked, job.is_spent) = (None, false);
+            (job.ticked, job.is_spent, job.told.is_stuck) = (None, false, false);
             job.ran = if has_ended { 0 } else { job.ran };
         }
         if Mutant::ResumeReseeds.is_in(self.mutant)
@@ -188,9 +195,9 @@ impl Crawls {
         }
         for (number, recording) in all {
             let mut job = recording.finish()?;
-            let lengths = archived.iter().filter(|(of, _)| *of == number);
+            let lengths = archived.iter().filter(|(of, ..)| *of == number);
             job.archived
-                .extend(lengths.map(|(_, bytes)| (node, *bytes)));
+                .extend(lengths.map(|(_, file, bytes)| (file.clone(), *bytes)));
             if job.told.status == Status::Running {
                 let last = job
                     .ticked
@@ -213,6 +220,7 @@ fn pause(change: &Change<'_>, id: &str, reason: Option<String>) -> Applied {
         ))));
     }
     job.told.status = Status::Paused;
+    job.told.is_stuck |= reason.is_some();
     job.told.reason = reason.or(job.told.reason);
     saved(change, &job)
 }
@@ -259,7 +267,7 @@ fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
     let told = &mut job.told;
     job.is_spent = budget.is_some();
     told.finished_at = Some(date(millis(change.time())));
-    told.status = Status::Finished;
+    (told.status, told.waits) = (Status::Finished, None);
     match budget {
         Some(budget) => told.reason = Some(format!("the budget of {budget} is used up")),
         None if told.pages == 0 => {

@@ -32,7 +32,8 @@ pub struct JobFlags(pub Options);
 impl Args for JobFlags {
     fn augment_args(command: clap::Command) -> clap::Command {
         let flags = flags_of(&SERVICE, "start", OF_SERVERS).into_iter();
-        command.args(flags.map(|flag| flag.described().help_heading("Crawling")))
+        let command = command.args(flags.map(|flag| flag.described().help_heading("Crawling")));
+        command.mut_arg("max_depth", |flag| flag.alias("depth"))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
@@ -253,7 +254,11 @@ impl Local {
                 break;
             }
             if !self.quiet {
-                progress.tell(job.totals());
+                let waits = job
+                    .waits
+                    .as_ref()
+                    .map_or(String::new(), |waits| format!("{waits}; "));
+                progress.tell(waits + &job.totals());
             }
             if host.timeout(LOOK, &mut stop).await.is_ok() {
                 eprintln!("waiting for the requests under way; another signal stops at once");

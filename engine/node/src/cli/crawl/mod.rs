@@ -64,15 +64,15 @@ impl Crawl {
                 urls.push(listed.url);
                 Ok(())
             };
-            let read =
-                files::open_input(list).and_then(|mut input| read_list(&mut input, &mut add));
+            let read = files::open_input(list)
+                .and_then(|mut input| read_list(&list.to_string_lossy(), &mut input, &mut add));
             read.map_err(|error| Stopped::Usage(format!("{}: {error}", list.display())))?;
         }
         let warc = self.warc.as_deref().map(absolute).transpose()?;
         if let Some(warc) = &warc {
             let is_archive =
                 files::may_replace(warc, b"\x1f\x8b") || files::may_replace(warc, b"WARC/");
-            if warc.is_dir() || !is_archive || warc.ends_with("-") {
+            if files::is_folder(warc) || !is_archive || warc.ends_with("-") {
                 return Err(Stopped::Usage(format!(
                     "--warc needs a new file or an earlier archive, and {} is neither",
                     warc.display()

@@ -7,7 +7,10 @@ use super::{
     crawl::{Local, Stopped},
     finish, print_json,
 };
-use crate::production::files::{create_folder, open_input, remove_files, replace_file};
+use crate::production::exists;
+use crate::production::files::{
+    create_folder, is_folder, read_input, real_path, remove_file, replace_file,
+};
 use clap::Args;
 use holdfast_api::{
     Typed,
@@ -46,7 +49,7 @@ pub struct Sitemap {
     /// A site's URL; a folder of HTML files; a WARC file; or a file with a URL in each line, CSV or JSON, `-` for standard input
     #[arg(required_unless_present = "job", value_name = "SOURCE")]
     sources: Vec<String>,
-    /// The folder to write into; sitemap files of an earlier run are replaced
+    /// The folder to write into; its sitemap.xml is replaced, with the parts that an earlier run has listed there
     #[arg(short, long, value_name = "DIR", default_value = ".")]
     out: PathBuf,
     /// The URL of the folder where the sitemap is published; only URLs below it are listed [default: the root of the first URL]
@@ -82,9 +85,21 @@ fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
 struct Out {
     folder: PathBuf,
     names: Vec<String>,
+    /// The `sitemap.xml` that was there before.
+    earlier: String,
 }
 
 impl Out {
+    fn new(folder: &Path) -> Out {
+        let earlier =
+            read_input(&folder.join("sitemap.xml"), BYTE_LIMIT as u64).unwrap_or_default();
+        Out {
+            folder: folder.to_owned(),
+            names: Vec::new(),
+            earlier: String::from_utf8(earlier).unwrap_or_default(),
+        }
+    }
+
     fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         if name != "sitemap.xml" && !File::is_part(name) {
             return Err(io::Error::other(format!(
@@ -123,16 +138,23 @@ impl Sitemap {
             });
             url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
         });
-        let is_file = |source: &&String| *source == "-" || Path::new(source).exists();
+        let is_file = |source: &&String| *source == "-" || exists(source.as_ref());
         let (out, files) = (
-            Out {
-                folder: self.out.clone(),
-                names: Vec::new(),
-            },
+            Out::new(&self.out),
             self.sources.iter().filter(is_file).count(),
         );
         let result = match (site.transpose(), &self.job) {
             (Err(usage), _) => Err(usage),
+            _ if self
+                .out
+                .extension()
+                .is_some_and(|ending| ending == "xml" || ending == "gz")
+                && !is_folder(&self.out) =>
+            {
+                Err(Stopped::Usage(
+                    "--out names a folder; the file in it is always sitemap.xml".to_owned(),
+                ))
+            }
             (Ok(site), Some(job)) => {
                 return finish(self.of_server(&host, &connection, job, site, out).await);
             }
@@ -174,9 +196,11 @@ impl Sitemap {
                 "there is no page to list below {site}, so nothing was written"
             )));
         }
-        remove_files(&out.folder, |name| {
-            File::is_part(name) && !out.names.iter().any(|own| own == name)
-        })?;
+        for name in
+            File::parts_of(&out.earlier).filter(|name| !out.names.iter().any(|own| own == name))
+        {
+            remove_file(&out.folder.join(name))?;
+        }
         if connection.json {
             return print_json(&json!({"site": site, "urls": urls, "files": out.names}));
         }
@@ -215,6 +239,12 @@ impl Sitemap {
         let write = async |crawler: &LoneCrawler, job: &CrawlJob| {
             // A part of a site must not replace its whole sitemap.
             if job.status == Status::Finished {
+                if job.waiting > 0 {
+                    eprintln!(
+                        "warning: the sitemap is not complete: a budget has left {} URLs unread",
+                        job.waiting
+                    );
+                }
                 let made = of_job(host, &crawler.tables, &job.id, site, self.gzip()).await;
                 let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
                 made.files
@@ -293,6 +323,7 @@ impl Sitemap {
             writer: None,
             full,
             filter: Box::new(filter),
+            ignored: self.local.job.0.ignore_parameters.clone(),
         };
         let (mut read, mut stored) = (None, None);
         let reading =
@@ -311,6 +342,7 @@ impl Sitemap {
         Ok(self.conclude(connection, &out, &written)?)
     }
 
+    /// Checks the files, and the parts of an index that lie beside it.
     fn check_files(&self) -> Result<(), Stopped> {
         let mut faulty = 0;
         for source in &self.sources {
@@ -319,22 +351,15 @@ impl Sitemap {
                     "--check reads files: download {source} first"
                 )));
             }
-            let mut bytes = Vec::new();
-            let mut read =
-                |input: &mut dyn Read| input.take(BYTE_LIMIT as u64 + 1).read_to_end(&mut bytes);
-            let all =
-                open_input(source.as_ref()).and_then(|mut input| match source.ends_with(".gz") {
-                    true => read(&mut flate2::read::MultiGzDecoder::new(input)),
-                    false => read(&mut input),
-                });
-            all.map_err(in_file(source.as_ref()))?;
-            let (checked, mut out) = (sitemap::check(&bytes), io::stdout().lock());
-            checked.faults.iter().try_for_each(|fault| {
-                writeln!(out, "{source}:{}: {}", fault.line, fault.message)
-            })?;
-            match checked.faults.is_empty() {
-                true => writeln!(out, "{source}: valid, {} entries", checked.entries)?,
-                false => faulty += 1,
+            for part in check_file(source.as_ref(), &mut faulty)? {
+                let path = Path::new(source).with_file_name(&part);
+                match real_path(&path).is_some() {
+                    true => drop(check_file(&path, &mut faulty)?),
+                    false => writeln!(
+                        io::stdout(),
+                        "{source}: {part} is not beside it, and was not checked"
+                    )?,
+                }
             }
         }
         match faulty {
@@ -344,6 +369,32 @@ impl Sitemap {
     }
 }
 
+/// Prints the verdict on a file, and counts it if it has faults. Returns the names of its parts if it is an index.
+fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
+    let (name, mut out) = (path.display(), io::stdout().lock());
+    let mut bytes = read_input(path, 2 * BYTE_LIMIT as u64).map_err(in_file(path))?;
+    if bytes.starts_with(b"\x1f\x8b") {
+        let packed = std::mem::take(&mut bytes);
+        let mut unpacked =
+            flate2::read::MultiGzDecoder::new(&packed[..]).take(BYTE_LIMIT as u64 + 1);
+        unpacked.read_to_end(&mut bytes).map_err(in_file(path))?;
+    }
+    let checked = sitemap::check(&bytes);
+    for fault in &checked.faults {
+        writeln!(out, "{name}:{}: {}", fault.line, fault.message)?;
+    }
+    match checked.faults.is_empty() {
+        true => writeln!(out, "{name}: valid, {} entries", checked.entries)?,
+        false => *faulty += 1,
+    }
+    Ok(checked
+        .parts
+        .iter()
+        .filter_map(|url| url.rsplit('/').next())
+        .map(str::to_owned)
+        .collect())
+}
+
 /// A sitemap that is filled from files. Unless its site was named, the first URL decides it.
 struct Filling {
     site: Option<Url>,
@@ -351,6 +402,8 @@ struct Filling {
     writer: Option<Writer>,
     full: mpsc::SyncSender<File>,
     filter: Box<dyn Fn(&str) -> bool + Send>,
+    /// Parameters that are removed from URLs.
+    ignored: Vec<String>,
 }
 
 impl Filling {
@@ -379,9 +432,17 @@ impl Filling {
             .writer
             .get_or_insert_with(|| Writer::new(site, self.gzip));
         match page {
-            Ok(page) => writer.add(page).map_or(Ok(()), |file| {
-                self.full.send(file).map_err(io::Error::other)
-            }),
+            Ok(mut page) => {
+                if !self.ignored.is_empty()
+                    && let Ok(url) = site.join(&page.url)
+                    && url.query().is_some()
+                {
+                    page.url = holdfast_web::urls::canonical(&url, &self.ignored);
+                }
+                writer.add(page).map_or(Ok(()), |file| {
+                    self.full.send(file).map_err(io::Error::other)
+                })
+            }
             Err((why, url)) => {
                 writer.omit(why, &url);
                 Ok(())

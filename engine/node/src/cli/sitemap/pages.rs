@@ -3,13 +3,15 @@
 use super::{Filling, in_file};
 use crate::{
     cli::{crawl::Stopped, warc},
-    production::files::{files_within, modified, open_input, read_input},
+    production::files::{files_within, is_folder, modified, open_input, read_input},
 };
 use holdfast_api::rfc3339;
 use holdfast_host::UnixTime;
 use holdfast_web::{
+    Robots,
     page::{Options, read_with_content},
-    sitemap::{Facts, Survey, read_list, w3c_date},
+    robots::ProductToken,
+    sitemap::{Facts, Omission, Survey, read_list, w3c_date},
     urls::canonical,
     warc::Record,
 };
@@ -36,6 +38,8 @@ struct Site {
     pages: BTreeMap<String, Facts>,
     /// Other URLs by which links may name them.
     aliases: BTreeMap<String, String>,
+    /// The pages that the folder's robots.txt forbids.
+    forbidden: Vec<String>,
 }
 
 fn is_html(path: &Path) -> bool {
@@ -59,7 +63,7 @@ impl Source {
         let mut site = Site::default();
         for path in &self.paths {
             let name = path.to_string_lossy().to_ascii_lowercase();
-            if path.is_dir() {
+            if is_folder(path) {
                 let usage = || {
                     Stopped::Usage(
                         "a folder needs the URL where it is published: --site https://example.com/"
@@ -74,13 +78,18 @@ impl Source {
                 })?;
             } else {
                 let read = open_input(path).and_then(|mut input| match name.ends_with(".gz") {
-                    true => read_list(&mut flate2::read::MultiGzDecoder::new(input), &mut |page| {
-                        filling.add(Ok(page))
-                    }),
-                    false => read_list(&mut input, &mut |page| filling.add(Ok(page))),
+                    true => read_list(
+                        &name,
+                        &mut flate2::read::MultiGzDecoder::new(input),
+                        &mut |page| filling.add(Ok(page)),
+                    ),
+                    false => read_list(&name, &mut input, &mut |page| filling.add(Ok(page))),
                 });
                 read.map_err(in_file(path))?;
             }
+        }
+        for url in site.forbidden {
+            filling.add(Err((Omission::Forbidden, url)))?;
         }
         let mut survey = Survey::default();
         site.aliases
@@ -97,6 +106,14 @@ impl Source {
     }
 
     fn folder(&self, folder: &Path, base: &Url, site: &mut Site) -> Result<(), Stopped> {
+        // Only the one at the root of a host counts.
+        let file = read_input(&folder.join("robots.txt"), PAGE_BYTES)
+            .ok()
+            .filter(|_| base.path() == "/");
+        let robots = Robots::parse(
+            &file.unwrap_or_default(),
+            &ProductToken::new("holdfast").expect("a token"),
+        );
         for path in files_within(folder)
             .map_err(in_file(folder))?
             .iter()
@@ -141,7 +158,10 @@ impl Source {
             names.retain(|name| *name != own);
             site.aliases
                 .extend(names.into_iter().map(|alias| (alias, own.clone())));
-            site.pages.insert(own, facts);
+            match Url::parse(&own).is_ok_and(|own| robots.allows(own.path())) {
+                true => drop(site.pages.insert(own, facts)),
+                false => site.forbidden.push(own),
+            }
         }
         Ok(())
     }
@@ -159,6 +179,7 @@ impl Site {
             message.header("Content-Type").unwrap_or_default(),
         );
         let mut found = match message.status? {
+            200 if url.path() == "/robots.txt" || url.path().ends_with(".xml") => return None,
             200 if media.contains("html") => facts(&warc::body(&message).ok()?, Some(media), &url),
             200 => Facts::of_document(media, false)?,
             301..=303 | 307 | 308 => Facts::of_redirect(&canonical(

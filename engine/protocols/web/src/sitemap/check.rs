@@ -32,6 +32,8 @@ pub struct Fault {
 pub struct Checked {
     /// The number of its pages, or of its files if it is an index.
     pub entries: usize,
+    /// The URLs of its files, if it is an index.
+    pub parts: Vec<String>,
     /// Its first hundred faults.
     pub faults: Vec<Fault>,
 }
@@ -260,6 +262,13 @@ impl Checker<'_> {
         self.page = url_hash(url);
         self.pages.insert(self.page);
         self.checked.entries += 1;
+        if self
+            .open
+            .last()
+            .is_some_and(|open| open.rule.name == "sitemap")
+        {
+            self.checked.parts.push(url.to_owned());
+        }
         if self.checked.entries == URL_LIMIT + 1 {
             self.fault("the file has more than 50,000 entries".into());
         }

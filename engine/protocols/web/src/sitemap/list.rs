@@ -31,8 +31,10 @@ fn refusal(line: u64, why: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("line {line}: {why}"))
 }
 
-/// Passes on the pages of a list: a URL in each line, CSV with a header, or JSON with the members of [`Listing`].
+/// Passes on the pages of a list: a URL in each line, a table, or JSON with the members of [`Listing`]. A table has a header, or a
+/// file name that ends in `.csv` or `.tsv`.
 pub fn read_list(
+    name: &str,
     input: &mut dyn Read,
     each: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
@@ -55,10 +57,16 @@ pub fn read_list(
             .filter(|byte| **byte == b'\r')
             .for_each(|byte| *byte = b'\n');
     }
-    let (first, header) = (
-        begin.trim_ascii_start().first().copied(),
-        find_header(&begin),
-    );
+    let is_remark = |line: &&[u8]| matches!(line.trim_ascii(), [] | [b'#' | b'`', ..]);
+    let remarks = begin
+        .split_inclusive(|byte| *byte == b'\n')
+        .take_while(is_remark);
+    let start: usize = remarks.map(<[u8]>::len).sum();
+    let first = begin[start..].trim_ascii_start().first().copied();
+    if matches!(first, Some(b'{' | b'[')) {
+        begin.drain(..start);
+    }
+    let header = find_header(&begin).or_else(|| guess_header(name, &begin));
     let mut input = BufReader::with_capacity(1 << 16, Cursor::new(begin).chain(input));
     match (first, header) {
         (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, and no list of URLs")),
@@ -86,7 +94,11 @@ fn read_lines(
             LINE_BYTES => return Err(refusal(number, "it is longer than 1 MiB")),
             _ => {}
         }
-        let url = text_of(&line);
+        let mut url = text_of(&line);
+        url.truncate(
+            url.find(" #")
+                .map_or(url.len(), |remark| url[..remark].trim_end().len()),
+        );
         if !url.is_empty() && !url.starts_with('#') {
             if has_columns(&url) {
                 let why =
@@ -105,12 +117,13 @@ fn read_lines(
 /// Tells a row of a table from a URL, which may have commas, too.
 fn has_columns(line: &str) -> bool {
     let mut rest = line.split([',', ';']).skip(1);
-    line.contains('\t') || rest.any(|cell| super::w3c_date(cell.trim_matches('"')).is_some())
+    let is_cell = |cell: &str| cell.contains([' ', '"']) || super::w3c_date(cell).is_some();
+    line.contains('\t') || (line.contains('/') && rest.any(is_cell))
 }
 
 struct Header {
-    /// Its line, from 0.
-    line: usize,
+    /// The number of lines before the first row.
+    lines: usize,
     separator: u8,
     /// The places of the [`COLUMNS`].
     places: [Option<usize>; 4],
@@ -120,32 +133,75 @@ struct Header {
 fn find_header(begin: &[u8]) -> Option<Header> {
     let mut lines = begin.split(|byte| *byte == b'\n').take(10).enumerate();
     lines.find_map(|(line, text)| {
-        let separator = [b'\t', b';', b'|']
-            .into_iter()
-            .find(|one| text.contains(one));
-        let separator = separator.unwrap_or(b',');
-        let name = |cell: &[u8]| {
-            let letters = cell
-                .iter()
-                .filter(|byte| byte.is_ascii_alphabetic() || **byte == b'/');
-            letters
-                .map(|byte| char::from(byte.to_ascii_lowercase()))
-                .collect::<String>()
-        };
-        let names: Vec<String> = text.split(|byte| *byte == separator).map(name).collect();
-        let place = |known: &[&str]| {
-            known
-                .iter()
-                .find_map(|known| names.iter().position(|name| name == known))
-        };
-        let places = COLUMNS.map(place);
-        let is_header = places[0].is_some() && !names.iter().any(|name| name.contains("//"));
+        let separator = separator(text);
+        let places = places(text, separator);
+        let is_header = places[0].is_some() && !text.windows(2).any(|pair| pair == b"//");
         is_header.then_some(Header {
-            line,
+            lines: line + 1,
             separator,
             places,
         })
     })
+}
+
+/// Finds the [`COLUMNS`] in a header.
+fn places(text: &[u8], separator: u8) -> [Option<usize>; 4] {
+    let name = |cell: &[u8]| {
+        let letters = cell
+            .iter()
+            .filter(|byte| byte.is_ascii_alphabetic() || **byte == b'/');
+        letters
+            .map(|byte| char::from(byte.to_ascii_lowercase()))
+            .collect::<String>()
+    };
+    let names: Vec<String> = text.split(|byte| *byte == separator).map(name).collect();
+    let place = |known: &[&str]| {
+        known
+            .iter()
+            .find_map(|known| names.iter().position(|name| name == known))
+    };
+    COLUMNS.map(place)
+}
+
+fn separator(line: &[u8]) -> u8 {
+    let known = [b'\t', b';', b'|']
+        .into_iter()
+        .find(|one| line.contains(one));
+    known.unwrap_or(b',')
+}
+
+/// Finds the column of URLs in a table whose header has no known name for it, or that has no header.
+fn guess_header(name: &str, begin: &[u8]) -> Option<Header> {
+    let name = name.to_ascii_lowercase();
+    let is_url = |cell: &[u8]| {
+        cell.starts_with(b"http://") || cell.starts_with(b"https://") || cell.starts_with(b"/")
+    };
+    let mut above: &[u8] = b"";
+    for (lines, line) in begin.split(|byte| *byte == b'\n').take(10).enumerate() {
+        let separator = separator(line);
+        let mut reader = csv::ReaderBuilder::new()
+            .delimiter(separator)
+            .from_reader(line);
+        if let Some(place) = reader
+            .byte_headers()
+            .ok()?
+            .iter()
+            .position(|cell| is_url(cell.trim_ascii()))
+        {
+            let has_header =
+                line.contains(&separator) && above.contains(&separator) && !above.starts_with(b"#");
+            let mut places = places(above, separator).map(|place| place.filter(|_| has_header));
+            places[0] = Some(place);
+            let is_table = has_header || name.contains(".csv") || name.contains(".tsv");
+            return is_table.then_some(Header {
+                lines,
+                separator,
+                places,
+            });
+        }
+        above = line;
+    }
+    None
 }
 
 fn read_table(
@@ -153,12 +209,8 @@ fn read_table(
     header: &Header,
     each: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
-    for _ in 0..=header.line {
+    for _ in 0..header.lines {
         input.skip_until(b'\n')?;
-    }
-    if header.places[0] == Some(0) && header.places[1..] == [None; 3] && is_one_column(&mut input)?
-    {
-        return read_lines(&mut input, each);
     }
     let mut rows = csv::ReaderBuilder::new();
     let mut rows = rows
@@ -168,7 +220,7 @@ fn read_table(
         .from_reader(input);
     let mut row = csv::ByteRecord::new();
     while rows.read_byte_record(&mut row)? {
-        let line = row.position().map_or(0, csv::Position::line) + header.line as u64 + 1;
+        let line = row.position().map_or(0, csv::Position::line) + header.lines as u64;
         let cell =
             |place: Option<usize>| Some(text_of(row.get(place?)?)).filter(|cell| !cell.is_empty());
         let [Some(url), lastmod, frequency, priority] = header.places.map(cell) else {
@@ -192,15 +244,6 @@ fn read_table(
     Ok(())
 }
 
-/// Tells whether the next line is a single cell.
-fn is_one_column(input: &mut impl BufRead) -> io::Result<bool> {
-    let next = input.fill_buf()?.split(|byte| *byte == b'\n').next();
-    Ok(!next
-        .unwrap_or_default()
-        .iter()
-        .any(|byte| b",;\t|".contains(byte)))
-}
-
 /// Reads objects one after the other, or arrays of objects and URLs.
 fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) -> io::Result<()> {
     let mut number = 0;
@@ -209,8 +252,18 @@ fn read_json(input: impl Read, each: &mut dyn FnMut(Listing) -> io::Result<()>) 
             serde_json::Value::Array(all) => all,
             one => vec![one],
         };
-        for value in values {
+        for mut value in values {
             number += 1;
+            // Programs that export tables write every cell as a text.
+            if let Some(priority) = value["priority"]
+                .as_str()
+                .and_then(|text| text.parse::<f64>().ok())
+            {
+                value["priority"] = priority.into();
+            }
+            if let Some(word) = value["changefreq"].as_str().map(str::to_lowercase) {
+                value["changefreq"] = word.into();
+            }
             each(match value {
                 serde_json::Value::String(url) => Listing {
                     url,

@@ -25,6 +25,8 @@ pub struct Survey {
     ends: Vec<u32>,
     /// For each content, the length and hash of its shortest URL.
     originals: FxHashMap<u64, (usize, u64)>,
+    /// The same for the whole site: its home page, which not every site links back to.
+    home: Option<(usize, u64)>,
     newest_article: u32,
 }
 
@@ -73,6 +75,7 @@ impl Survey {
                 .entry(facts.digest)
                 .or_insert((url.len(), hash));
             *original = (url.len(), hash).min(*original);
+            self.home = self.home.into_iter().chain([*original]).min();
         }
         let day = facts.published.as_deref().map_or(0, day_number);
         self.newest_article = self.newest_article.max(day);
@@ -121,7 +124,10 @@ impl Ranked {
             return Err(Omission::Duplicate);
         }
         let place = self.survey.places.get(&hash);
-        let rank = place.map_or(UNIT, |place| self.ranks[*place as usize]);
+        let rank = match self.survey.home {
+            Some((_, home)) if home == hash && url.ends_with('/') => self.highest,
+            _ => place.map_or(UNIT, |place| self.ranks[*place as usize]),
+        };
         Ok(Listing {
             url,
             news: self.news(&facts),

@@ -41,6 +41,8 @@ pub enum Omission {
     Redirect,
     #[error("pages marked noindex")]
     Noindex,
+    #[error("pages that robots.txt forbids")]
+    Forbidden,
     #[error("pages that name another canonical URL")]
     NotCanonical,
     #[error("copies of another page")]
@@ -113,6 +115,18 @@ impl File {
         written
             .and_then(|()| gzip.finish())
             .expect("memory takes it")
+    }
+
+    /// Returns the names of the parts in an index that a [`Writer`] has written. Any other file has none.
+    pub fn parts_of(index: &str) -> impl Iterator<Item = &str> {
+        let begin = format!(
+            "{DECLARATION}<sitemapindex xmlns=\"{}\">\n",
+            schema::SITEMAP
+        );
+        let lines = index.strip_prefix(&begin).unwrap_or_default().lines();
+        let urls = lines.filter_map(|line| line.strip_prefix("<sitemap><loc>")?.split('<').next());
+        urls.filter_map(|url| url.rsplit('/').next())
+            .filter(|name| File::is_part(name))
     }
 
     /// Tells whether a [`Writer`] could have given a part this name.

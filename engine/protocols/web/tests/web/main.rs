@@ -6,3 +6,4 @@ mod random;
 mod robots;
 mod sitemap;
 mod whatwg;
+mod written;

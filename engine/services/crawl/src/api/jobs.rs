@@ -2,8 +2,8 @@
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES};
 use crate::{
-    Command, CrawlHandle, CrawlJob, CrawledPage, Options, Refusal, find_job, newest_jobs,
-    pages_after,
+    Command, CrawlHandle, CrawlJob, CrawledPage, Options, Refusal, Size, Span, find_job,
+    newest_jobs, pages_after,
 };
 use holdfast_api::{
     Answer, Asked, Carrying, Consistency, Problem, Scope, Typed,
@@ -67,6 +67,7 @@ fn describe(job: &CrawlJob) -> String {
         ("status", job.status.to_string()),
     ];
     let further = [
+        ("waits", &job.waits),
         ("reason", &job.reason),
         ("last result", &job.updated_at),
         ("ended", &job.finished_at),
@@ -181,11 +182,28 @@ impl Typed for Pause {
     }
 }
 
+/// Names a job, and the options that are to change.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "CrawlResumeRequest")]
+pub struct ResumeRequest {
+    /// The id of the job.
+    pub job: String,
+    /// Its new budget of URLs.
+    pub max_pages: Option<u32>,
+    /// Its new budget of URLs for each host.
+    pub max_pages_per_host: Option<u32>,
+    /// Its new budget of bytes, such as 2GiB.
+    pub max_bytes: Option<Size>,
+    /// Its new pause between requests to a host, such as 1s.
+    pub delay: Option<Span>,
+}
+
 /// Resumes a job.
 pub struct Resume;
 
 impl Typed for Resume {
-    type Request = JobRequest;
+    type Request = ResumeRequest;
     type Reply = CrawlJob;
     const PATH: &'static str = "/v1/crawl/jobs/{job}/resume";
     const OPERATION: Operation = Operation::change::<Self>(
@@ -202,10 +220,26 @@ impl Typed for Resume {
         Pause::show(job)
     }
 
-    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
+    fn carry_out(asked: Asked<'_>, request: ResumeRequest) -> Carrying<'_, CrawlJob> {
         Box::pin(async move {
-            let job = existing(&asked, &request.job).await?.id;
-            change(&asked, Command::Resume { job, options: None }).await
+            let before = existing(&asked, &request.job).await?.options;
+            let options = Options {
+                max_pages: request.max_pages.or(before.max_pages),
+                max_pages_per_host: request.max_pages_per_host.or(before.max_pages_per_host),
+                max_bytes: request.max_bytes.or(before.max_bytes),
+                delay: request.delay.or(before.delay),
+                ..before
+            };
+            let options = options.checked().map_err(Problem::bad_request)?;
+            let options = Some(serde_json::to_string(&options).expect("options encode"));
+            change(
+                &asked,
+                Command::Resume {
+                    job: request.job,
+                    options,
+                },
+            )
+            .await
         })
     }
 }

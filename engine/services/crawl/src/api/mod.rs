@@ -10,8 +10,8 @@ use holdfast_api::{
     typed_paths,
 };
 pub use jobs::{
-    Delete, JobRequest, JobsReply, List, Pages, PagesReply, PagesRequest, Pause, Resume, Show,
-    Start,
+    Delete, JobRequest, JobsReply, List, Pages, PagesReply, PagesRequest, Pause, Resume,
+    ResumeRequest, Show, Start,
 };
 pub use sitemaps::{FileReply, FileRequest, SitemapFile, SitemapReply, SitemapRequest, Sitemaps};
 

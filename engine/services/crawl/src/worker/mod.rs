@@ -304,6 +304,34 @@ impl Session {
         bug.is_in(self.worker.settings.mutant)
     }
 
+    /// Logs the jobs that have begun or ceased to run.
+    async fn log_changes(&self, running: &[i64]) -> Result<(), Ended> {
+        let before = self.running.borrow().clone();
+        let all = before.iter().chain(running).copied();
+        for number in all
+            .filter(|number| before.contains(number) != running.contains(number))
+            .collect::<Vec<_>>()
+        {
+            let job = self
+                .tables
+                .read(Consistency::Stale, move |reader| {
+                    Job::by_number(reader, number)
+                })
+                .await?;
+            if let Some(Job { told, .. }) = job {
+                tracing::info!(
+                    job = told.id,
+                    url = told.url,
+                    reason = told.reason,
+                    results = told.totals(),
+                    "a crawl job is {}",
+                    told.status
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Starts visits as queues ripen, until the tables fail.
     async fn dispatch(self: &Arc<Self>) -> Result<(), Ended> {
         let (host, mut changed) = (&self.worker.host, self.tables.changed());
@@ -326,6 +354,7 @@ impl Session {
             let plan = self.tables.read(Consistency::Stale, read).await?;
             jobs = plan.jobs;
             let running: Vec<i64> = jobs.keys().copied().collect();
+            self.log_changes(&running).await?;
             self.running
                 .send_if_modified(|known| std::mem::replace(known, running) != *known);
             for batch in plan.batches {

@@ -84,6 +84,19 @@ fn header_text(head: &Head, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned())
 }
 
+/// Returns `Location`. Bytes beyond ASCII go back to the server as they came, whatever their encoding.
+pub(super) fn location(head: &Head) -> String {
+    let bytes = head
+        .headers
+        .get("location")
+        .map_or(&[][..], |value| value.as_bytes());
+    let escaped = |byte: &u8| match byte.is_ascii() {
+        true => char::from(*byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    bytes.iter().map(escaped).collect()
+}
+
 /// Returns `Last-Modified` in milliseconds, unless it only says that the page was made for this request.
 fn modified(head: &Head) -> Option<i64> {
     let time = |name| {
@@ -219,7 +232,7 @@ impl<'a> Reading<'a> {
     }
 
     fn redirect(&mut self, head: &Head) -> Visit {
-        let location = header_text(head, "location").unwrap_or_default();
+        let location = location(head);
         let target = urls::resolve(&location, &head.url, Limits::default().url_bytes).ok();
         let Some(url) = target
             .as_ref()

@@ -2,7 +2,7 @@
 
 use super::{Ended, LEASE, Running, Session, archive::Archive, propose, stopped};
 use crate::{
-    Command,
+    Command, Crawls,
     command::{Report, Results, Visit},
     job::Job,
 };
@@ -87,18 +87,27 @@ pub(super) async fn run(
         }
         for (job, warc, documents) in outputs.into_values() {
             let written = async {
-                results
-                    .archived
-                    .extend(archive(session, &mut archives, &job, warc).await?);
-                index(session, &job, documents).await
+                index(session, &job, documents).await?;
+                archive(session, &mut archives, &job, warc).await
             };
-            if let Err(why) = written.await {
-                let pause = Command::Pause {
-                    job: job.id.clone(),
-                    reason: Some(why.clone()),
-                };
-                propose(&session.tables, &pause).await?;
-                return Err(Ended::Other(why));
+            match written.await {
+                Ok(length) => results.archived.extend(length),
+                Err(why) => {
+                    tracing::warn!(
+                        job = job.id,
+                        why,
+                        "a crawl job is paused; `engine crawl resume` lets it go on"
+                    );
+                    // Its pages stay in their queues. The job may have ended or be gone, which refuses the pause.
+                    results.reports.retain(|(of, report)| {
+                        *of != job.number || !matches!(report, Report::Visited(_))
+                    });
+                    let pause = Command::Pause {
+                        job: job.id.clone(),
+                        reason: Some(why),
+                    };
+                    let _ = session.tables.propose::<Crawls>(None, &pause).await?;
+                }
             }
         }
         let sent = host.now();
@@ -111,17 +120,27 @@ pub(super) async fn run(
     }
 }
 
-/// Adds records to a job's archive. Returns the job's number and the new length.
+/// Adds records to a job's archive. Returns the job's number, the archive's name in the log, and its new length.
 async fn archive(
     session: &Session,
     archives: &mut BTreeMap<i64, Archive>,
     job: &Running,
     records: Vec<u8>,
-) -> Result<Option<(i64, u64)>, String> {
+) -> Result<Option<(i64, String, u64)>, String> {
     if records.is_empty() {
         return Ok(None);
     }
     let (worker, number, node) = (&session.worker, job.number, session.begun.node);
+    let file = format!(
+        "{node}:{}",
+        worker
+            .settings
+            .archives
+            .path(&job.id)
+            .file_name()
+            .unwrap_or_default()
+            .display()
+    );
     let archive = match archives.remove(&number) {
         Some(archive) => archive,
         None => {
@@ -134,7 +153,7 @@ async fn archive(
             Archive::new(
                 worker,
                 job,
-                known.archived.get(&node).copied().unwrap_or_default(),
+                known.archived.get(&file).copied().unwrap_or_default(),
             )
         }
     };
@@ -144,7 +163,7 @@ async fn archive(
         .await?;
     let length = archive.length;
     archives.insert(number, archive);
-    Ok(Some((number, length)))
+    Ok(Some((number, file, length)))
 }
 
 async fn index(

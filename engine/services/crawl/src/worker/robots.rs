@@ -1,6 +1,6 @@
 //! Reads a host's robots.txt, by RFC 9309. No page is fetched before its rules are in the log.
 
-use super::{archive, recorder::Recorded, visit::Visiting};
+use super::{archive, read, recorder::Recorded, visit::Visiting};
 use crate::{
     Mutant,
     command::{Found, Kind, Note, Report, RobotsCopy, Trail},
@@ -129,14 +129,12 @@ async fn fetch(
                         millis(worker.host.unix_time()),
                     ));
                 }
-                let (status, location) =
-                    (response.head.status, response.head.headers.get("location"));
-                let target = location.and_then(|to| {
-                    request
-                        .url
-                        .join(&String::from_utf8_lossy(to.as_bytes()))
-                        .ok()
-                });
+                let (status, location) = (response.head.status, read::location(&response.head));
+                let target = request
+                    .url
+                    .join(&location)
+                    .ok()
+                    .filter(|_| !location.is_empty());
                 match (StatusRule::of(Some(status.as_u16())), target) {
                     (StatusRule::Parse, _) => {
                         // Another job may have the host's next turn.

@@ -192,7 +192,7 @@ impl Visiting<'_> {
     /// Lengthens the pause after an answer that says that the host is in trouble. Returns true if it does.
     pub fn back_off(&self, Exchange { turn, answer }: &mut Exchange) -> bool {
         let asked = match answer {
-            Ok(response) if matches!(response.head.status.as_u16(), 429 | 503) => {
+            Ok(response) if matches!(response.head.status.as_u16(), 429 | 502..=504) => {
                 retry_after(&response.head.headers, self.session.worker.host.unix_time())
             }
             Err(error) if error.is_transient() => None,
@@ -214,10 +214,18 @@ impl Visiting<'_> {
         pause: Duration,
     ) {
         let (worker, options) = (&self.session.worker, &self.job.rules.options);
+        let (rules, kind) = (&self.job.rules, Kind::of(entry.kind.into()));
+        let before = before.filter(|page| page.is_archived || !options.archive);
         let unasked =
             |visit| read::unasked(self.queue, &entry, millis(worker.host.unix_time()), visit);
         let url = match (Url::parse(&entry.url), robots) {
             (Err(error), _) => Err(Visit::Failed(error.to_string())),
+            (Ok(url), _)
+                if kind == Kind::Page
+                    && !(rules.is_in_scope(&url) && rules.admits(&entry.url, kind)) =>
+            {
+                Err(Visit::Excluded)
+            }
             (_, Err(why)) => Err(Visit::Unasked(why.clone())),
             (Ok(url), Ok(robots))
                 if !options.ignore_robots && !robots.allows(path_and_query(&url)) =>
@@ -234,7 +242,7 @@ impl Visiting<'_> {
         if is_late || self.backoff.load(Ordering::Relaxed) > 0 {
             return;
         }
-        let kind = Kind::of(entry.kind.into());
+
         let choose = |head: &Head| match self.job.rules.page_bytes() {
             _ if kind.is_list() => BodyPolicy::Prefix {
                 max: BYTE_LIMIT as u64,
@@ -247,6 +255,11 @@ impl Visiting<'_> {
         };
         let mut slowed = None;
         if self.back_off(&mut exchange) {
+            // The longer a host is down, the fewer URLs use up their attempts.
+            exchange.turn.pause = exchange
+                .turn
+                .pause
+                .max(BACKOFF.0 * (1 << entry.attempts.min(4)));
             let pause = exchange.turn.pause.as_millis() as u64;
             self.backoff.fetch_max(pause, Ordering::Relaxed);
             slowed = Some(Report::SlowDown {

@@ -1,0 +1,157 @@
+//! The properties, by what the web's hosts have seen and what the jobs have recorded.
+
+use super::{
+    people::{REVISIT, Seen},
+    web::{Asked, CALM_PAGES, DELAY, RETRY_AFTER, Robots, SHARED, Web, url},
+};
+use holdfast_crawl::{CrawledPage, Outcome};
+use holdfast_sim::full::World;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A property that does not hold, and how that shows.
+pub(super) type Broken = (&'static str, String);
+
+/// A request that was given up can arrive so much later, and clocks drift.
+const EARLY: Duration = Duration::from_millis(25);
+/// The time after the last fault in which leaders settle and leases run out.
+const SETTLING: Duration = Duration::from_secs(15);
+/// The time for which a revisit may wait for its host's turn, a `Retry-After` included.
+const LATE: Duration = Duration::from_secs(16);
+/// The months of the calendar that a job may read: those near the start, and a hundred more.
+const MONTHS: usize = 111;
+
+/// The time from which no fault has any effect.
+pub(super) fn calm(world: &World) -> Duration {
+    world.horizon() + SETTLING
+}
+
+/// Checks that no host was asked too soon, or for what it forbids.
+pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
+    let (mut last, all): (BTreeMap<usize, &Asked>, _) = (BTreeMap::new(), web.requests().clone());
+    for asked in &all {
+        let (site, name) = (&web.sites[asked.site], url(asked.site, &asked.path));
+        let is_robots = asked.path == "/robots.txt";
+        if !is_robots && (site.robots == Robots::Broken || asked.path.starts_with("/private")) {
+            return Err(("robots-obeyed", format!("{name} was asked for")));
+        }
+        let Some(before) = last.insert(asked.site, asked) else {
+            match is_robots {
+                true => continue,
+                false => {
+                    return Err((
+                        "robots-obeyed",
+                        format!("{name} was asked for before robots.txt"),
+                    ));
+                }
+            }
+        };
+        // A crash may lose what an answer has just said.
+        let owed = match before.status {
+            429 if before.at > calm(world) => RETRY_AFTER,
+            _ if is_robots && before.path == "/robots.txt" => DELAY,
+            _ => site.delay(),
+        };
+        if asked.at - before.at + EARLY < owed {
+            let (gap, from) = (asked.at - before.at, [before.from, asked.from]);
+            return Err((
+                "polite-gap",
+                format!(
+                    "{name} was asked for at {:?}, {gap:?} after {}, not {owed:?}; by {from:?}",
+                    asked.at, before.path
+                ),
+            ));
+        }
+        if before.from != asked.from {
+            world.mark("another-node-took-over");
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn judge(world: &World, web: &Web, seen: &Seen) -> Result<(), Broken> {
+    requests(world, web)?;
+    let mut times: BTreeMap<String, Vec<Duration>> = BTreeMap::new();
+    for asked in web.requests().clone() {
+        times
+            .entry(url(asked.site, &asked.path))
+            .or_default()
+            .push(asked.at);
+        if asked.status == 304 {
+            world.mark("revisit-not-modified");
+        }
+    }
+    let months = times
+        .keys()
+        .filter(|url| url.contains("/calendar/"))
+        .count();
+    if months > MONTHS {
+        return Err((
+            "bounded",
+            format!("{months} months of the calendar were read"),
+        ));
+    }
+    recorded(world, &seen.whole, web.reachable(), &times)?;
+    let calm_pages = (0..SHARED)
+        .flat_map(|site| (0..CALM_PAGES).map(move |page| url(site, &format!("/calm/{page}"))));
+    recorded(world, &seen.calm, calm_pages.collect(), &times)?;
+    for site in 0..SHARED {
+        for (path, longest) in [("/news/busy", 2 * REVISIT), ("/news/steady", 32 * REVISIT)] {
+            let (name, mut last) = (url(site, path), calm(world));
+            let visits = times
+                .get(&name)
+                .into_iter()
+                .flatten()
+                .filter(|at| **at > calm(world));
+            for at in visits.copied().chain([world.now()]) {
+                if at - std::mem::replace(&mut last, at) > longest + LATE {
+                    return Err((
+                        "revisit-in-time",
+                        format!(
+                            "{name} was not visited for over {:?} before {at:?}",
+                            longest + LATE
+                        ),
+                    ));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a job has read exactly the pages in `wanted`, and has asked again only for those that were not recorded at a fault.
+fn recorded(
+    world: &World,
+    pages: &[(Duration, CrawledPage)],
+    mut wanted: BTreeSet<String>,
+    times: &BTreeMap<String, Vec<Duration>>,
+) -> Result<(), Broken> {
+    for (seen, page) in pages {
+        let is_page = page.outcome == Outcome::Read && !page.url.contains("/calendar/");
+        if is_page && !wanted.remove(&page.url) {
+            return Err((
+                "recorded-once",
+                format!("{} is recorded twice, or does not exist", page.url),
+            ));
+        }
+        if let Some([.., before, last]) = times.get(&page.url).map(Vec::as_slice) {
+            world.mark("request-repeated");
+            if last > seen || *before > calm(world) {
+                let message = format!(
+                    "{} was fetched at {before:?} and at {last:?}, and was seen recorded at {seen:?}",
+                    page.url
+                );
+                return Err(("fetched-once", message));
+            }
+        }
+    }
+    match wanted.first() {
+        Some(first) => Err((
+            "coverage",
+            format!("{} pages were not read, such as {first}", wanted.len()),
+        )),
+        None => Ok(()),
+    }
+}
