@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 18] = [
+pub const BENCHES: [(&str, &str); 19] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -79,6 +79,10 @@ pub const BENCHES: [(&str, &str); 18] = [
         "the column store: TPC-H at scale 1, loaded and asked beside DuckDB",
     ),
     (
+        "crawl",
+        "the crawler beside Scrapy on 20,000 pages; ten million URLs as sitemaps, and in the frontier",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -87,7 +91,7 @@ pub const BENCHES: [(&str, &str); 18] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -122,9 +126,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         _ => None,
     };
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
-    let script = root.join("scenarios/benches/columns.py");
+    let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" => vec![script.to_str().expect("the workspace's path is UTF-8")],
+        "columns" | "crawl" => vec![script.to_str().expect("the workspace's path is UTF-8")],
         _ => vec![name.as_str(), "--json"],
     };
     if let Some(home) = &libtorrent {
@@ -173,6 +177,14 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for DuckDB".into()))?;
         // As it ships: polars is hardly optimised in other builds.
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
+        return Ok(vec![
+            Worker::new(home.join("bin/python3")).with_engine(engine),
+        ]);
+    }
+    if name == "crawl" {
+        let home = clients::ensure(root, &clients::SCRAPY, output)?;
+        let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for Scrapy".into()))?;
+        let engine = cargo::build_one(root, "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
         ]);

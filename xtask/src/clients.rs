@@ -82,6 +82,17 @@ pub const LIBTORRENT: Client = Client {
     needed_for: "a network of the DHT with nodes of libtorrent's",
 };
 
+/// A crawler in Python, and gRPC for the frontier.
+pub const SCRAPY: Client = Client {
+    program: "scrapy",
+    source: Source::PythonLibrary,
+    package: "scrapy",
+    version: "2.19.0",
+    with: &["grpcio==1.76.0"],
+    variable: "HOLDFAST_SCRAPY",
+    needed_for: "the benchmark of the crawler",
+};
+
 /// A DHT in JavaScript.
 pub const BITTORRENT_DHT: Client = Client {
     program: "bittorrent-dht",
