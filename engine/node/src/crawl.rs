@@ -26,6 +26,8 @@ pub(crate) const GROUP: &str = "crawl";
 const SINCE: u32 = 8;
 /// The most bytes of log between two snapshots. The log is in memory, and a snapshot of tables costs nothing.
 const SNAPSHOT_BYTES: u64 = 16 << 20;
+/// The entries that stay in the log behind a snapshot. Each can have half a megabyte.
+const KEPT_ENTRIES: u64 = 16;
 /// Advice for a cluster of one that has a damaged file.
 const REMEDY: &str = "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs";
 
@@ -81,6 +83,7 @@ fn worker(host: &Host, settings: WorkerSettings) -> Result<Worker, NodeError> {
 
 fn shorten_log(settings: &mut Settings) {
     settings.snapshot_bytes = settings.snapshot_bytes.min(SNAPSHOT_BYTES);
+    settings.keep_entries = settings.keep_entries.min(KEPT_ENTRIES);
     settings.hold_bytes = settings.hold_bytes.min(4 * SNAPSHOT_BYTES);
 }
 
@@ -209,7 +212,7 @@ impl LoneCrawler {
                 replica_config(&config, &folder, &Rig::default()),
             );
             shorten_log(&mut replica.settings);
-            replica.settings.keep_entries = 0;
+
             let extras = Extras {
                 disk_machine: Some(Box::new(tables)),
                 ..Extras::default()

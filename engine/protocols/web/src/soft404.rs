@@ -65,6 +65,9 @@ impl Fingerprint {
 pub(crate) struct Shingles {
     /// For each bit, how many more shingles have it than not.
     weights: [i32; 64],
+    /// Counts the bits of the latest shingles, eight at a time: byte `n` of lane `k` counts bit `8 n + k`.
+    lanes: [u64; 8],
+    in_lanes: u8,
     /// The hashes of the last words, the newest last.
     last: [u64; SHINGLE_WORDS],
     words: u32,
@@ -79,6 +82,8 @@ impl Shingles {
             .take(OWN_WORDS);
         Shingles {
             weights: [0; 64],
+            lanes: [0; 8],
+            in_lanes: 0,
             last: [0; SHINGLE_WORDS],
             words: 0,
             own: own.collect(),
@@ -108,9 +113,23 @@ impl Shingles {
         for word in self.last {
             shingle = mix(shingle ^ word);
         }
+        for (shift, lane) in self.lanes.iter_mut().enumerate() {
+            *lane = lane.wrapping_add(shingle >> shift & 0x0101_0101_0101_0101);
+        }
+        self.in_lanes += 1;
+        if self.in_lanes == u8::MAX {
+            self.empty_lanes();
+        }
+    }
+
+    fn empty_lanes(&mut self) {
+        let (lanes, shingles) = (
+            std::mem::take(&mut self.lanes),
+            std::mem::take(&mut self.in_lanes),
+        );
         for (bit, weight) in self.weights.iter_mut().enumerate() {
-            let sign = ((shingle >> bit & 1) as i32) * 2 - 1;
-            *weight = weight.saturating_add(sign);
+            let ones = lanes[bit % 8].to_le_bytes()[bit / 8];
+            *weight = weight.saturating_add(2 * i32::from(ones) - i32::from(shingles));
         }
     }
 
@@ -118,6 +137,7 @@ impl Shingles {
         if self.words > 0 && (self.words as usize) < SHINGLE_WORDS {
             self.weigh();
         }
+        self.empty_lanes();
         let mut simhash = 0;
         for (bit, weight) in self.weights.iter().enumerate() {
             simhash |= u64::from(*weight > 0) << bit;

@@ -19,7 +19,7 @@ impl Default for CrawlSection {
         CrawlSection {
             enabled: true,
             in_flight: 128,
-            cache_bytes: 64 << 20,
+            cache_bytes: 32 << 20,
         }
     }
 }

@@ -26,8 +26,9 @@ const DEFAULT: &str = "DEFAULT";
 const LEASE: u32 = 30;
 /// The most bytes of a key or a crawl's id, of a URL, and of its metadata.
 const BYTES: (usize, usize, usize) = (255, 8 << 10, 64 << 10);
-/// The most messages that are taken at once, and the most bytes of a command.
-const MESSAGES: usize = 4096;
+/// The most single URLs, and the most batches, that are taken from a stream at once.
+const MESSAGES: (usize, usize) = (4096, 32);
+/// The most bytes of a command.
 const COMMAND_BYTES: usize = 512 << 10;
 /// The statuses of an acknowledgement.
 const OK: i32 = 0;
@@ -157,8 +158,13 @@ impl Frontier {
         let own = &self;
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
-            "PutURLs" => duplex(request, |items| own.acknowledge(items, of_item)).await,
-            "PutDiscovered" => duplex(request, |batches| own.acknowledge(batches, of_batch)).await,
+            "PutURLs" => duplex(request, |items| own.acknowledge(items, MESSAGES.0, of_item)).await,
+            "PutDiscovered" => {
+                duplex(request, |batches| {
+                    own.acknowledge(batches, MESSAGES.1, of_batch)
+                })
+                .await
+            }
             "GetURLs" => listed(request, |asked| own.take(asked)).await,
             "ListURLs" => listed(request, |asked| own.list_urls(asked)).await,
             "ListCrawls" => unary(request, |_: Nothing| own.list_crawls()).await,
@@ -324,10 +330,11 @@ impl Frontier {
     fn acknowledge<Q: Send + 'static, A: Send + 'static>(
         &self,
         messages: Streaming<Q>,
+        most: usize,
         open: fn(Q) -> Opened<A>,
     ) -> impl Stream<Item = Result<A, Status>> + Send + use<Q, A> {
         let own = self.clone();
-        let stored = messages.ready_chunks(MESSAGES).then(move |messages| {
+        let stored = messages.ready_chunks(most).then(move |messages| {
             let own = own.clone();
             async move {
                 let mut opened: Vec<_> = messages

@@ -56,6 +56,8 @@ const SWEEP_PAUSE: Duration = Duration::from_millis(5);
 const VISITS: usize = 256;
 /// The most URLs of one visit, and of all visits that start together.
 const URLS: (usize, usize) = (32, 2048);
+/// The most pages that are parsed at once, each on a thread.
+const READERS: usize = 8;
 /// The most results that wait for the recorder.
 const WAITING: usize = 512;
 
@@ -191,6 +193,7 @@ impl Worker {
                 (epoch > 1 && !is_hasty).then(|| self.host.now()),
             ),
             in_flight: Semaphore::new(self.settings.in_flight),
+            readers: Semaphore::new(READERS),
             lease: watch::Sender::new(Moment::ORIGIN),
             running: watch::Sender::default(),
             worker: self.clone(),
@@ -238,6 +241,7 @@ struct Session {
     begun: Begun,
     pacer: Pacer,
     in_flight: Semaphore,
+    readers: Semaphore,
     /// Requests may be under way until then.
     lease: watch::Sender<Moment>,
     /// The numbers of the running jobs.

@@ -32,7 +32,7 @@ use std::{
     task::Poll,
     time::Duration,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{SemaphorePermit, oneshot};
 use url::Url;
 
 /// A visit starts no request after this time, so that other queues and better URLs get their turn.
@@ -53,7 +53,9 @@ pub(super) struct Visiting<'a> {
 }
 
 /// The answer to a request, while the host's turn is still held.
-pub(super) struct Exchange {
+pub(super) struct Exchange<'a> {
+    /// Counts it among the requests under way until its body is read.
+    _place: SemaphorePermit<'a>,
     pub turn: Turn,
     pub answer: Result<Response, FetchError>,
 }
@@ -135,7 +137,7 @@ impl Visiting<'_> {
         request: &Request,
         pause: Duration,
         choose: &(dyn Fn(&Head) -> BodyPolicy + Sync),
-    ) -> Option<Exchange> {
+    ) -> Option<Exchange<'_>> {
         let (session, worker) = (self.session, &self.session.worker);
         let mut name = host_of(request.url.as_str()).to_owned();
         if session.has(Mutant::PacedByJob) {
@@ -158,7 +160,7 @@ impl Visiting<'_> {
                 .ok()?;
             Some((turn, place))
         };
-        let First::Other(Some((turn, _place))) = first(stopped, admitted).await else {
+        let First::Other(Some((turn, place))) = first(stopped, admitted).await else {
             return None;
         };
         // The client repeats a request that has met a closed connection.
@@ -169,7 +171,11 @@ impl Visiting<'_> {
         let answer = self
             .while_leased(worker.client.send(request, choose))
             .await?;
-        Some(Exchange { turn, answer })
+        Some(Exchange {
+            _place: place,
+            turn,
+            answer,
+        })
     }
 
     /// Drops a request when the lease ends. The clock is read at every poll, since the process may have stood still.
@@ -190,7 +196,7 @@ impl Visiting<'_> {
     }
 
     /// Lengthens the pause after an answer that says that the host is in trouble. Returns true if it does.
-    pub fn back_off(&self, Exchange { turn, answer }: &mut Exchange) -> bool {
+    pub fn back_off(&self, Exchange { turn, answer, .. }: &mut Exchange<'_>) -> bool {
         let asked = match answer {
             Ok(response) if matches!(response.head.status.as_u16(), 429 | 502..=504) => {
                 retry_after(&response.head.headers, self.session.worker.host.unix_time())
@@ -296,6 +302,7 @@ impl Visiting<'_> {
             }
             all
         };
+        let _reader = self.session.readers.acquire().await;
         host.blocking(read).await
     }
 }
