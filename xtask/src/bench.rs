@@ -184,7 +184,8 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     if name == "crawl" {
         let home = clients::ensure(root, &clients::SCRAPY, output)?;
         let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for Scrapy".into()))?;
-        let engine = cargo::build_one(root, "engine", output)?;
+        // As it ships: SQLite and gzip are hardly optimised in other builds.
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
         ]);

@@ -161,6 +161,9 @@ impl Sitemap {
             _ if connection.names_nodes() => {
                 Err(Stopped::Usage("only --job asks a node".to_owned()))
             }
+            _ if self.local.job.0.revisit.is_some() => Err(Stopped::Usage(
+                "--revisit never ends: run this again with --state, or use `engine crawl start --publish-sitemap`".to_owned(),
+            )),
             _ if self.check => self.check_files(),
             (Ok(site), _) if files == 0 => self.of_site(&host, &connection, site, out).await,
             (Ok(site), _) if files == self.sources.len() => {

@@ -156,6 +156,9 @@ where
 impl Frontier {
     async fn answer(self, request: http::Request<Body>) -> http::Response<Body> {
         let own = &self;
+        let set = |asked: QueueNumber, setting: fn(u32) -> Setting| {
+            own.set(asked.crawl, asked.key, setting(asked.number))
+        };
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
             "PutURLs" => duplex(request, |items| own.acknowledge(items, MESSAGES.0, of_item)).await,
@@ -206,20 +209,16 @@ impl Frontier {
                 unary(request, block).await
             }
             "SetDelay" => {
-                let set = |asked: QueueNumber| {
-                    own.set(
-                        asked.crawl,
-                        asked.key,
-                        Setting::Delay(in_millis(asked.number)),
-                    )
-                };
-                unary(request, set).await
+                unary(request, |asked| {
+                    set(asked, |seconds| Setting::Delay(in_millis(seconds)))
+                })
+                .await
             }
             "SetCrawlLimit" => {
-                let set = |asked: QueueNumber| {
-                    own.set(asked.crawl, asked.key, Setting::Limit(asked.number.into()))
-                };
-                unary(request, set).await
+                unary(request, |asked| {
+                    set(asked, |most| Setting::Limit(most.into()))
+                })
+                .await
             }
             "SetLogLevel" => {
                 Status::unimplemented("`engine serve --log` sets what a node logs").into_http()
