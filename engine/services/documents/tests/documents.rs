@@ -27,7 +27,9 @@ impl Person {
 
     fn tell(&mut self, line: &str) {
         let orders = self.0.stdin.as_mut().expect("a pipe");
-        writeln!(orders, "{line}").expect("it reads");
+        // In one write, since the client takes each piece for an order.
+        let line = format!("{line}\n");
+        orders.write_all(line.as_bytes()).expect("it reads");
     }
 
     fn end(mut self) {
