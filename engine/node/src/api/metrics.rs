@@ -14,17 +14,14 @@ use holdfast_replica::{MemberStatus, Status};
 use http::Response;
 use std::sync::atomic::Ordering;
 
-/// Writes the numbers of the crawl jobs that are running.
+/// Writes the numbers of the crawl jobs that have not ended.
 fn write_crawls(page: &mut Page, jobs: &[holdfast_crawl::CrawlJob]) {
     page.family(
         "holdfast_crawl_urls",
         Kind::Gauge,
-        "URLs of each running crawl job, by their state.",
+        "URLs of each crawl job that has not ended, by their state.",
     );
-    for job in jobs
-        .iter()
-        .filter(|job| job.status == holdfast_crawl::Status::Running)
-    {
+    for job in jobs.iter().filter(|job| job.finished_at.is_none()) {
         let counts = [
             ("read", job.pages),
             ("redirected", job.redirects),

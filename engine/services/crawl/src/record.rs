@@ -97,7 +97,7 @@ impl<'a> Recording<'a> {
 
     fn tell_wait(&mut self, host: &str, cause: &str, pause: i64) {
         let until = date(millis(self.change.time()) + pause);
-        self.job.told.waits = Some(format!("{host} {cause}, and is asked again at {until}"));
+        self.job.told.waits = Some(format!("{host} {cause}, and is not asked until {until}"));
     }
 
     fn owe(&self, host: &str, pause: i64) -> Result<(), SqlError> {
