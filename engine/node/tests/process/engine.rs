@@ -83,7 +83,7 @@ impl Engine {
         Engine {
             child,
             address,
-            log: Some(std::thread::spawn(move || read_rest(log))),
+            log: Some(std::thread::spawn(move || told + &read_rest(log))),
         }
     }
 
