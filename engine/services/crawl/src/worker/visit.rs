@@ -91,13 +91,19 @@ pub(super) async fn run(session: &Session, batch: Batch) {
             .for_each_concurrent(at_once, fetch)
             .await;
     }
-    let pause = (pause.as_millis() as u64).max(visit.backoff.load(Ordering::Relaxed)) as i64;
+    let backoff = visit.backoff.load(Ordering::Relaxed) as i64;
+    // A host's result ends the job's wait for it. One that came in after the refusal must not, so the pause is reported again.
+    let slowed = (backoff > 0).then(|| Report::SlowDown {
+        host: host_of(&queue.key).to_owned(),
+        pause: backoff,
+    });
+    let left = Report::Left {
+        queue: queue.id,
+        pause: backoff.max(pause.as_millis() as i64),
+    };
     visit
         .record_now(Recorded {
-            reports: vec![Report::Left {
-                queue: queue.id,
-                pause,
-            }],
+            reports: slowed.into_iter().chain([left]).collect(),
             ..Recorded::default()
         })
         .await;
