@@ -24,7 +24,7 @@ def origin(host, port):
 
 
 def serve(port):
-    """Each page has about 12 kB: words of its own, and links within its host and to others."""
+    """Each page has about 10.6 kB: words of its own, and links within its host and to others."""
     draws = random.Random(1)
     words = ["".join(draws.choices("etaoinshrdlucmfw", k=draws.randint(2, 9))) for _ in range(5000)]
     answers = {}

@@ -8,6 +8,7 @@
 //! <data>/tables.db   the tables of the services, as of one index of the log
 //! <data>/blobs/      content-addressed blobs
 //! <data>/dht/        what the node knows of the DHT
+//! <data>/warc/       the archives of crawl jobs
 //! <data>/peers       the members' addresses as they were told last (TOML)
 //! <data>/roster      where the members are, as last found through the DHT; signed
 //! <data>/restoring   there while `engine restore` fills the folder
@@ -284,7 +285,7 @@ pub enum FolderError {
     Replica {
         /// Their folder.
         directory: PathBuf,
-        /// What is wrong.
+        /// The fault in the files.
         error: StoreError,
     },
     /// The disk refused.

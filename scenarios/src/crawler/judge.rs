@@ -1,4 +1,4 @@
-//! The properties, by what the web's hosts have seen and what the jobs have recorded.
+//! Checks the properties against the hosts' request logs and the jobs' records.
 
 use super::{
     people::{REVISIT, Seen},
@@ -28,7 +28,7 @@ pub(super) fn calm(world: &World) -> Duration {
     world.horizon() + SETTLING
 }
 
-/// Checks that no host was asked too soon, or for what it forbids.
+/// Checks that no host was asked too soon, or for a forbidden URL.
 pub(super) fn requests(world: &World, web: &Web) -> Result<(), Broken> {
     let (mut last, all): (BTreeMap<usize, &Asked>, _) = (BTreeMap::new(), web.requests().clone());
     for asked in &all {

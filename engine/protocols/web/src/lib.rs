@@ -8,12 +8,13 @@
 //! the page says about itself, [`urls`] says for each link what it points to. Style sheets ([`css`]), sitemaps
 //! and feeds ([`sitemap`]) and response headers ([`header`]) give the same [`Link`].
 //!
-//! What a crawl has found becomes a [`sitemap`] or a [`warc`] archive.
+//! [`sitemap`] also writes sitemaps, and [`warc`] reads and writes web archives.
 
 pub mod address;
 pub mod charset;
 pub mod css;
 mod fragments;
+pub mod gzip;
 pub mod header;
 mod limits;
 mod link;

@@ -49,7 +49,7 @@ pub struct Page {
     /// Whether a script fills the page in the browser: it has an empty root element or tells readers to enable
     /// JavaScript. Only set if the fingerprint was requested.
     pub is_shell: bool,
-    /// Its text and what it says about itself, if [`read_with_content`] has read it.
+    /// Its text and metadata, if [`read_with_content`] has read it.
     pub content: Option<Content>,
     /// What is wrong with it as a whole.
     pub problems: Vec<Problem>,

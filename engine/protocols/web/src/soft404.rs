@@ -217,6 +217,37 @@ mod tests {
         assert_eq!(hash("FooBar"), 0x8594_4171_f739_67e8);
     }
 
+    /// The lanes hold 255 shingles, so the lengths lie around its multiples. A repeated word fills them to the brim.
+    #[test]
+    fn lanes_give_the_simhash_of_a_plain_count() {
+        let document = Url::parse("https://h").unwrap();
+        for count in [1, 254, 255, 256, 510, 511, 3000] {
+            for different in [1, 7, u64::MAX] {
+                let words: Vec<u64> = (0..count + SHINGLE_WORDS as u64 - 1)
+                    .map(|n| mix(1 + n % different))
+                    .collect();
+                let shingle = |words: &[u64]| words.iter().fold(0, |sum, word| mix(sum ^ word));
+                let ones = |bit: &u32| {
+                    words
+                        .windows(SHINGLE_WORDS)
+                        .map(|words| shingle(words) >> bit & 1)
+                        .sum::<u64>()
+                };
+                let expected: u64 = (0..64)
+                    .filter(|bit| 2 * ones(bit) > count)
+                    .map(|bit| 1 << bit)
+                    .sum();
+                let mut shingles = Shingles::new(&document);
+                words.iter().for_each(|word| shingles.push_word(*word));
+                assert_eq!(
+                    shingles.finish().simhash,
+                    expected,
+                    "{count} shingles of {different} words"
+                );
+            }
+        }
+    }
+
     fn not_found(path: &str, request: &str) -> Fingerprint {
         let text = format!(
             "Sorry, the page {path} that you were looking for could not be found on this server. \

@@ -9,10 +9,8 @@ pub use message::Message;
 pub use read::{Reader, WarcError};
 
 use data_encoding::{BASE32, HEXLOWER};
-use flate2::{Compression, write::GzEncoder};
 use sha1::{Digest, Sha1};
 use sha2::Sha256;
-use std::io::Write;
 
 /// The `WARC-Profile` of a revisit that the server has answered with 304.
 pub const NOT_MODIFIED: &str = "http://netpreserve.org/warc/1.1/revisit/server-not-modified";
@@ -133,10 +131,6 @@ impl Record {
 
     /// Writes it as a gzip member.
     pub fn to_gzip(&self) -> Vec<u8> {
-        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-        let written = gzip.write_all(&self.to_bytes());
-        written
-            .and_then(|()| gzip.finish())
-            .expect("memory takes it")
+        crate::gzip::zipped(&self.to_bytes())
     }
 }

@@ -242,7 +242,7 @@ pub(crate) enum Visit {
 pub(crate) struct Read {
     pub media: String,
     pub bytes: u64,
-    /// A hash of what readers see.
+    /// A hash of the visible text.
     pub content: u64,
     pub validators: Validators,
     /// The time of the last change by the server's header, in milliseconds.

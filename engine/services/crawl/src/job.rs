@@ -1,4 +1,4 @@
-//! Jobs: what clients are told of them, and how they are stored.
+//! Crawl jobs, as the API shows them and as the tables store them.
 
 use crate::{
     Options,

@@ -1,4 +1,4 @@
-//! What a job is asked to do.
+//! The options of a crawl job.
 
 use holdfast_api::units;
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! What is known of a URL that a job has visited.
+//! The stored record of a URL that a job has visited.
 
 use crate::{command::Validators, date, decode, record::UNIT, rules::origin};
 use holdfast_tables::{Reader, SqlError, params};
@@ -74,7 +74,7 @@ impl Page {
         })
     }
 
-    /// How often it was seen to change, once it has been watched for long enough.
+    /// Returns the page's rate of change, once it has been watched for long enough.
     pub fn frequency(&self) -> Option<Frequency> {
         let watched = (self.fetched_at - self.first_at).max(0);
         let between = match self.changes {

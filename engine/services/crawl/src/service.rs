@@ -185,7 +185,7 @@ impl Crawls {
         let recording = |job: Job| (job.number, Recording::new(change, job, clock, self.mutant));
         let mut all: BTreeMap<_, _> = Job::running(**change)?.into_iter().map(recording).collect();
         for (number, report) in reports {
-            // What was under way when a job stopped still counts.
+            // Results that arrive after a job has stopped still count.
             if !all.contains_key(&number) && !Mutant::PauseDropsResults.is_in(self.mutant) {
                 all.extend(Job::by_number(**change, number)?.map(recording));
             }

@@ -117,6 +117,12 @@ class Crawling(Case):
         self.assertNotIn("failed", report)
         self.assertIn("All about home", self.engine("warc", "out.warc.gz", "--get", site.url).stdout)
 
+    def test_a_page_outlasts_three_answers_of_a_gateway_in_trouble(self):
+        answers = [page("back"), *[(502, {}, "")] * 3]
+        site = Site({"/": page("home", "/later")}, lambda path: answers.pop() if path == "/later" else (404, {}, ""))
+        pages, _ = self.crawl(site)
+        self.assertEqual((pages["/later"]["outcome"], answers), ("read", []))
+
     def test_a_start_page_that_cannot_be_read_is_one_line(self):
         with socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
@@ -139,7 +145,8 @@ class Sitemaps(Case):
     def test_the_samples_are_judged_as_their_cases_say(self):
         for case in json.loads((DATA / "cases.json").read_text()):
             with self.subTest(case["file"]):
-                self.engine("sitemap", "--check", DATA / "samples" / case["file"], code=0 if case["valid"] else 1)
+                done = self.engine("sitemap", "--check", DATA / "samples" / case["file"], code=0 if case["valid"] else 1)
+                self.assertRegex(done.stdout, re.escape(case["file"]) + (": valid, [1-9]" if case["valid"] else r":[1-9]\d*: \S"))
 
     def test_a_site_gives_the_same_valid_sitemap_each_time(self):
         languages = "<link rel=alternate hreflang=en href=/en><link rel=alternate hreflang=de href=/de>"
@@ -187,6 +194,11 @@ class Sitemaps(Case):
         self.engine("crawl", site.url, "--warc", "site.warc")
         self.engine("sitemap", "site.warc")
         self.assertEqual(self.valid().count("<url>"), 5)
+
+    def test_a_table_without_a_header_gives_urls_without_ignored_parameters(self):
+        (self.folder / "urls.csv").write_text("https://example.org/a?ref=x&id=1,17\nhttps://example.org/a?id=1&ref=y,4\nhttps://example.org/b,2\n")
+        self.engine("sitemap", "urls.csv", "--ignore-parameter", "ref")
+        self.assertEqual(re.findall("example.org(.*?)</loc>", self.valid()), ["/a?id=1", "/b"])
 
     def test_a_long_list_is_split_and_old_parts_are_removed(self):
         (self.folder / "urls.txt").write_text("".join(f"https://example.org/{n}\n" for n in range(50_001)))

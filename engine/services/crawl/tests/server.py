@@ -54,12 +54,18 @@ class Jobs(Case):
         self.ask("crawl", "show", job, code=1)
 
     def test_a_job_says_why_it_does_not_go_on(self):
-        site = Site({**tree(9), "/7": (429, {"Retry-After": "3000"}, "")})
+        def late(path):
+            """/8 is asked for beside /7, and its answer comes after the refusal."""
+            time.sleep(0.5 if path == "/8" else 0)
+            return page("p8") if path == "/8" else (404, {}, "")
+
+        site = Site({**tree(9), "/7": (429, {"Retry-After": "3000"}, ""), "/8": None}, late)
         self.ask("crawl", "start", site.url, "--index", "MySite", code=1)
         job = self.ask("crawl", "start", site.url, "--max-pages", 3).strip()
         self.until(lambda: self.job(job)["status"] == "finished")
         self.ask("crawl", "resume", job, code=1)
         self.ask("crawl", "resume", job, "--max-pages", 100)
+        self.until(lambda: self.job(job)["pages"] == 8)
         self.until(lambda: "is owed a pause" in self.ask("crawl", "show", job))
         self.assertIn(f'holdfast_crawl_urls{{crawl="{job}",state="read"}}', urllib.request.urlopen(f"http://{ENDPOINTS[0]}/metrics").read().decode())
         self.ask("crawl", "delete", job)

@@ -5,17 +5,12 @@ use crate::{
     command::{Found, FoundTarget},
     userinfo,
 };
-use flate2::read::MultiGzDecoder;
 use holdfast_web::{Limits, Link, LinkKind, Problem, Target, urls};
-use std::{borrow::Cow, io::Read};
 use url::Url;
 
 /// Most bytes of encoded links in one result; further links are counted as left out. A sitemap of 50,000 pages fits,
 /// and so must the replicated command.
 const LINK_BYTES: usize = 7 << 20;
-
-/// First bytes of gzip data.
-pub(crate) const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// Links that were found in one document.
 pub(crate) struct Harvest<'a> {
@@ -132,44 +127,4 @@ pub(crate) fn is_complete(kind: LinkKind) -> bool {
 /// Whether a fragment is a route of a one-page application, such as `#/orders/7` or `#!orders`, and not an `id`.
 fn is_route(fragment: &str) -> bool {
     fragment.starts_with(['/', '!'])
-}
-
-/// Decompresses a sitemap if it is gzip, whatever its headers say. The flag says whether it was cut off at `max`
-/// bytes.
-pub(crate) fn unzipped(bytes: &[u8], max: u64) -> (Cow<'_, [u8]>, bool) {
-    if !bytes.starts_with(&GZIP) {
-        return (Cow::Borrowed(bytes), false);
-    }
-    let mut text = Vec::new();
-    // What comes before damage counts.
-    let is_damaged = MultiGzDecoder::new(bytes)
-        .take(max)
-        .read_to_end(&mut text)
-        .is_err();
-    let is_cut = is_damaged || text.len() as u64 == max;
-    (Cow::Owned(text), is_cut)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use flate2::{Compression, write::GzEncoder};
-    use std::io::Write;
-
-    #[test]
-    fn gzip_is_undone_as_far_as_it_may_be_long() {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(&[b'a'; 1000]).expect("into memory");
-        let zipped = encoder.finish().expect("into memory");
-        assert_eq!(
-            unzipped(&zipped, 2000),
-            (Cow::Owned(vec![b'a'; 1000]), false)
-        );
-        assert_eq!(unzipped(&zipped, 10), (Cow::Owned(vec![b'a'; 10]), true));
-        assert!(unzipped(&zipped[..20], 2000).1);
-        assert_eq!(
-            unzipped(b"<urlset/>", 3),
-            (Cow::Borrowed(&b"<urlset/>"[..]), false)
-        );
-    }
 }

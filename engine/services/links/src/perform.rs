@@ -3,7 +3,7 @@
 use crate::{
     Choice, Redirect, Timings, Verdict,
     command::{Checked, Onward, Task},
-    harvest::{GZIP, Harvest, unzipped},
+    harvest::Harvest,
     judge::{self, Judgement},
     mutant::Mutant,
     probe::Probes,
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::{BodyPolicy, Client, FetchError, Fetched, Head, Origin, Request, Response};
 use holdfast_tables::{Effect, End, Performer};
-use holdfast_web::{Fragments, Limits, LinkKind, charset, css, header, page, sitemap, urls};
+use holdfast_web::{Fragments, Limits, LinkKind, charset, css, gzip, header, page, sitemap, urls};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},
@@ -425,7 +425,7 @@ impl Checker {
         let at = document.clone();
         let is_truncated = response.is_truncated;
         let read = move || {
-            let (text, is_cut) = unzipped(&response.body, XML_BYTES);
+            let (text, is_cut) = gzip::unzipped(&response.body, XML_BYTES);
             (
                 sitemap::read(&text, content_type.as_deref(), &at, &limits()),
                 is_cut,
@@ -534,7 +534,7 @@ fn is_list(task: &Task, media: &str, body: &[u8]) -> bool {
         _ if task.kind == LinkKind::Sitemap || is_xml(media) => true,
         // Somebody begins with a list of URLs.
         _ if task.referer.is_none() => {
-            start.starts_with(&GZIP) || start.starts_with(b"http") || has(b"<urlset")
+            start.starts_with(&gzip::MAGIC) || start.starts_with(b"http") || has(b"<urlset")
         }
         _ => false,
     }

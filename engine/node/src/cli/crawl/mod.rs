@@ -70,8 +70,8 @@ impl Crawl {
         }
         let warc = self.warc.as_deref().map(absolute).transpose()?;
         if let Some(warc) = &warc {
-            let is_archive =
-                files::may_replace(warc, b"\x1f\x8b") || files::may_replace(warc, b"WARC/");
+            let is_archive = files::may_replace(warc, &holdfast_web::gzip::MAGIC)
+                || files::may_replace(warc, b"WARC/");
             if files::is_folder(warc) || !is_archive || warc.ends_with("-") {
                 return Err(Stopped::Usage(format!(
                     "--warc needs a new file or an earlier archive, and {} is neither",

@@ -376,7 +376,7 @@ impl Sitemap {
 fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
     let (name, mut out) = (path.display(), io::stdout().lock());
     let mut bytes = read_input(path, 2 * BYTE_LIMIT as u64).map_err(in_file(path))?;
-    if bytes.starts_with(b"\x1f\x8b") {
+    if bytes.starts_with(&holdfast_web::gzip::MAGIC) {
         let packed = std::mem::take(&mut bytes);
         let mut unpacked =
             flate2::read::MultiGzDecoder::new(&packed[..]).take(BYTE_LIMIT as u64 + 1);

@@ -28,7 +28,7 @@ impl Content {
         text::push_collapsed(&mut self.text, &mut self.chars, piece, TEXT_CHARS);
     }
 
-    /// Takes what a tag says about the page. Most tags also end a word.
+    /// Collects the page's metadata from a tag. Most tags also end a word.
     pub(super) fn note(&mut self, tag: &Tag) {
         let short = |value: &str, bytes| text::prefix(text::trim(value), bytes).to_owned();
         match &*tag.name {

@@ -42,7 +42,7 @@ pub struct Checked {
 struct Open {
     rule: &'static Element,
     space: String,
-    /// How often each element of its content has occurred, and the place of the last one.
+    /// The count of each kind of child so far, and the place of the last child.
     counts: Vec<usize>,
     place: usize,
     text: String,

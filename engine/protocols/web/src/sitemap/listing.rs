@@ -1,4 +1,4 @@
-//! What a sitemap says about one page.
+//! One page's entry in a sitemap.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ pub struct Listing {
     pub url: String,
     /// The time of its last change, in a form that [`w3c_date`](super::w3c_date) reads.
     pub lastmod: Option<String>,
-    /// How often it changes.
+    /// Its rate of change.
     pub changefreq: Option<Frequency>,
     /// Its weight within the site, from 0 to 1.
     pub priority: Option<f64>,
@@ -25,7 +25,7 @@ pub struct Listing {
     pub alternates: Vec<Alternate>,
 }
 
-/// How often a page changes.
+/// The values of `changefreq`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[expect(missing_docs, reason = "the words of sitemaps.org say it all")]

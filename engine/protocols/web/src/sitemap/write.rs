@@ -1,13 +1,11 @@
 //! Writes sitemaps and their index. The same listings in the same order give the same bytes.
 
 use super::{Alternate, BYTE_LIMIT, Listing, News, URL_LIMIT, Video, schema, url_hash, w3c_date};
-use crate::{text, urls};
-use flate2::{Compression, write::GzEncoder};
+use crate::{gzip, text, urls};
 use rustc_hash::FxHashSet;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::{self, Write as _},
-    io::Write as _,
 };
 use url::Url;
 
@@ -21,7 +19,7 @@ const IMAGE_LIMIT: usize = 1000;
 /// The most videos of a page that are written.
 const VIDEO_LIMIT: usize = 100;
 
-/// Which files are compressed. `sitemap.xml` never is, so that robots.txt can always name it.
+/// Selects the files to compress. `sitemap.xml` stays plain, so that robots.txt can always name it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Gzip {
     /// The parts of a sitemap that needs several files.
@@ -110,11 +108,7 @@ impl File {
         if !self.name.ends_with(".gz") {
             return self.xml.into_bytes();
         }
-        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-        let written = gzip.write_all(self.xml.as_bytes());
-        written
-            .and_then(|()| gzip.finish())
-            .expect("memory takes it")
+        gzip::zipped(self.xml.as_bytes())
     }
 
     /// Returns the names of the parts in an index that a [`Writer`] has written. Any other file has none.
@@ -342,7 +336,10 @@ impl Writer {
         let mut uses = [false; 4];
         for (kind, text) in extensions.collect::<Vec<_>>() {
             match text {
-                Some(text) => (uses[kind], ()) = (true, xml.push_str(&text)),
+                Some(text) => {
+                    uses[kind] = true;
+                    xml.push_str(&text);
+                }
                 None => self.omit(Omission::Media, &page.url),
             }
         }
@@ -438,7 +435,7 @@ fn is_plain(rest: &str) -> bool {
     rest.bytes().all(is_safe) && !rest.starts_with('.') && !rest.contains("/.")
 }
 
-/// Escapes what browsers leave as it is, and RFC 3986 does not allow.
+/// Escapes the characters that browsers accept and RFC 3986 forbids.
 fn strictly_escaped(url: &str) -> String {
     let after_scheme = url.find("//").map_or(0, |at| at + 2);
     let path = url[after_scheme..]

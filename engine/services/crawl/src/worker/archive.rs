@@ -1,4 +1,4 @@
-//! Writes what a job fetches into a WARC file.
+//! Writes a job's requests and responses into a WARC file.
 //!
 //! The log says how long each node's file is. A node cuts its file to that length before it goes on, so that it has neither a torn
 //! record nor one of a request that is repeated.

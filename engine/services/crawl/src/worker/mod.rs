@@ -95,7 +95,7 @@ pub struct WorkerSettings {
 pub struct Worker {
     host: Host,
     client: Client,
-    settings: WorkerSettings,
+    settings: Arc<WorkerSettings>,
     ids: Arc<Mutex<ChaCha8Rng>>,
     /// The number of visits under way.
     visits: watch::Sender<usize>,
@@ -126,7 +126,7 @@ impl Worker {
             client: Client::new(host, settings.client.clone(), &settings.roots)?,
             ids: Arc::new(Mutex::new(host.rng("crawl"))),
             host: host.clone(),
-            settings,
+            settings: Arc::new(settings),
             visits: watch::Sender::new(0),
         })
     }

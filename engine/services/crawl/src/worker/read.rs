@@ -1,4 +1,4 @@
-//! Turns a response into results: its links, and what is known of the page.
+//! Turns a response into results: its links, and the page's record.
 
 use super::recorder::Recorded;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 };
 use holdfast_http::{Head, Response};
 use holdfast_web::{
-    Limits, LinkKind, Page, Problem, css, header,
+    Limits, LinkKind, Page, Problem, css, gzip, header,
     page::{self, Options},
     sitemap::{self, BYTE_LIMIT, Facts, URL_LIMIT, url_hash, w3c_date},
     urls,
@@ -18,7 +18,6 @@ use http::StatusCode;
 use serde_json::json;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::Read as _,
     time::UNIX_EPOCH,
 };
 use url::Url;
@@ -180,7 +179,7 @@ impl<'a> Reading<'a> {
             ..Recorded::default()
         };
         let mut all: Vec<Recorded> = links.chunks(LINKS).map(found).collect();
-        // What a page has is told once, not at each visit.
+        // Only a page's first visit reports its notes.
         let notes = self.notes.into_iter().filter(|_| entry.page.is_none());
         let noted = |(note, (count, example))| Report::Noted {
             note,
@@ -331,19 +330,12 @@ impl<'a> Reading<'a> {
 
     /// Reads a sitemap or a feed. Returns false if it is neither.
     fn list(&mut self, head: &Head, body: &[u8], content_type: Option<&str>) -> bool {
-        let mut unpacked = Vec::new();
-        if body.starts_with(b"\x1f\x8b") {
-            // What comes before a fault can still be read.
-            let _ = flate2::read::MultiGzDecoder::new(body)
-                .take(BYTE_LIMIT as u64)
-                .read_to_end(&mut unpacked);
-        }
-        let body = if unpacked.is_empty() { body } else { &unpacked };
+        let (body, _) = gzip::unzipped(body, BYTE_LIMIT as u64);
         let limits = Limits {
             links: 10 * URL_LIMIT,
             ..Limits::default()
         };
-        let list = sitemap::read(body, content_type, &head.url, &limits);
+        let list = sitemap::read(&body, content_type, &head.url, &limits);
         let has_urls = list.entries.iter().any(|entry| entry.link.target.is_ok());
         if list.kind == sitemap::Kind::Unknown || (list.kind == sitemap::Kind::Text && !has_urls) {
             return false;

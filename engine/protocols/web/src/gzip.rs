@@ -1,0 +1,55 @@
+//! Compresses and decompresses whole files in memory.
+
+use flate2::{Compression, read::MultiGzDecoder, write::GzEncoder};
+use std::{
+    borrow::Cow,
+    io::{Read, Write},
+};
+
+/// First bytes of gzip data.
+pub const MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+/// Compresses bytes into one gzip member, at the fastest level.
+pub(crate) fn zipped(bytes: &[u8]) -> Vec<u8> {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+    let written = gzip.write_all(bytes);
+    written
+        .and_then(|()| gzip.finish())
+        .expect("memory takes it")
+}
+
+/// Decompresses a sitemap if it is gzip, whatever its headers say. The flag says whether it was cut off at `max`
+/// bytes.
+pub fn unzipped(bytes: &[u8], max: u64) -> (Cow<'_, [u8]>, bool) {
+    if !bytes.starts_with(&MAGIC) {
+        return (Cow::Borrowed(bytes), false);
+    }
+    let mut text = Vec::new();
+    // The bytes before the damage are kept.
+    let is_damaged = MultiGzDecoder::new(bytes)
+        .take(max)
+        .read_to_end(&mut text)
+        .is_err();
+    let is_cut = is_damaged || text.len() as u64 == max;
+    (Cow::Owned(text), is_cut)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gzip_is_undone_as_far_as_it_may_be_long() {
+        let zipped = zipped(&[b'a'; 1000]);
+        assert_eq!(
+            unzipped(&zipped, 2000),
+            (Cow::Owned(vec![b'a'; 1000]), false)
+        );
+        assert_eq!(unzipped(&zipped, 10), (Cow::Owned(vec![b'a'; 10]), true));
+        assert!(unzipped(&zipped[..20], 2000).1);
+        assert_eq!(
+            unzipped(b"<urlset/>", 3),
+            (Cow::Borrowed(&b"<urlset/>"[..]), false)
+        );
+    }
+}
