@@ -1,0 +1,173 @@
+//! The fonts, and the way from text to glyphs.
+//!
+//! Latin, Greek and Cyrillic need no shaping engine: composed characters and the font's kerning pairs are enough.
+
+use krilla::text::{Font, GlyphId, KrillaGlyph};
+use skrifa::{
+    FontRef, MetadataProvider,
+    charmap::Charmap,
+    instance::{LocationRef, Size},
+    metrics::GlyphMetrics,
+    raw::{
+        TableProvider,
+        tables::gpos::{PairPos, PositionSubtables},
+    },
+};
+use std::cmp::Ordering;
+use unicode_normalization::UnicodeNormalization;
+
+/// The weight of a font.
+#[derive(Clone, Copy)]
+pub(super) enum Weight {
+    Regular,
+    Bold,
+}
+
+/// Noto Sans in both weights. Making it reads only the fonts' directories.
+pub(super) struct Fonts {
+    regular: Face,
+    bold: Face,
+}
+
+impl Fonts {
+    pub fn new() -> Fonts {
+        let face = |data| Face::new(data).expect("the built-in font is valid");
+        Fonts {
+            regular: face(notosans::REGULAR_TTF),
+            bold: face(notosans::BOLD_TTF),
+        }
+    }
+
+    pub fn face(&self, weight: Weight) -> &Face {
+        match weight {
+            Weight::Regular => &self.regular,
+            Weight::Bold => &self.bold,
+        }
+    }
+}
+
+/// A font with its tables. All lengths are in ems.
+pub(super) struct Face {
+    pub font: Font,
+    characters: Charmap<'static>,
+    metrics: GlyphMetrics<'static>,
+    kerning: Vec<PairPos<'static>>,
+}
+
+/// The glyphs of a line, and the text that they stand for.
+#[derive(Clone)]
+pub(super) struct Run {
+    pub text: String,
+    pub glyphs: Vec<KrillaGlyph>,
+}
+
+impl Run {
+    /// Returns the width in ems.
+    pub fn width(&self) -> f32 {
+        self.glyphs.iter().map(|glyph| glyph.x_advance).sum()
+    }
+}
+
+impl Face {
+    fn new(data: &'static [u8]) -> Option<Face> {
+        let tables = FontRef::new(data).ok()?;
+        let mut kerning = Vec::new();
+        for lookup in tables.gpos().ok()?.lookup_list().ok()?.lookups().iter() {
+            if let PositionSubtables::Pair(pairs) = lookup.ok()?.subtables().ok()? {
+                kerning.extend(pairs.iter().flatten());
+            }
+        }
+        Some(Face {
+            font: Font::new(data.into(), 0)?,
+            characters: tables.charmap(),
+            metrics: tables.glyph_metrics(Size::unscaled(), LocationRef::default()),
+            kerning,
+        })
+    }
+
+    /// Turns a line into glyphs. A character that the font lacks becomes U+FFFD, since PDF/A forbids the glyph for missing ones.
+    pub fn shape(&self, line: &str) -> Run {
+        let em = self.font.units_per_em();
+        let mut text = String::with_capacity(line.len());
+        let mut glyphs: Vec<KrillaGlyph> = Vec::with_capacity(line.len());
+        let mut previous = None;
+        for c in line.nfc().filter_map(printed) {
+            let known = |c| Some((c, self.characters.map(c)?));
+            let Some((c, glyph)) = known(c).or_else(|| known(char::REPLACEMENT_CHARACTER)) else {
+                continue;
+            };
+            // Spaces are not kerned, so that a line is as wide as its words and spaces together.
+            let current = (c != ' ').then_some(glyph);
+            if let (Some(left), Some(right), Some(last)) = (previous, current, glyphs.last_mut()) {
+                let mut amounts = self
+                    .kerning
+                    .iter()
+                    .filter_map(|pairs| kern(pairs, left, right));
+                last.x_advance += f32::from(amounts.next().unwrap_or(0)) / em;
+            }
+            previous = current;
+            let start = text.len();
+            text.push(c);
+            let advance = self.metrics.advance_width(glyph).unwrap_or(0.0) / em;
+            let id = GlyphId::new(glyph.to_u32());
+            glyphs.push(KrillaGlyph::new(
+                id,
+                advance,
+                0.0,
+                0.0,
+                0.0,
+                start..text.len(),
+                None,
+            ));
+        }
+        Run { text, glyphs }
+    }
+}
+
+/// Returns the character to print in place of this one, or `None` if it is invisible.
+fn printed(c: char) -> Option<char> {
+    match c {
+        '\u{a0}' => Some(' '),
+        '\u{2010}' | '\u{2011}' => Some('-'),
+        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{206f}' | '\u{fe00}'..='\u{fe0f}' => {
+            None
+        }
+        _ => Some(c),
+    }
+}
+
+/// Returns the kerning of two glyphs in font units, or `None` if the table says nothing about them.
+fn kern(pairs: &PairPos<'_>, left: skrifa::GlyphId, right: skrifa::GlyphId) -> Option<i16> {
+    match pairs {
+        PairPos::Format1(by_glyph) => {
+            let set = by_glyph.coverage().ok()?.get(left)?;
+            let records = by_glyph
+                .pair_sets()
+                .get(set.into())
+                .ok()?
+                .pair_value_records();
+            let (mut low, mut high) = (0, records.len());
+            while low < high {
+                let middle = low.midpoint(high);
+                let record = records.get(middle).ok()?;
+                match record.second_glyph().to_u32().cmp(&right.to_u32()) {
+                    Ordering::Less => low = middle + 1,
+                    Ordering::Equal => return record.value_record1().x_advance(),
+                    Ordering::Greater => high = middle,
+                }
+            }
+            None
+        }
+        PairPos::Format2(by_class) => {
+            by_class.coverage().ok()?.get(left)?;
+            let row = by_class.class_def1().ok()?.get(left);
+            let column = by_class.class_def2().ok()?.get(right);
+            let row = by_class.class1_records().get(row.into()).ok()?;
+            row.class2_records()
+                .get(column.into())
+                .ok()?
+                .value_record1()
+                .x_advance()
+        }
+    }
+}

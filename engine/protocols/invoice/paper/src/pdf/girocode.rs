@@ -1,0 +1,64 @@
+//! The QR code of a SEPA transfer, as in the guideline EPC069-12. Germany calls it GiroCode.
+
+use crate::{
+    sheet::{account_name, payment_reference},
+    wrap::one_line,
+};
+use holdfast_invoice::{Currency, Document};
+use qrcodegen::{QrCode, QrCodeEcc, QrSegment, Version};
+use std::ops::RangeInclusive;
+
+const CENTS: RangeInclusive<i64> = 1..=99_999_999_999;
+const LONGEST_NAME: usize = 70;
+const LONGEST_REFERENCE: usize = 140;
+const LARGEST_VERSION: u8 = 13;
+
+/// Returns the code that pays an invoice, or `None` if a SEPA transfer cannot do that.
+pub(super) fn code(document: &Document) -> Option<QrCode> {
+    let segments = [QrSegment::make_bytes(payload(document)?.as_bytes())];
+    // The guideline fixes the level of error correction, so the encoder must not raise it.
+    let (level, largest) = (QrCodeEcc::Medium, Version::new(LARGEST_VERSION));
+    QrCode::encode_segments_advanced(&segments, level, Version::MIN, largest, None, false).ok()
+}
+
+fn payload(document: &Document) -> Option<String> {
+    let (payment, payable) = (&document.payment, document.totals.payable);
+    let reference = one_line(payment_reference(document)?);
+    if document.currency != Currency::EUR
+        || !CENTS.contains(&payable)
+        || reference.chars().count() > LONGEST_REFERENCE
+    {
+        return None;
+    }
+    let iban = one_line(payment.iban.as_ref()?);
+    let bic = one_line(payment.bic.as_deref().unwrap_or_default());
+    let name: String = one_line(account_name(document))
+        .chars()
+        .take(LONGEST_NAME)
+        .collect();
+    let amount = Currency::EUR.major(payable);
+    let compact = reference.replace(' ', "");
+    // A creditor reference and free text each have a line, and only one of them may be filled.
+    let remittance = match is_creditor_reference(&compact) {
+        true => compact,
+        false => format!("\n{reference}"),
+    };
+    Some(format!(
+        "BCD\n002\n1\nSCT\n{bic}\n{name}\n{iban}\nEUR{amount}\n\n{remittance}"
+    ))
+}
+
+/// Returns true for a reference of ISO 11649 with correct check digits.
+fn is_creditor_reference(text: &str) -> bool {
+    let Some((head, body)) = text.split_at_checked(4) else {
+        return false;
+    };
+    let remainder = body
+        .chars()
+        .chain(head.chars())
+        .try_fold(0, |remainder, c| {
+            let digit = c.to_digit(36)?;
+            Some((remainder * if digit < 10 { 10 } else { 100 } + digit) % 97)
+        });
+    head.starts_with("RF") && (1..=21).contains(&body.len()) && remainder == Some(1)
+}

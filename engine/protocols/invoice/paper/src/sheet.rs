@@ -1,0 +1,476 @@
+//! The content of an invoice in the words and formats of its language. PDF, HTML and text only lay it out.
+
+use crate::{
+    format::{self, Format},
+    words::{self, Words, fill},
+    wrap::{hard_lines, one_line},
+};
+use holdfast_invoice::{Address, Adjustment, Category, Date, Document, Kind, Line, Tax, TaxTotal};
+
+/// Countries whose addresses have the postcode after the city and the region.
+const POSTCODE_LAST: [&str; 8] = ["AU", "CA", "GB", "IE", "IN", "JP", "NZ", "US"];
+const SUPERSCRIPTS: [&str; 9] = ["¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "⁸", "⁹"];
+
+/// The texts of an invoice, in the order of reading. They are not cleaned or escaped yet.
+pub(crate) struct Sheet {
+    pub words: &'static Words,
+    /// "Invoice" or "Credit note".
+    pub title: &'static str,
+    pub number: Option<String>,
+    /// A word that warns against taking the document for a valid one.
+    pub stamp: Option<&'static str>,
+    /// The seller's name, and then the lines of the address.
+    pub seller: Vec<String>,
+    /// The buyer's name, and then the lines of the address.
+    pub buyer: Vec<String>,
+    /// The number, dates and references.
+    pub facts: Vec<Fact>,
+    /// The main message: the amount and its due date, or a warning.
+    pub summary: Option<String>,
+    /// A sentence that names the corrected invoice.
+    pub correction: Option<String>,
+    pub rows: Vec<Row>,
+    pub sums: Vec<Sum>,
+    /// Footnotes about VAT.
+    pub footnotes: Vec<String>,
+    /// The seller's notes, and then the terms of payment.
+    pub notes: Vec<String>,
+    /// The account to pay into. It is empty if there is none, or nothing to pay.
+    pub account: Vec<Fact>,
+    /// The ways to reach the seller.
+    pub contact: Vec<String>,
+    /// The seller's numbers for VAT, at the tax office and in the register.
+    pub identifiers: Vec<String>,
+    pub legal: Option<String>,
+}
+
+/// A value with its label.
+pub(crate) struct Fact {
+    pub label: &'static str,
+    pub value: String,
+}
+
+/// A line of the invoice.
+pub(crate) struct Row {
+    pub name: String,
+    /// The description, product, period, discounts and charges.
+    pub details: Vec<String>,
+    /// The quantity, unit price, rate of VAT and amount.
+    pub figures: [String; 4],
+}
+
+/// A line of the totals.
+pub(crate) struct Sum {
+    pub label: String,
+    pub amount: String,
+    pub emphasis: Emphasis,
+}
+
+/// The emphasis of a line of the totals.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Emphasis {
+    /// A step towards a total.
+    Step,
+    /// A total.
+    Total,
+    /// A part of the total above it.
+    Part,
+}
+
+impl Sheet {
+    pub fn new(document: &Document) -> Sheet {
+        let author = Author::new(document);
+        let (words, seller) = (author.words, &document.seller);
+        let notes = document.notes.iter().chain(&document.payment.terms);
+        let contact = [&seller.contact, &seller.email, &seller.phone];
+        let identifiers = facts([
+            (words.vat_id, seller.vat_id.clone()),
+            (words.tax_number, seller.tax_number.clone()),
+            (words.registration, seller.registration.clone()),
+        ]);
+        let labelled = |fact: &Fact| words.labelled(fact.label, &fact.value);
+        let buyer = [Some(&document.buyer.name), document.buyer.contact.as_ref()];
+        let buyer = buyer.into_iter().flatten().cloned();
+        Sheet {
+            words,
+            title: match document.kind {
+                Kind::Invoice => words.invoice,
+                Kind::CreditNote => words.credit_note,
+            },
+            number: document.number.clone(),
+            stamp: document.number.is_none().then_some(words.draft),
+            seller: [vec![seller.name.clone()], author.address(&seller.address)].concat(),
+            buyer: buyer
+                .chain(author.address(&document.buyer.address))
+                .collect(),
+            facts: author.facts(),
+            summary: author.summary(),
+            correction: document.preceding.as_ref().map(|preceding| {
+                let invoice = author.dated(&preceding.number, preceding.issue_date);
+                fill(words.corrects, &[("invoice", &invoice)])
+            }),
+            rows: document.lines.iter().map(|line| author.row(line)).collect(),
+            sums: author.sums(),
+            footnotes: author.footnotes(),
+            notes: notes
+                .filter(|note| !note.trim().is_empty())
+                .cloned()
+                .collect(),
+            account: author.account(),
+            contact: contact.into_iter().flatten().cloned().collect(),
+            identifiers: identifiers.iter().map(labelled).collect(),
+            legal: seller.legal.clone(),
+        }
+    }
+
+    /// Marks the invoice as void, and removes the request to pay it.
+    #[cfg(feature = "pdf")]
+    pub fn mark_void(&mut self) {
+        self.stamp = Some(self.words.void);
+        self.summary = Some(self.words.void_summary.to_owned());
+        self.account.clear();
+    }
+
+    /// Returns the title with the number and the stamp, such as "Invoice 2027-0042".
+    pub fn heading(&self) -> String {
+        let number = self.number.as_deref().unwrap_or_default();
+        let stamp = self.stamp.map(|stamp| format!("({stamp})"));
+        one_line(&format!(
+            "{} {number} {}",
+            self.title,
+            stamp.unwrap_or_default()
+        ))
+    }
+
+    /// Returns the heads of the columns of [`Row::figures`].
+    pub fn figure_heads(&self) -> [&'static str; 4] {
+        let words = self.words;
+        [words.quantity, words.price, words.vat, words.amount]
+    }
+
+    /// Returns the seller's facts as paragraphs, for a footer without columns.
+    pub fn footer(&self) -> Vec<String> {
+        let groups = [&self.seller, &self.contact, &self.identifiers];
+        let groups = groups.into_iter().filter(|group| !group.is_empty());
+        groups
+            .map(|group| group.join(" · "))
+            .chain(self.legal.clone())
+            .collect()
+    }
+}
+
+/// Keeps the facts that have a value.
+fn facts(all: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Vec<Fact> {
+    let known = |(label, value): (_, Option<String>)| value.map(|value| Fact { label, value });
+    all.into_iter().filter_map(known).collect()
+}
+
+/// Returns the text that a transfer is to carry.
+pub(crate) fn payment_reference(document: &Document) -> Option<&String> {
+    document
+        .payment
+        .reference
+        .as_ref()
+        .or(document.number.as_ref())
+}
+
+/// Returns the holder of the account to pay into.
+pub(crate) fn account_name(document: &Document) -> &String {
+    document
+        .payment
+        .account_name
+        .as_ref()
+        .unwrap_or(&document.seller.name)
+}
+
+/// Puts the parts of one document into words.
+pub(crate) struct Author<'a> {
+    document: &'a Document,
+    words: &'static Words,
+    pub format: Format,
+    /// True if prices and amounts are shown with VAT.
+    is_gross: bool,
+    /// The reasons for charging no VAT, in the order of their footnotes.
+    reasons: Vec<(&'a Tax, &'a str)>,
+}
+
+impl<'a> Author<'a> {
+    pub fn new(document: &'a Document) -> Author<'a> {
+        let words = Words::of(document.language);
+        let reason = |TaxTotal { tax, .. }: &'a TaxTotal| {
+            let reason = tax.reason.as_deref().or(words.exemption(tax.category));
+            Some((tax, reason?))
+        };
+        let lines = &document.lines;
+        Author {
+            document,
+            words,
+            format: Format {
+                language: document.language,
+                currency: document.currency,
+            },
+            is_gross: !lines.is_empty() && lines.iter().all(|line| line.gross.is_some()),
+            reasons: document.taxes.iter().filter_map(reason).collect(),
+        }
+    }
+
+    /// Names an invoice by its number and its date.
+    pub fn dated(&self, number: &str, date: Option<Date>) -> String {
+        let Some(date) = date.map(|date| self.format.date(date)) else {
+            return number.to_owned();
+        };
+        fill(self.words.dated, &[("number", number), ("date", &date)])
+    }
+
+    fn asks_for_payment(&self) -> bool {
+        self.document.kind == Kind::Invoice && self.document.totals.payable > 0
+    }
+
+    /// Returns the lines of an address. The country is left out if the whole trade stays within it.
+    fn address(&self, address: &Address) -> Vec<String> {
+        let [street, postcode, city, region] = [
+            &address.street,
+            &address.postcode,
+            &address.city,
+            &address.region,
+        ]
+        .map(|part| part.as_deref().unwrap_or_default());
+        let mut lines: Vec<String> = hard_lines(street).collect();
+        if POSTCODE_LAST.contains(&address.country.as_str()) {
+            lines.push(one_line(&format!("{city} {region} {postcode}")));
+        } else {
+            lines.extend([one_line(&format!("{postcode} {city}")), one_line(region)]);
+        }
+        let parties = [&self.document.seller, &self.document.buyer];
+        if parties
+            .iter()
+            .any(|party| party.address.country != address.country)
+        {
+            lines.push(words::country(&address.country, self.document.language).to_owned());
+        }
+        lines.retain(|line| !line.is_empty());
+        lines
+    }
+
+    fn facts(&self) -> Vec<Fact> {
+        let (document, words, format) = (self.document, self.words, self.format);
+        let date = |date: Option<Date>| date.map(|date| format.date(date));
+        let delivery = document.delivery_address.as_ref();
+        facts([
+            (words.number, document.number.clone()),
+            (words.issue_date, date(Some(document.issue_date))),
+            (words.due_date, date(document.due_date)),
+            (words.delivery_date, date(document.delivery_date)),
+            (
+                words.period,
+                document.period.map(|days| format.period(days)),
+            ),
+            (words.customer_number, document.buyer.id.clone()),
+            (words.buyer_reference, document.buyer_reference.clone()),
+            (words.order_reference, document.order_reference.clone()),
+            (words.buyer_vat_id, document.buyer.vat_id.clone()),
+            (
+                words.buyer_registration,
+                document.buyer.registration.clone(),
+            ),
+            (
+                words.delivery_address,
+                delivery.map(|to| self.address(to).join("\n")),
+            ),
+        ])
+    }
+
+    fn summary(&self) -> Option<String> {
+        if self.document.number.is_none() {
+            return Some(self.words.draft_summary.to_owned());
+        }
+        let date = self.document.due_date.filter(|_| self.asks_for_payment())?;
+        let date = self.format.date(date);
+        let amount = self.format.amount(self.document.totals.payable);
+        Some(fill(
+            self.words.due_summary,
+            &[("amount", &amount), ("date", &date)],
+        ))
+    }
+
+    fn row(&self, line: &Line) -> Row {
+        let (words, format) = (self.words, self.format);
+        let product = line.product.as_ref();
+        let product = product.map(|id| format!("{} {id}", words.product));
+        let period = line.period.map(|period| format.period(period));
+        let tags: Vec<String> = product.into_iter().chain(period).collect();
+        let mut details: Vec<String> = line.description.iter().cloned().collect();
+        details.push(tags.join(" · "));
+        details.extend(line.adjustments.iter().map(|adjustment| {
+            let Sum { label, amount, .. } = self.adjustment(adjustment);
+            words.labelled(&label, &amount)
+        }));
+        details.retain(|detail| !detail.trim().is_empty());
+        let gross = line.gross.filter(|_| self.is_gross);
+        Row {
+            name: line.name.clone(),
+            details,
+            figures: [
+                one_line(&format.quantity(line.quantity, &line.unit)),
+                format.price(gross.map_or(line.price, |gross| gross.price)),
+                self.rate(&line.tax),
+                format.amount(gross.map_or(line.amount, |gross| gross.amount)),
+            ],
+        }
+    }
+
+    /// Writes a rate of VAT with the mark of its footnote.
+    fn rate(&self, tax: &Tax) -> String {
+        let rate = match tax.category {
+            Category::OutsideScope => "–".to_owned(),
+            _ => self.format.percent(tax.percent),
+        };
+        rate + self.footnote_mark(tax)
+    }
+
+    fn tax_name(&self, tax: &Tax) -> &'static str {
+        match tax.category {
+            Category::CanaryIslands => "IGIC",
+            Category::CeutaMelilla => "IPSI",
+            _ => self.words.vat,
+        }
+    }
+
+    fn footnote_mark(&self, tax: &Tax) -> &'static str {
+        let mut marks = self.reasons.iter().zip(SUPERSCRIPTS);
+        let found = marks.find(|((known, _), _)| known.key() == tax.key());
+        found.map_or("", |(_, mark)| mark)
+    }
+
+    fn footnotes(&self) -> Vec<String> {
+        let footnote =
+            |(tax, reason): &(&Tax, &str)| format!("{} {reason}", self.footnote_mark(tax));
+        let includes_vat = self.is_gross && self.document.totals.tax != 0;
+        let gross = includes_vat.then(|| self.words.prices_include_vat.to_owned());
+        gross
+            .into_iter()
+            .chain(self.reasons.iter().map(footnote))
+            .collect()
+    }
+
+    fn sum(&self, label: impl Into<String>, amount: i64, emphasis: Emphasis) -> Sum {
+        Sum {
+            label: label.into(),
+            amount: self.format.amount(amount),
+            emphasis,
+        }
+    }
+
+    /// Names a discount or a charge with its percentage, and with its VAT if the document has several rates.
+    fn adjustment(&self, adjustment: &Adjustment) -> Sum {
+        let usual = match adjustment.is_charge {
+            true => self.words.charge,
+            false => self.words.discount,
+        };
+        let mut label = adjustment.reason.as_deref().unwrap_or(usual).to_owned();
+        if let Some(percent) = adjustment.percent {
+            label += &format!(" {}", self.format.percent(percent));
+        }
+        if let Some(tax) = adjustment
+            .tax
+            .as_ref()
+            .filter(|_| self.document.taxes.len() > 1)
+        {
+            label += &format!(" ({}\u{a0}{})", self.tax_name(tax), self.rate(tax));
+        }
+        let amount = adjustment
+            .gross
+            .filter(|_| self.is_gross)
+            .unwrap_or(adjustment.amount);
+        self.sum(
+            label,
+            amount.saturating_mul(adjustment.sign()),
+            Emphasis::Step,
+        )
+    }
+
+    fn tax(
+        &self,
+        TaxTotal {
+            tax,
+            taxable,
+            amount,
+        }: &TaxTotal,
+    ) -> Sum {
+        let sentence = match tax.category {
+            Category::OutsideScope => self.words.not_taxed,
+            _ if self.is_gross => self.words.tax_included,
+            _ => self.words.tax_added,
+        };
+        let (rate, base) = (self.rate(tax), self.format.amount(*taxable));
+        let label = fill(
+            sentence,
+            &[
+                ("tax", self.tax_name(tax)),
+                ("rate", &rate),
+                ("base", &base),
+            ],
+        );
+        let emphasis = if self.is_gross {
+            Emphasis::Part
+        } else {
+            Emphasis::Step
+        };
+        self.sum(label, *amount, emphasis)
+    }
+
+    fn sums(&self) -> Vec<Sum> {
+        let (document, words, totals) = (self.document, self.words, self.document.totals);
+        let mut sums = Vec::new();
+        if !document.adjustments.is_empty() {
+            let gross = document.lines.iter().filter_map(|line| line.gross);
+            let subtotal = match self.is_gross {
+                true => gross.fold(0, |sum: i64, line| sum.saturating_add(line.amount)),
+                false => totals.lines,
+            };
+            sums.push(self.sum(words.subtotal, subtotal, Emphasis::Step));
+            sums.extend(document.adjustments.iter().map(|one| self.adjustment(one)));
+        }
+        let taxes = document.taxes.iter().map(|tax| self.tax(tax));
+        let total = self.sum(words.total, totals.total, Emphasis::Total);
+        if self.is_gross {
+            sums.push(total);
+            sums.extend(taxes);
+            sums.push(self.sum(words.net, totals.net, Emphasis::Part));
+        } else {
+            sums.push(self.sum(words.net, totals.net, Emphasis::Step));
+            sums.extend(taxes);
+            sums.push(total);
+        }
+        let changes = [
+            (words.prepaid, totals.prepaid.saturating_neg()),
+            (words.rounding, totals.rounding),
+        ];
+        if changes.iter().any(|(_, amount)| *amount != 0) {
+            let changes = changes.into_iter().filter(|(_, amount)| *amount != 0);
+            sums.extend(changes.map(|(label, amount)| self.sum(label, amount, Emphasis::Step)));
+            let label = match document.kind {
+                Kind::Invoice => words.payable,
+                Kind::CreditNote => words.credited,
+            };
+            sums.push(self.sum(label, totals.payable, Emphasis::Total));
+        }
+        sums
+    }
+
+    fn account(&self) -> Vec<Fact> {
+        let (document, payment) = (self.document, &self.document.payment);
+        let Some(iban) = payment.iban.as_ref().filter(|_| self.asks_for_payment()) else {
+            return Vec::new();
+        };
+        facts([
+            (
+                self.words.account_name,
+                Some(account_name(document).clone()),
+            ),
+            ("IBAN", Some(format::iban(iban))),
+            ("BIC", payment.bic.clone()),
+            (self.words.reference, payment_reference(document).cloned()),
+        ])
+    }
+}

@@ -1,0 +1,114 @@
+//! Text, HTML and letters.
+
+use crate::samples::{self, awkward, basis, credit_note, invoice, item, receipt};
+use holdfast_invoice::{Basis, Category, Language};
+use holdfast_paper::{Occasion, exemption_words, html, letter, text};
+use insta::assert_snapshot;
+use unicode_width::UnicodeWidthStr;
+
+const LANGUAGES: [Language; 3] = [Language::En, Language::De, Language::Fr];
+
+#[test]
+fn invoice_as_text() {
+    assert_snapshot!(text(&invoice(Language::En)));
+}
+
+#[test]
+fn prices_with_vat_as_text() {
+    assert_snapshot!(text(&receipt()));
+}
+
+#[test]
+fn credit_note_as_letter() {
+    let letter = letter(&credit_note(), Occasion::Issued);
+    assert_snapshot!([letter.subject, letter.text, letter.html].join("\n\n"));
+}
+
+#[test]
+fn subjects_and_messages() {
+    let reminder = |level| Occasion::Reminder {
+        level,
+        open: 123_456,
+    };
+    let mut all = String::new();
+    for language in LANGUAGES {
+        for occasion in [Occasion::Issued, reminder(1), reminder(2)] {
+            let letter = letter(&invoice(language), occasion);
+            let (message, _) = letter
+                .text
+                .split_once("=====")
+                .expect("the invoice follows");
+            all += &format!("Subject: {}\n\n{message}", letter.subject);
+        }
+    }
+    assert_snapshot!(all);
+}
+
+#[test]
+fn a_paid_invoice_asks_for_nothing() {
+    let basis = Basis {
+        prepaid: 11_900,
+        ..basis(vec![item("Plan", "1", "C62", "100", "19")])
+    };
+    let text = letter(&samples::document(Language::En, basis), Occasion::Issued).text;
+    assert!(
+        text.contains("There is nothing to pay.") && !text.contains("IBAN"),
+        "{text}"
+    );
+}
+
+#[test]
+fn amounts_have_the_decimals_of_their_currency() {
+    let basis = basis(vec![item("Plan", "-1", "C62", "1234567", "10")]);
+    for (currency, total) in [("JPY", "-1,358,024 JPY"), ("KWD", "-1,358,023.700 KWD")] {
+        let currency = currency.parse().expect("a currency");
+        let text = text(&samples::document(
+            Language::En,
+            Basis {
+                currency,
+                ..basis.clone()
+            },
+        ));
+        assert!(text.contains(total), "{text}");
+    }
+}
+
+#[test]
+fn text_stays_within_78_columns() {
+    let mut wider = awkward();
+    wider.lines[0].unit = "U".repeat(90);
+    for document in [awkward(), wider] {
+        for line in letter(&document, Occasion::Issued).text.lines() {
+            assert!(
+                line.width() <= 78 && !line.contains(char::is_control),
+                "{line:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn markup_and_controls_in_texts_are_harmless() {
+    let letter = letter(&awkward(), Occasion::Reminder { level: 1, open: 1 });
+    assert!(
+        letter
+            .subject
+            .starts_with("Payment reminder: Invoice <i>1 Bcc: {seller} from")
+    );
+    for page in [letter.html, html(&awkward())] {
+        assert!(page.contains("&lt;b&gt;&quot;bold&quot;&lt;/b&gt;"));
+        for raw in ["<script", "<i>", "<b>", "\0", "\u{202e}"] {
+            assert!(!page.contains(raw), "{raw:?}");
+        }
+    }
+}
+
+#[test]
+fn exactly_the_categories_that_need_a_reason_have_one() {
+    for language in LANGUAGES {
+        for category in Category::ALL {
+            let needs_reason = !category.has_rate() && category != Category::Zero;
+            assert_eq!(exemption_words(category, language).is_some(), needs_reason);
+        }
+    }
+}

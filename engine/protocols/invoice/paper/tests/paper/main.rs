@@ -1,0 +1,24 @@
+//! Invoices as their readers get them.
+#![allow(
+    clippy::disallowed_methods,
+    reason = "tests read and write files for other programs"
+)]
+
+#[cfg(feature = "pdf")]
+mod attachments;
+mod mail;
+#[cfg(feature = "pdf")]
+mod pdf;
+mod samples;
+#[cfg(feature = "pdf")]
+mod tools;
+
+#[test]
+#[cfg(not(feature = "pdf"))]
+fn a_build_without_pdf_says_so() {
+    use holdfast_paper::{Extras, PaperError, attachment, check_logo, pdf};
+    let document = samples::invoice(holdfast_invoice::Language::En);
+    assert_eq!(pdf(&document, &Extras::default()), Err(PaperError::NoPdf));
+    assert_eq!(check_logo(b""), Err(PaperError::NoPdf));
+    assert_eq!(attachment(b""), Err(PaperError::NoPdf));
+}
