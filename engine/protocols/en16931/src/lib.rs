@@ -1,0 +1,200 @@
+//! Checks UBL and CII invoices against the rules of EN 16931.
+//!
+//! [`validate`] reads the XML into one arena and runs the rules of its syntax. The rules have the ids and the verdicts
+//! of the official validation artefacts, quirks included; the README says what is checked and what is not.
+//!
+//! - `xml` decodes and parses, and `names` interns the names that rules ask for.
+//! - `ubl` and `cii` hold the rules of each syntax; `model` and `vat` hold the logic that both share.
+//! - `occurrence` runs the rules that only forbid or count a path, which are tables in `data/`.
+//! - `checker` collects the findings, and `rulebook` has their severities and messages.
+#![allow(
+    non_upper_case_globals,
+    reason = "constants for XML names are spelled as in the schemas"
+)]
+
+mod checker;
+mod cii;
+pub mod codes;
+mod model;
+mod names;
+mod occurrence;
+mod rulebook;
+mod ubl;
+mod value;
+mod vat;
+mod xml;
+
+use checker::Checker;
+use names::Namespace;
+use rulebook::RULEBOOK;
+use std::fmt;
+use xml::{Document, Node, Parser};
+
+/// The size of the largest document that [`validate`] reads.
+pub const MAX_BYTES: usize = 64 << 20;
+
+/// Checks an invoice or a credit note, which may lie in a Peppol envelope, against all rules of its syntax.
+///
+/// # Errors
+/// When the bytes are not well-formed XML, or the XML is not an invoice in UBL or CII.
+pub fn validate(xml: &[u8]) -> Result<Report, Unreadable> {
+    if xml.len() > MAX_BYTES {
+        return Err(Unreadable::new(1, Cause::TooLarge));
+    }
+    let source = xml::decode(xml)?;
+    let (syntax, document) = read(&source)?;
+    let check = Checker::new(syntax);
+    match syntax {
+        Syntax::Ubl => ubl::check(&check, &document),
+        Syntax::Cii => cii::check(&check, &document),
+    }
+    let findings = check.into_findings(&document);
+    Ok(Report { syntax, findings })
+}
+
+/// Parses a document and finds the invoice in it.
+fn read(source: &str) -> Result<(Syntax, Document<'_>), Unreadable> {
+    let refuse = |offset, cause| Unreadable::at(source.as_bytes(), offset, cause);
+    let mut parser = Parser::new(source, &RULEBOOK.vocabulary);
+    // The root is judged first, so that a web page is refused as a web page and not for its first unclosed tag.
+    let root = parser.root()?;
+    if root.local_name != "StandardBusinessDocument" {
+        let syntax = Syntax::of_root(root.namespace, root.local_name);
+        let syntax = syntax.map_err(|cause| refuse(root.offset, cause))?;
+        return Ok((syntax, parser.finish()?));
+    }
+    let envelope = parser.finish()?;
+    let is_payload = |part: &Node<'_>| part.local_name() != "StandardBusinessDocumentHeader";
+    let payload = envelope.root().children().find(is_payload);
+    let payload = payload.ok_or_else(|| refuse(root.offset, Cause::EmptyEnvelope))?;
+    let syntax = Syntax::of_root(payload.namespace(), payload.local_name());
+    let syntax = syntax.map_err(|cause| refuse(payload.offset(), cause))?;
+    let payload = payload.id();
+    Ok((syntax, envelope.narrow_to(payload)))
+}
+
+/// The result of checking one invoice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The syntax of the invoice.
+    pub syntax: Syntax,
+    /// The broken rules: fatal ones first, then in document order. At most 20 for each rule and 1,000 in all.
+    pub findings: Vec<Finding>,
+}
+
+impl Report {
+    /// Returns whether no finding is fatal.
+    pub fn is_valid(&self) -> bool {
+        !self.findings.iter().any(|finding| finding.is_fatal)
+    }
+}
+
+/// One place where an invoice breaks a rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The official id of the rule, or `XSD` for a value that is malformed or wrongly repeated.
+    pub rule: &'static str,
+    /// Whether the finding makes the invoice invalid. Otherwise it is a warning.
+    pub is_fatal: bool,
+    /// The element at fault, or the one that lacks something, such as `/Invoice/InvoiceLine[2]/Price`.
+    pub path: String,
+    /// The line on which that element starts, counted from 1.
+    pub line: u32,
+    /// One or two sentences that say what is wrong.
+    pub message: String,
+}
+
+/// One of the two XML syntaxes of EN 16931.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Syntax {
+    /// OASIS Universal Business Language 2.1.
+    Ubl,
+    /// UN/CEFACT Cross Industry Invoice D16B.
+    Cii,
+}
+
+impl Syntax {
+    /// Returns the id of each official rule of this syntax, and whether breaking it is fatal.
+    pub fn rules(self) -> impl Iterator<Item = (&'static str, bool)> {
+        let rules = RULEBOOK.rules(self);
+        rules.map(|(id, severity)| (id, severity.is_fatal()))
+    }
+
+    fn of_root(namespace: Namespace, local_name: &str) -> Result<Self, Cause> {
+        match (namespace, local_name) {
+            (Namespace::Invoice, "Invoice") | (Namespace::CreditNote, "CreditNote") => {
+                Ok(Self::Ubl)
+            }
+            (Namespace::Rsm, "CrossIndustryInvoice") => Ok(Self::Cii),
+            (_, "Invoice") => Err(Cause::WrongNamespace(names::INVOICE)),
+            (_, "CreditNote") => Err(Cause::WrongNamespace(names::CREDIT_NOTE)),
+            (_, "CrossIndustryInvoice") => Err(Cause::WrongNamespace(names::RSM)),
+            (_, "CrossIndustryDocument") => Err(Cause::Zugferd1),
+            (_, "html" | "HTML") => Err(Cause::Html),
+            _ => Err(Cause::OtherDocument(value::excerpt(local_name))),
+        }
+    }
+}
+
+impl fmt::Display for Syntax {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Ubl => "UBL",
+            Self::Cii => "CII",
+        })
+    }
+}
+
+/// The error for input that cannot be checked at all. Its text names the line and the cause.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {cause}")]
+pub struct Unreadable {
+    line: u32,
+    cause: Cause,
+}
+
+impl Unreadable {
+    fn new(line: u32, cause: Cause) -> Self {
+        Self { line, cause }
+    }
+
+    fn at(source: &[u8], offset: usize, cause: Cause) -> Self {
+        Self::new(1 + xml::line_breaks(&source[..offset]), cause)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum Cause {
+    #[error("the file is larger than {} MiB", MAX_BYTES >> 20)]
+    TooLarge,
+    #[error("the file is empty")]
+    Empty,
+    #[error("the file is not XML: it does not start with a tag")]
+    NotXml,
+    #[error("the file is a PDF; check the XML invoice that is attached to it, if it has one")]
+    Pdf,
+    #[error("the file is an HTML page, not an invoice in UBL or CII")]
+    Html,
+    #[error("the file is ZUGFeRD 1, which predates EN 16931; ZUGFeRD 2 or Factur-X is needed")]
+    Zugferd1,
+    #[error("the document is <{0}>, not a UBL Invoice, a UBL CreditNote or a CrossIndustryInvoice")]
+    OtherDocument(String),
+    #[error("the root element must be in the namespace {0}")]
+    WrongNamespace(&'static str),
+    #[error("the StandardBusinessDocument envelope holds no document")]
+    EmptyEnvelope,
+    #[error("the encoding \"{0}\" is unknown; save the file as UTF-8")]
+    UnknownEncoding(String),
+    #[error(
+        "the text is not valid {0}; save the file in the encoding that it declares, or as UTF-8 if it declares none"
+    )]
+    WrongEncoding(&'static str),
+    #[error(
+        "the document type declaration defines entities or other markup, which is not accepted"
+    )]
+    Dtd,
+    #[error("the XML has more than {0} {1}")]
+    Limit(usize, &'static str),
+    #[error("the XML is not well-formed: {0}")]
+    Malformed(String),
+}

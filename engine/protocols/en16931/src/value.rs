@@ -1,0 +1,193 @@
+//! Numbers, dates and booleans as XML Schema spells them, and the arithmetic of the official rules.
+//!
+//! The official rules compute mostly with exact decimals, but in places with binary floating point. A verdict at the
+//! edge of a tolerance depends on which, so our rules use `f64` in the same places. Saxon, which runs the
+//! official rules, puts `-0.00` below zero in those comparisons, so a parsed zero keeps its sign.
+
+use rust_decimal::{Decimal, RoundingStrategy};
+use std::cmp::Ordering;
+
+/// The most digits before the decimal point. With it, no sum over a document can overflow a [`Decimal`].
+pub(crate) const MAX_WHOLE_DIGITS: usize = 18;
+
+/// The most digits that a [`Decimal`] always holds. Later decimal places are dropped.
+const MAX_DIGITS: usize = 28;
+
+/// Parses a decimal number: a sign, digits and a point, without an exponent or separators of thousands.
+pub(crate) fn decimal(text: &str) -> Option<Decimal> {
+    let (is_negative, digits) = match text.as_bytes().trim_ascii() {
+        [b'-', digits @ ..] => (true, digits),
+        [b'+', digits @ ..] | digits => (false, digits),
+    };
+    let (whole, fraction) = match digits.iter().position(|&byte| byte == b'.') {
+        Some(point) => (&digits[..point], &digits[point + 1..]),
+        None => (digits, &[][..]),
+    };
+    if whole.len() + fraction.len() == 0 || !whole.iter().chain(fraction).all(u8::is_ascii_digit) {
+        return None;
+    }
+    let whole = &whole[whole.iter().take_while(|&&digit| digit == b'0').count()..];
+    if whole.len() > MAX_WHOLE_DIGITS {
+        return None;
+    }
+    let fraction = &fraction[..fraction.len().min(MAX_DIGITS - whole.len())];
+    let digits = whole.iter().chain(fraction);
+    let mantissa = digits.fold(0, |sum, digit| sum * 10 + i128::from(digit - b'0'));
+    let mut number = Decimal::try_from_i128_with_scale(mantissa, fraction.len() as u32).ok()?;
+    // Saxon reads `-0`, which has no decimal places, as a plain zero.
+    number.set_sign_negative(is_negative && (mantissa != 0 || !fraction.is_empty()));
+    Some(number)
+}
+
+/// Compares a number from the document with zero. `-0.00` is less.
+pub(crate) fn sign(written: Decimal) -> Ordering {
+    if written.is_sign_negative() {
+        Ordering::Less
+    } else {
+        written.mantissa().cmp(&0)
+    }
+}
+
+/// Returns a number from the document in floating point, with the sign that a zero was written with.
+pub(crate) fn signed_float(written: Decimal) -> f64 {
+    if written.is_sign_negative() {
+        -float(written.abs())
+    } else {
+        float(written)
+    }
+}
+
+/// Returns whether a number from the document equals a floating-point number, even in the sign of a zero.
+pub(crate) fn equals_float(written: Decimal, other: f64) -> bool {
+    signed_float(written).total_cmp(&other).is_eq()
+}
+
+/// Returns whether at most two characters follow the first point. White space counts, as in the official rules.
+pub(crate) fn has_two_decimals_at_most(text: &str) -> bool {
+    let mut after_point = text.chars().skip_while(|&character| character != '.');
+    after_point.nth(3).is_none()
+}
+
+/// Rounds to some decimal places. Halves go towards positive infinity, as in XPath.
+pub(crate) fn round(value: Decimal, places: u32) -> Decimal {
+    let strategy = if value.is_sign_negative() {
+        RoundingStrategy::MidpointTowardZero
+    } else {
+        RoundingStrategy::MidpointAwayFromZero
+    };
+    value.round_dp_with_strategy(places, strategy)
+}
+
+/// Rounds to two decimal places.
+pub(crate) fn cents(value: Decimal) -> Decimal {
+    round(value, 2)
+}
+
+/// Rounds to a whole number. Halves go towards positive infinity, as in XPath.
+pub(crate) fn round_float(value: f64) -> f64 {
+    let floor = value.floor();
+    if value - floor < 0.5 {
+        floor
+    } else {
+        (floor + 1.0).copysign(value)
+    }
+}
+
+/// Returns the nearest floating-point number.
+pub(crate) fn float(value: Decimal) -> f64 {
+    // One division rounds correctly if both operands are exact.
+    match (
+        i32::try_from(value.mantissa()),
+        10u32.checked_pow(value.scale()),
+    ) {
+        (Ok(mantissa), Some(power)) => f64::from(mantissa) / f64::from(power),
+        _ => value.to_string().parse().unwrap_or(f64::NAN),
+    }
+}
+
+/// Returns the value of a floating-point number with all its binary noise, as Saxon converts it.
+pub(crate) fn exact(value: f64) -> Option<Decimal> {
+    Decimal::from_f64_retain(value)
+}
+
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.trim_ascii() {
+        "true" | "1" => Some(true),
+        "false" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+/// Parses `YYYY-MM-DD` with an optional time zone, and returns the minute at which that day starts in UTC.
+pub(crate) fn date(text: &str) -> Option<i64> {
+    let (date, zone) = text.as_bytes().trim_ascii().split_at_checked(10)?;
+    let [year @ .., b'-', m1, m2, b'-', d1, d2] = date else {
+        return None;
+    };
+    let (year, month, day) = (natural(year)?, natural(&[*m1, *m2])?, natural(&[*d1, *d2])?);
+    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    let days_in = |month| match month {
+        2 => 28 + i64::from(is_leap),
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    };
+    if year == 0 || !(1..=12).contains(&month) || !(1..=days_in(month)).contains(&day) {
+        return None;
+    }
+    let past = year - 1;
+    let days = past * 365 + past / 4 - past / 100
+        + past / 400
+        + (1..month).map(days_in).sum::<i64>()
+        + day;
+    Some(days * 24 * 60 - zone_minutes(zone)?)
+}
+
+fn zone_minutes(zone: &[u8]) -> Option<i64> {
+    match *zone {
+        [] | [b'Z'] => Some(0),
+        [sign @ (b'+' | b'-'), h1, h2, b':', m1 @ b'0'..=b'5', m2] => {
+            let minutes = natural(&[h1, h2])? * 60 + natural(&[m1, m2])?;
+            (minutes <= 14 * 60).then_some(if sign == b'+' { minutes } else { -minutes })
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether a text has the form `YYYYMMDD`. As in the official rule, every month has 31 days.
+pub(crate) fn is_compact_date(text: &str) -> bool {
+    let digits = text.as_bytes().trim_ascii();
+    let number = if digits.len() == 8 {
+        natural(digits)
+    } else {
+        None
+    };
+    number.is_some_and(|date| {
+        (1..=12).contains(&(date / 100 % 100)) && (1..=31).contains(&(date % 100))
+    })
+}
+
+/// Parses a few digits.
+fn natural(digits: &[u8]) -> Option<i64> {
+    let add = |sum, digit: &u8| {
+        digit
+            .is_ascii_digit()
+            .then(|| sum * 10 + i64::from(digit - b'0'))
+    };
+    digits.iter().try_fold(0, add)
+}
+
+/// Returns the start of a text from the document, on one line, for use in a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    let mut characters = text.chars().map(|character| {
+        if character.is_control() {
+            ' '
+        } else {
+            character
+        }
+    });
+    let mut excerpt: String = characters.by_ref().take(60).collect();
+    if characters.next().is_some() {
+        excerpt.push_str("...");
+    }
+    excerpt
+}

@@ -1,0 +1,359 @@
+//! The nine VAT categories, and the logic that their rules share in both syntaxes.
+//!
+//! Each category has ten rules with the same numbers: 1 ties its use to the VAT breakdown, 2 to 4 ask for the tax
+//! identifiers of the parties, 5 to 7 limit the rate, 8 and 9 check the amounts of the breakdown, and 10 its exemption
+//! reason.
+
+use crate::{
+    Syntax,
+    checker::{Checker, RuleId, Stated, first_number, numbers},
+    model::Adjustment,
+    names::Symbol,
+    value::{cents, round, sign},
+    xml::Node,
+};
+use rust_decimal::Decimal;
+use std::collections::BTreeMap;
+
+/// A VAT category of UNTDID 5305 that has the ten rules.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Category {
+    Standard,
+    ZeroRated,
+    Exempt,
+    ReverseCharge,
+    IntraCommunity,
+    Export,
+    OutOfScope,
+    CanaryIslands,
+    CeutaAndMelilla,
+}
+
+use Category::*;
+
+pub(crate) const CATEGORIES: [Category; 9] = [
+    Standard,
+    ZeroRated,
+    Exempt,
+    ReverseCharge,
+    IntraCommunity,
+    Export,
+    OutOfScope,
+    CanaryIslands,
+    CeutaAndMelilla,
+];
+
+/// The code of the Italian split payment, which has two rules of its own.
+pub(crate) const SPLIT_PAYMENT: &str = "B";
+
+/// The part of an invoice that names a category for its own amount.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    Line,
+    Allowance,
+    Charge,
+}
+
+impl From<Adjustment> for Place {
+    fn from(adjustment: Adjustment) -> Self {
+        match adjustment {
+            Adjustment::Allowance => Self::Allowance,
+            Adjustment::Charge => Self::Charge,
+        }
+    }
+}
+
+/// The tax identifiers that the parties of an invoice have.
+pub(crate) struct Identifiers {
+    pub seller_vat: bool,
+    /// A VAT identifier or another tax registration.
+    pub seller_tax: bool,
+    pub representative_vat: bool,
+    pub buyer_vat: bool,
+    pub buyer_legal: bool,
+}
+
+macro_rules! ten_rules {
+    ($family:literal) => { ten_rules!($family: "01" "02" "03" "04" "05" "06" "07" "08" "09" "10") };
+    ($family:literal: $($number:literal)*) => { &[$(concat!("BR-", $family, "-", $number)),*] };
+}
+
+impl Category {
+    pub fn of(code: &str) -> Option<Self> {
+        CATEGORIES
+            .into_iter()
+            .find(|category| category.code() == code)
+    }
+
+    pub fn code(self) -> &'static str {
+        self.facts().0
+    }
+
+    /// Returns the id of one of the ten rules, counted from 1.
+    pub fn rule(self, number: usize) -> RuleId {
+        self.facts().2[number - 1]
+    }
+
+    fn facts(self) -> (&'static str, &'static str, &'static [RuleId; 10]) {
+        match self {
+            Standard => ("S", "standard rate", ten_rules!("S")),
+            ZeroRated => ("Z", "zero rate", ten_rules!("Z")),
+            Exempt => ("E", "exempt", ten_rules!("E")),
+            ReverseCharge => ("AE", "reverse charge", ten_rules!("AE")),
+            IntraCommunity => ("K", "intra-community supply", ten_rules!("IC")),
+            Export => ("G", "export", ten_rules!("G")),
+            OutOfScope => ("O", "not subject to VAT", ten_rules!("O")),
+            CanaryIslands => ("L", "IGIC", ten_rules!("AF")),
+            CeutaAndMelilla => ("M", "IPSI", ten_rules!("AG")),
+        }
+    }
+
+    /// Returns whether tax is charged in this category. Such a category has one breakdown for each rate.
+    pub fn is_taxed(self) -> bool {
+        matches!(self, Standard | CanaryIslands | CeutaAndMelilla)
+    }
+
+    fn needs_exemption_reason(self) -> bool {
+        !self.is_taxed() && self != ZeroRated
+    }
+
+    /// Returns the rule that asks for the parties' identifiers when the category is used in this place.
+    pub fn identifiers_rule(self, place: Place) -> RuleId {
+        self.rule(2 + place as usize)
+    }
+
+    /// Returns the rule that limits the rate in this place.
+    pub fn rate_rule(self, place: Place) -> RuleId {
+        self.rule(5 + place as usize)
+    }
+
+    /// Returns whether the parties have the identifiers that the category needs, and none that it forbids.
+    pub fn accepts(self, ids: &Identifiers) -> bool {
+        let seller_vat = ids.seller_vat || ids.representative_vat;
+        let seller_tax = ids.seller_tax || ids.representative_vat;
+        match self {
+            ReverseCharge => seller_tax && (ids.buyer_vat || ids.buyer_legal),
+            IntraCommunity => seller_vat && ids.buyer_vat,
+            Export => seller_vat,
+            OutOfScope => !seller_vat && !ids.buyer_vat,
+            Standard | ZeroRated | Exempt | CanaryIslands | CeutaAndMelilla => seller_tax,
+        }
+    }
+
+    /// Checks the rate of a line, an allowance or a charge.
+    pub fn check_rate(self, check: &Checker, place: Place, tax: Node<'_>, rate: Symbol) {
+        let rule = self.rate_rule(place);
+        let test: fn(Decimal) -> bool = match (self, check.syntax()) {
+            (OutOfScope, _) => return check.forbid(rule, tax.first([rate])),
+            (Standard, _) | (CanaryIslands, Syntax::Cii) => |rate| sign(rate).is_gt(),
+            (CanaryIslands | CeutaAndMelilla, _) => |rate| sign(rate).is_ge(),
+            (_, syntax) => zero_test(syntax),
+        };
+        check.one(tax.all([rate]));
+        check.any_number(rule, tax, [rate], test);
+    }
+
+    /// Checks that the breakdown of a category without tax states no tax.
+    pub fn check_no_tax(self, check: &Checker, breakdown: Node<'_>, tax: Symbol) {
+        if !numbers(breakdown, [tax]).any(zero_test(check.syntax())) {
+            check.fail_number(
+                self.rule(9),
+                first_number(breakdown, [tax]),
+                Some(Decimal::ZERO),
+            );
+        }
+    }
+
+    /// Checks that a breakdown has an exemption reason, as text or as code, exactly if the category needs one.
+    pub fn check_exemption(self, check: &Checker, breakdown: Node<'_>, reasons: [Symbol; 2]) {
+        let reason = reasons.into_iter().find_map(|name| breakdown.first([name]));
+        check.require(
+            self.rule(10),
+            reason.unwrap_or(breakdown),
+            reason.is_some() == self.needs_exemption_reason(),
+        );
+    }
+
+    /// Replaces the placeholders in a message of the ten rules.
+    pub fn fill_in(self, message: &str) -> String {
+        let (code, name, _) = self.facts();
+        let identifiers = match self {
+            ReverseCharge => {
+                "needs a tax identifier of the seller (BT-31, BT-32 or BT-63), \
+                 and the buyer's VAT identifier (BT-48) or legal registration (BT-47)"
+            }
+            IntraCommunity => {
+                "needs the VAT identifiers of the seller (BT-31 or BT-63) and of the buyer (BT-48)"
+            }
+            Export => {
+                "needs the VAT identifier of the seller (BT-31) or of the tax representative (BT-63)"
+            }
+            OutOfScope => {
+                "rules out the VAT identifiers of seller, tax representative and buyer (BT-31, BT-63, BT-48)"
+            }
+            _ => {
+                "needs a tax identifier of the seller (BT-31 or BT-32) or of the tax representative (BT-63)"
+            }
+        };
+        let rate = match self {
+            Standard => "must be above 0",
+            CanaryIslands => "must be 0 or more in UBL, and above 0 in CII",
+            CeutaAndMelilla => "must be 0 or more",
+            OutOfScope => "must be left out",
+            _ => "must be 0",
+        };
+        let (breakdowns, scope, tax) = if self.is_taxed() {
+            (
+                "at least one",
+                " at this rate",
+                "the taxable amount times the rate",
+            )
+        } else {
+            ("exactly one", "", "0")
+        };
+        let exemption = if self.needs_exemption_reason() {
+            "needs an"
+        } else {
+            "must not have an"
+        };
+        message
+            .replace("{category}", &format!("VAT category {code} ({name})"))
+            .replace("{identifiers}", identifiers)
+            .replace("{rate}", rate)
+            .replace("{breakdowns}", breakdowns)
+            .replace("{scope}", scope)
+            .replace("{tax}", tax)
+            .replace("{exemption}", exemption)
+    }
+}
+
+/// Returns the test for a rate or a tax of zero. The UBL rules accept `-0.00`, and the CII rules do not.
+fn zero_test(syntax: Syntax) -> fn(Decimal) -> bool {
+    match syntax {
+        Syntax::Ubl => |number| number.is_zero(),
+        Syntax::Cii => |number| sign(number).is_eq(),
+    }
+}
+
+/// The amounts that make up one taxable amount.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Sums {
+    lines: Decimal,
+    allowances: Decimal,
+    charges: Decimal,
+}
+
+impl Sums {
+    pub fn net(self) -> Decimal {
+        self.lines + self.charges - self.allowances
+    }
+
+    /// Returns the net amount with each of the three sums rounded first.
+    pub fn rounded_net(self) -> Decimal {
+        cents(self.lines) + cents(self.charges) - cents(self.allowances)
+    }
+}
+
+/// The sums of an invoice by category and, in categories with tax, by rate.
+#[derive(Clone, Default)]
+pub(crate) struct Tally(BTreeMap<(Category, Option<Decimal>), Sums>);
+
+impl Tally {
+    /// Adds an amount. If its owner names several categories and rates, it counts once for each combination.
+    pub fn add(
+        &mut self,
+        place: Place,
+        amount: Decimal,
+        categories: impl Iterator<Item = Category>,
+        rates: impl Iterator<Item = Decimal>,
+    ) {
+        let rates = distinct(rates);
+        for category in distinct(categories) {
+            let mut add = |rate| {
+                let sums = self.0.entry((category, rate)).or_default();
+                match place {
+                    Place::Line => sums.lines += amount,
+                    Place::Allowance => sums.allowances += amount,
+                    Place::Charge => sums.charges += amount,
+                }
+            };
+            if category.is_taxed() {
+                rates.iter().for_each(|&rate| add(Some(rate)));
+            } else {
+                add(None);
+            }
+        }
+    }
+
+    /// Returns the sums of a category, if anything uses it. Only categories with tax have a rate here.
+    pub fn get(&self, category: Category, rate: Option<Decimal>) -> Option<Sums> {
+        self.0.get(&(category, rate)).copied()
+    }
+}
+
+fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<_> = items.collect();
+    items.sort_unstable();
+    items.dedup();
+    items
+}
+
+/// The distance from the computed tax that a stated tax may have.
+#[derive(Clone, Copy)]
+pub(crate) enum Tolerance {
+    BelowOne,
+    UpToOne,
+}
+
+/// The numbers of one VAT breakdown (BG-23).
+pub(crate) struct Breakdown<'a> {
+    pub taxable: Stated<'a>,
+    pub tax: Stated<'a>,
+    pub rate: Option<Decimal>,
+}
+
+impl Breakdown<'_> {
+    /// Returns the taxable amount times the rate, rounded. The official rules ignore the amount's sign.
+    fn unsigned_tax(&self) -> Option<Decimal> {
+        let product = self
+            .taxable
+            .value?
+            .abs()
+            .checked_mul(self.rate? / Decimal::ONE_HUNDRED)?;
+        Some(cents(product))
+    }
+
+    /// Returns the tax to name in a message.
+    pub fn expected_tax(&self) -> Option<Decimal> {
+        let (tax, taxable) = (self.unsigned_tax()?, self.taxable.value?);
+        Some(if taxable.is_sign_negative() {
+            -tax
+        } else {
+            tax
+        })
+    }
+
+    /// Checks that the tax is near the taxable amount times the rate.
+    pub fn check_tax(&self, check: &Checker, rule: RuleId, tolerance: Tolerance) {
+        let difference = self.tax.value.zip(self.unsigned_tax());
+        let difference =
+            difference.and_then(|(stated, computed)| stated.abs().checked_sub(computed));
+        let is_near = difference.is_some_and(|difference| match tolerance {
+            Tolerance::BelowOne => difference.abs() < Decimal::ONE,
+            Tolerance::UpToOne => difference.abs() <= Decimal::ONE,
+        });
+        if !is_near {
+            check.fail_number(rule, self.tax, self.expected_tax());
+        }
+    }
+
+    /// Checks BR-CO-17, which holds for all categories. It treats a rate below 0.5% as no rate.
+    pub fn check_tax_in_any_category(&self, check: &Checker, tolerance: Tolerance) {
+        let rounds_to_zero = |number| round(number, 0).is_zero();
+        if !self.rate.is_none_or(rounds_to_zero) {
+            self.check_tax(check, "BR-CO-17", tolerance);
+        } else if !self.tax.value.is_some_and(rounds_to_zero) {
+            check.fail_number("BR-CO-17", self.tax, Some(Decimal::ZERO));
+        }
+    }
+}
