@@ -1,0 +1,156 @@
+//! Days of the calendar, and the periods of subscriptions.
+
+use crate::money::as_text;
+use jiff::{Span, Timestamp, civil, tz::TimeZone};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{fmt, ops::RangeInclusive, str::FromStr};
+
+const YEARS: RangeInclusive<i16> = 1900..=2500;
+const EPOCH: civil::Date = civil::date(1970, 1, 1);
+
+/// A day between the years 1900 and 2500, written as 2027-01-31.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Date(civil::Date);
+
+impl Date {
+    /// The day of this year, month and day of the month, if there is one.
+    pub fn new(year: i16, month: i8, day: i8) -> Option<Date> {
+        let date = civil::Date::new(year, month, day).ok()?;
+        YEARS.contains(&year).then_some(Date(date))
+    }
+
+    /// The day in a time zone at a time, given in nanoseconds since 1970. Returns `None` if the zone is unknown.
+    pub fn at(nanos: u64, zone: &str) -> Option<Date> {
+        let time = Timestamp::from_nanosecond(nanos.into()).ok()?;
+        let zone = TimeZone::get(zone).ok()?;
+        Some(Date::within(zone.to_datetime(time).date()))
+    }
+
+    fn within(date: civil::Date) -> Date {
+        let first = civil::date(*YEARS.start(), 1, 1);
+        Date(date.clamp(first, civil::date(*YEARS.end(), 12, 31)))
+    }
+
+    /// Its year, month and day of the month.
+    pub fn parts(self) -> (i16, i8, i8) {
+        (self.0.year(), self.0.month(), self.0.day())
+    }
+
+    /// The number of days since 1970-01-01.
+    pub fn number(self) -> i64 {
+        self.0.duration_since(EPOCH).as_hours() / 24
+    }
+
+    /// The day so many days later. The calendar's ends are not passed.
+    #[must_use]
+    pub fn plus(self, days: i64) -> Date {
+        let days = Span::new().days(days.clamp(-1_000_000, 1_000_000));
+        Date::within(self.0.saturating_add(days))
+    }
+
+    fn plus_months(self, months: i64) -> Date {
+        let months = Span::new().months(months.min(12_000));
+        Date::within(self.0.saturating_add(months))
+    }
+}
+
+impl FromStr for Date {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Date, String> {
+        let read = || {
+            let mut parts = text.trim().splitn(3, '-');
+            let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
+            Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
+        };
+        read().ok_or_else(|| format!("`{text}` is no date such as 2027-01-31"))
+    }
+}
+
+impl fmt::Display for Date {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+as_text!(Date, {"type": "string", "format": "date"});
+
+/// Some days in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Period {
+    /// The first day.
+    pub start: Date,
+    /// The last day, which belongs to it.
+    pub end: Date,
+}
+
+impl Period {
+    /// The number of its days.
+    pub fn days(self) -> i64 {
+        self.end.number() - self.start.number() + 1
+    }
+}
+
+/// The length of a subscription's periods.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Interval {
+    /// A day.
+    Day,
+    /// Seven days.
+    Week,
+    /// A month.
+    #[default]
+    Month,
+    /// Three months.
+    Quarter,
+    /// Twelve months.
+    Year,
+}
+
+impl Interval {
+    /// The period with this number, counted from 0. All are counted from `start`, so the 31st comes back after a shorter month.
+    pub fn period(self, start: Date, number: u32) -> Period {
+        let first_day = |number: i64| match self {
+            Interval::Day => start.plus(number),
+            Interval::Week => start.plus(7 * number),
+            Interval::Month => start.plus_months(number),
+            Interval::Quarter => start.plus_months(3 * number),
+            Interval::Year => start.plus_months(12 * number),
+        };
+        Period {
+            start: first_day(number.into()),
+            end: first_day(i64::from(number) + 1).plus(-1),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn date(text: &str) -> Date {
+        text.parse().expect("a date")
+    }
+
+    #[test]
+    fn monthly_periods_return_to_the_day_on_which_they_began() {
+        let period = |number| Interval::Month.period(date("2028-01-31"), number);
+        let starts = [0, 1, 2, 3].map(|number| period(number).start.to_string());
+        assert_eq!(
+            starts,
+            ["2028-01-31", "2028-02-29", "2028-03-31", "2028-04-30"]
+        );
+        assert_eq!((period(0).end, period(0).days()), (date("2028-02-28"), 29));
+    }
+
+    #[test]
+    fn the_day_depends_on_the_time_zone() {
+        let late = (date("2026-12-31").number() as u64 * 24 + 23) * 3_600_000_000_000;
+        assert_eq!(Date::at(late, "UTC"), Some(date("2026-12-31")));
+        assert_eq!(Date::at(late, "Europe/Berlin"), Some(date("2027-01-01")));
+        assert_eq!(Date::at(late, "Europe/Atlantis"), None);
+    }
+}

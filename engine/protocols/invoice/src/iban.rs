@@ -1,0 +1,104 @@
+//! International bank account numbers (ISO 13616).
+
+/// The countries of the IBAN registry, by the length of their numbers.
+const LENGTHS: [(usize, &str); 18] = [
+    (15, "NO"),
+    (16, "BE"),
+    (18, "DK FI FK FO GL NL SD"),
+    (19, "MK SI"),
+    (20, "AT BA EE KZ LT LU MN XK"),
+    (21, "CH HR LI LV"),
+    (22, "BG BH CR DE GB GE IE ME RS VA"),
+    (23, "AE GI IL IQ OM SO TL"),
+    (24, "AD CZ ES MD PK RO SA SE SK TN VG"),
+    (25, "LY PT ST"),
+    (26, "IS TR"),
+    (27, "BI DJ FR GR IT MC MR SM"),
+    (28, "AL AZ BY CY DO GT HN HU LB NI PL SV"),
+    (29, "BR EG PS QA UA"),
+    (30, "JO KW MU YE"),
+    (31, "MT SC"),
+    (32, "LC"),
+    (33, "RU"),
+];
+
+/// Checks an IBAN, and returns it in capitals without spaces.
+///
+/// # Errors
+/// A message that says whether its characters, its country, its length or its check digits are wrong.
+pub fn iban(text: &str) -> Result<String, String> {
+    let compact = text
+        .split_whitespace()
+        .collect::<String>()
+        .to_ascii_uppercase();
+    let compact = compact.trim_start_matches("IBAN").trim_start_matches(':');
+    let wrong = |cause: &str| Err(format!("`{text}` is no IBAN: {cause}"));
+    let bytes = compact.as_bytes();
+    if !matches!(
+        bytes,
+        [b'A'..=b'Z', b'A'..=b'Z', b'0'..=b'9', b'0'..=b'9', ..]
+    ) {
+        return wrong("it must begin with a country and two digits, such as DE89");
+    }
+    if !bytes.iter().all(u8::is_ascii_alphanumeric) {
+        return wrong("it may have only letters, digits and spaces");
+    }
+    let (country, found) = (&compact[..2], compact.len());
+    let Some((length, _)) = LENGTHS.iter().find(|(_, all)| all.contains(country)) else {
+        return wrong(&format!("{country} is no country that has IBANs"));
+    };
+    if found != *length {
+        return wrong(&format!(
+            "one from {country} has {length} characters, not {found}"
+        ));
+    }
+    let (head, account) = compact.split_at(4);
+    let digits = account
+        .chars()
+        .chain(head.chars())
+        .filter_map(|c| c.to_digit(36));
+    let remainder = digits.fold(0, |sum, digit| {
+        (sum * if digit < 10 { 10 } else { 100 } + digit) % 97
+    });
+    if remainder != 1 || !("02"..="98").contains(&&head[2..]) {
+        return wrong("its check digits do not fit, so a character is mistyped");
+    }
+    Ok(compact.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spaces_and_case_are_forgiven() {
+        for (text, compact) in [
+            (
+                "de89 3704 0044\u{A0}0532 0130 00 ",
+                "DE89370400440532013000",
+            ),
+            ("IBAN: NO93 8601 1117 947", "NO9386011117947"),
+            (
+                "FR14 2004 1010 0505 0001 3m02 606",
+                "FR1420041010050500013M02606",
+            ),
+        ] {
+            assert_eq!(iban(text).as_deref(), Ok(compact));
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_its_cause() {
+        for (text, cause) in [
+            ("", "must begin with a country"),
+            ("DE89ä", "only letters"),
+            ("US89370400440532013000", "US is no country"),
+            ("DE8937040044053201300", "22 characters, not 21"),
+            ("DE89370400440532013001", "check digits"),
+            ("DE89370400440523013000", "check digits"),
+        ] {
+            let refusal = iban(text).expect_err(text);
+            assert!(refusal.contains(cause), "{refusal}");
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Invoices as data, without clocks or I/O.
+//!
+//! A [`Document`] is an invoice or a credit note in the terms of EN 16931, with every amount computed. [`compute`] makes its lines
+//! and totals from quantities, prices and rates. Amounts are whole numbers of the currency's minor unit, and halves are rounded away
+//! from zero.
+//!
+//! [`ubl::write`] and [`cii::write`] turn a document into XML, and [`read`] reads either syntax. [`sheet::read`] takes lines from a
+//! spreadsheet, and [`statement::read`] payments from a bank statement.
+
+pub mod cii;
+pub mod sheet;
+pub mod statement;
+pub mod ubl;
+
+mod compute;
+mod date;
+mod document;
+mod iban;
+mod money;
+mod syntax;
+mod table;
+mod text;
+mod unit;
+mod xml;
+
+pub use compute::{Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute};
+pub use date::{Date, Interval, Period};
+pub use document::{
+    Address, Adjustment, Category, Document, Gross, Kind, Language, Line, Party, Payment,
+    Preceding, Tax, TaxTotal, Totals,
+};
+pub use iban::iban;
+pub use money::{Currency, MAX_AMOUNT, Number, allocate};
+pub use syntax::read;
+pub use unit::unit_code;
+pub use xml::ReadError;

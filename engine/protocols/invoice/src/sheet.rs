@@ -1,0 +1,430 @@
+//! The lines of an invoice from a spreadsheet that was saved as CSV.
+
+mod columns;
+mod layout;
+
+pub use crate::table::SheetError;
+
+use crate::{
+    Currency, Number, Prices,
+    money::rounded,
+    table::{Currencies, Figure, Mark, Marks, Record, Shape, Table},
+    unit_code,
+};
+use columns::{Column, Columns, cell};
+use rust_decimal::Decimal;
+
+/// The most lines that a sheet may have.
+pub const MAX_ROWS: usize = 10_000;
+/// No country's VAT is higher, in percent. It tells a rate from a fraction and from an amount.
+const MAX_RATE: i64 = 30;
+/// The most decimals of a price that is derived from a line's total.
+const MAX_PRICE_DECIMALS: u32 = 10;
+
+const SHAPE: Shape = Shape {
+    score: Columns::score,
+    header: "a row that names the columns, such as `Name,Quantity,Price,VAT`",
+    max_lines: MAX_ROWS,
+};
+
+/// A line of an invoice as a sheet gives it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Row {
+    /// Its row in the spreadsheet, counted from 1.
+    pub row: usize,
+    /// The name of the item. A row with only a description has that as its name.
+    pub name: Option<String>,
+    /// A longer text.
+    pub description: Option<String>,
+    /// The id of a product.
+    pub product: Option<String>,
+    /// The quantity, which is 1 if none is given.
+    pub quantity: Number,
+    /// The unit as it is written. [`unit_code`] finds its code.
+    pub unit: Option<String>,
+    /// The price of one unit.
+    pub price: Option<Number>,
+    /// The VAT: a rate in percent such as `19` or `5.5`, or a word such as `reduced`.
+    pub tax: Option<String>,
+    /// A discount in percent.
+    pub discount_percent: Option<Number>,
+    /// A discount on the whole line, in the currency's main unit.
+    pub discount_amount: Option<Number>,
+}
+
+/// The lines of a spreadsheet, and the facts that apply to all of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sheet {
+    /// The lines. There is at least one.
+    pub rows: Vec<Row>,
+    /// Net or gross, if the headers say so or the totals prove it.
+    pub prices: Option<Prices>,
+    /// The currency, if headers or cells name one clearly.
+    pub currency: Option<Currency>,
+    /// The headers of the columns that were not used.
+    pub ignored: Vec<String>,
+}
+
+/// Reads the lines of an invoice from CSV. The crate's README lists the headers and spellings.
+///
+/// # Errors
+/// The file is no table of lines, or a cell is wrong or has more than one reading.
+pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
+    let table = Table::read(bytes, &SHAPE)?;
+    let columns = Columns::of(&table)?;
+    let mut reader = Reader {
+        table: &table,
+        columns: &columns,
+        marks: Marks::of(&table, columns.numeric().map(|column| column.index)),
+        currencies: None,
+        totals_add_tax: false,
+    };
+    for column in columns.numeric() {
+        if let Some(named) = &column.currencies {
+            reader.note_currency(&table.header, column, named)?;
+        }
+    }
+    let rows = layout::lines(&table, &columns)
+        .into_iter()
+        .map(|record| reader.row(record));
+    let rows = rows.collect::<Result<Vec<Row>, _>>()?;
+    if rows.is_empty() {
+        let cause = "no lines follow this header: add a row for each item";
+        return Err(SheetError::of_row(table.header.number, cause));
+    }
+    if rows.len() > MAX_ROWS {
+        return Err(SHAPE.too_long());
+    }
+    let (of_price, of_total) = reader.stated_prices();
+    let proven = reader.totals_add_tax.then_some(Prices::Net);
+    let unused = (0..table.header.cells.len())
+        .filter(|index| columns.all().all(|used| used.index != *index));
+    Ok(Sheet {
+        rows,
+        prices: of_price.or(proven).or(of_total),
+        currency: reader.currency(),
+        ignored: unused
+            .filter_map(|index| table.header.get(index))
+            .map(str::to_owned)
+            .collect(),
+    })
+}
+
+struct Reader<'a> {
+    table: &'a Table,
+    columns: &'a Columns,
+    marks: Marks,
+    /// The currencies that all signs so far allow.
+    currencies: Option<Currencies>,
+    /// True once a line's total has turned out to be quantity × price plus VAT.
+    totals_add_tax: bool,
+}
+
+impl Reader<'_> {
+    fn row(&mut self, record: &Record) -> Result<Row, SheetError> {
+        let columns = self.columns;
+        let text = |column| cell(record, column).map(str::to_owned);
+        let (name, description) = match (text(&columns.name), text(&columns.description)) {
+            (None, description) => (description, None),
+            both => both,
+        };
+        if let (Some(column), Some(sign)) = (&columns.currency, cell(record, &columns.currency)) {
+            self.note_sign(record, column, sign)?;
+        }
+        let (quantity, unit) = self.quantity(record)?;
+        let mut row = Row {
+            row: record.number,
+            name,
+            description,
+            product: text(&columns.product),
+            quantity,
+            unit: text(&columns.unit).or(unit),
+            price: self.money(record, &columns.price)?,
+            tax: self.tax(record)?,
+            discount_percent: None,
+            discount_amount: self.money(record, &columns.discount_amount)?.and_then(size),
+        };
+        if row.name.is_none() && row.product.is_none() {
+            return Err(SheetError::of_row(
+                row.row,
+                "the line has no name: write one, or the id of a product",
+            ));
+        }
+        let total = self.money(record, &columns.total)?;
+        if let Some(column) = &columns.discount {
+            row = self.with_discount(record, column, row, total)?;
+        }
+        if let (Some(column), Some(total)) = (&columns.total, total) {
+            self.apply_total(&mut row, total)
+                .map_err(|cause| self.table.error(record, column.index, cause))?;
+        }
+        match columns.price.as_ref().or(columns.total.as_ref()) {
+            Some(column) if row.price.is_none() && row.product.is_none() => Err(self.table.error(
+                record,
+                column.index,
+                "is no price: write one, or 0 for a free item",
+            )),
+            _ => Ok(row),
+        }
+    }
+
+    /// Reads the quantity, and the unit that its cell or its header names.
+    fn quantity(&self, record: &Record) -> Result<(Number, Option<String>), SheetError> {
+        let Some(column) = &self.columns.quantity else {
+            return Ok((Number::ONE, None));
+        };
+        match self.marks.read(self.table, record, column.index)? {
+            None => Ok((Number::ONE, None)),
+            Some((number, label)) if label.is_empty() => Ok((number, column.unit.clone())),
+            Some((number, label)) if unit_code(&label).is_some() => Ok((number, Some(label))),
+            Some(_) => Err(self.table.error(
+                record,
+                column.index,
+                "is no quantity such as 2, 1.5 or 3 hours",
+            )),
+        }
+    }
+
+    fn money(
+        &mut self,
+        record: &Record,
+        column: &Option<Column>,
+    ) -> Result<Option<Number>, SheetError> {
+        let Some(column) = column else {
+            return Ok(None);
+        };
+        let Some((number, label)) = self.marks.read(self.table, record, column.index)? else {
+            return Ok(None);
+        };
+        if !label.is_empty() {
+            self.note_sign(record, column, &label)?;
+        }
+        Ok(Some(number))
+    }
+
+    fn note_sign(
+        &mut self,
+        record: &Record,
+        column: &Column,
+        sign: &str,
+    ) -> Result<(), SheetError> {
+        let Some(named) = Currencies::of_sign(sign) else {
+            let cause = "is no amount such as 1234.50 or 1.234,50 €, and no currency such as EUR";
+            return Err(self.table.error(record, column.index, cause));
+        };
+        self.note_currency(record, column, &named)
+    }
+
+    fn note_currency(
+        &mut self,
+        record: &Record,
+        column: &Column,
+        named: &Currencies,
+    ) -> Result<(), SheetError> {
+        let Some(both) = self.currencies.as_ref().unwrap_or(named).and(named) else {
+            let cause = "names another currency than the cells before it: an invoice has only one";
+            return Err(self.table.error(record, column.index, cause));
+        };
+        self.currencies = Some(both);
+        Ok(())
+    }
+
+    fn currency(&self) -> Option<Currency> {
+        self.currencies.as_ref()?.only()
+    }
+
+    fn tax(&self, record: &Record) -> Result<Option<String>, SheetError> {
+        let (Some(column), Some(text)) = (&self.columns.tax, cell(record, &self.columns.tax))
+        else {
+            return Ok(None);
+        };
+        let Some(figure) = Figure::parse(text) else {
+            return Ok(Some(text.to_owned()));
+        };
+        // No rate has thousands, so the smaller reading is the right one.
+        let readings = [Mark::Point, Mark::Comma].map(|mark| figure.value(Some(mark)));
+        let number = readings.into_iter().flatten().min().unwrap_or_default();
+        let rate = match figure.label.as_str() {
+            "%" => Some(number),
+            // The brackets of `Standard (19 %)` are no minus.
+            label if label.contains('%') => Some(Number(number.0.abs())),
+            "" => [number.share(100, 1, 6), Some(number)]
+                .into_iter()
+                .flatten()
+                .find(|rate| *rate <= MAX_RATE.into()),
+            label if Currencies::of_sign(label).is_some() => None,
+            _ => return Ok(Some(text.to_owned())),
+        };
+        match rate.filter(|rate| (Number::ZERO..=100.into()).contains(rate)) {
+            Some(rate) => Ok(Some(rate.trimmed().to_string())),
+            None => {
+                let cause =
+                    "is no rate such as 19 %: if the column has amounts, name it `VAT amount`";
+                Err(self.table.error(record, column.index, cause))
+            }
+        }
+    }
+
+    /// Adds the discount to a row. Of several readings, it takes the one that gives the line's total.
+    fn with_discount(
+        &mut self,
+        record: &Record,
+        column: &Column,
+        row: Row,
+        total: Option<Number>,
+    ) -> Result<Row, SheetError> {
+        let figure = self.marks.read(self.table, record, column.index)?;
+        let Some((number, label)) = figure.and_then(|(number, label)| Some((size(number)?, label)))
+        else {
+            return Ok(row);
+        };
+        // A column of amounts beside one of percentages shows the same discount again.
+        let percent = |percent| Row {
+            discount_percent: Some(percent),
+            discount_amount: None,
+            ..row.clone()
+        };
+        let amount = Row {
+            discount_amount: Some(number),
+            ..row.clone()
+        };
+        let mut readings = vec![percent(number)];
+        if label.is_empty() {
+            let fraction = number.share(100, 1, 6).filter(|_| number < Number::ONE);
+            readings.extend(fraction.map(percent));
+            readings.extend((!column.is_percent).then_some(amount));
+        } else if label != "%" {
+            self.note_sign(record, column, &label)?;
+            readings = vec![amount];
+        }
+        readings.retain(|row| {
+            row.discount_percent
+                .is_none_or(|percent| percent <= 100.into())
+        });
+        if readings.len() > 1
+            && let Some(fitting) = readings
+                .iter()
+                .find(|row| total.is_some_and(|total| self.fit(row, total).is_some()))
+        {
+            return Ok(fitting.clone());
+        }
+        let cause = match (readings.len(), column.is_percent) {
+            (1, _) => return Ok(readings.remove(0)),
+            (0, _) => {
+                "is more than 100 %: write a percentage up to that, or an amount with its currency"
+            }
+            (_, true) => "may be a percentage or a fraction: write it with its sign, such as 10 %",
+            (_, false) => {
+                "may be a percentage or an amount: name the column `Discount %` or `Discount amount`"
+            }
+        };
+        Err(self.table.error(record, column.index, cause))
+    }
+
+    /// Checks a line's total against its price, or derives the price from it.
+    fn apply_total(&mut self, row: &mut Row, total: Number) -> Result<(), String> {
+        let decimals = self.decimals();
+        let Some(price) = row.price else {
+            if self.must_add_tax() {
+                return Err("includes VAT, and the prices do not: write the price".into());
+            }
+            let price = price_for(row, total, decimals);
+            row.price =
+                Some(price.ok_or("follows from no price with this quantity: write the price")?);
+            return Ok(());
+        };
+        let expected = line_total(row, price).ok_or("cannot be checked: the line is too large")?;
+        match self.fit(row, total) {
+            Some(Prices::Gross) => self.totals_add_tax = true,
+            Some(Prices::Net) => {}
+            None if self.must_add_tax() && rate(row).is_none() => {}
+            None => {
+                let (quantity, expected) = (row.quantity, rounded(expected, decimals));
+                let has_discount = row.discount_percent.or(row.discount_amount).is_some();
+                let less = if has_discount {
+                    " less the discount"
+                } else {
+                    ""
+                };
+                return Err(format!(
+                    "differs from {quantity} × {price}{less}, which is {expected}: correct one of them"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `Net` if a total is that of the row, and `Gross` if it is that plus VAT.
+    fn fit(&self, row: &Row, total: Number) -> Option<Prices> {
+        let expected = line_total(row, row.price?)?;
+        let is_within = |expected: Decimal, minor_units| {
+            let difference = expected.checked_sub(total.0);
+            difference.is_some_and(|difference| {
+                difference.abs() < Decimal::new(minor_units, self.decimals())
+            })
+        };
+        if is_within(expected, 1) {
+            return Some(Prices::Net);
+        }
+        let with_tax = expected.checked_mul(Decimal::ONE + rate(row)? / Decimal::ONE_HUNDRED)?;
+        let (price, total) = self.stated_prices();
+        let may_add_tax = price != Some(Prices::Gross) && total != Some(Prices::Net);
+        // The sheet may have rounded twice: before and after the VAT.
+        (may_add_tax && is_within(with_tax, 2)).then_some(Prices::Gross)
+    }
+
+    /// Returns net or gross for the price and for the total, if their headers say so.
+    fn stated_prices(&self) -> (Option<Prices>, Option<Prices>) {
+        let stated = |column: &Option<Column>| column.as_ref()?.prices;
+        (stated(&self.columns.price), stated(&self.columns.total))
+    }
+
+    fn must_add_tax(&self) -> bool {
+        self.totals_add_tax || self.stated_prices() == (Some(Prices::Net), Some(Prices::Gross))
+    }
+
+    fn decimals(&self) -> u32 {
+        self.currency().unwrap_or(Currency::EUR).exponent()
+    }
+}
+
+/// Returns the size of a discount, which some sheets write as a negative number. A discount of 0 is none.
+fn size(discount: Number) -> Option<Number> {
+    (discount != Number::ZERO).then(|| Number(discount.0.abs()))
+}
+
+fn rate(row: &Row) -> Option<Decimal> {
+    let rate: Number = row.tax.as_ref()?.parse().ok()?;
+    Some(rate.0)
+}
+
+/// Returns the part of a line's amount that its percentage of discount leaves.
+fn kept(row: &Row) -> Decimal {
+    Decimal::ONE - row.discount_percent.unwrap_or_default().0 / Decimal::ONE_HUNDRED
+}
+
+fn line_total(row: &Row, price: Number) -> Option<Decimal> {
+    let amount = row
+        .quantity
+        .0
+        .checked_mul(price.0)?
+        .checked_mul(kept(row))?;
+    amount.checked_sub(row.discount_amount.unwrap_or_default().0)
+}
+
+/// Finds the price that gives a line's total, with as few decimals as that takes.
+fn price_for(row: &Row, total: Number, decimals: u32) -> Option<Number> {
+    let before = total
+        .0
+        .checked_add(row.discount_amount.unwrap_or_default().0)?;
+    let exact = match before.is_zero() {
+        true => Decimal::ZERO,
+        false => before.checked_div(row.quantity.0.checked_mul(kept(row))?)?,
+    };
+    let mut prices =
+        (decimals..=MAX_PRICE_DECIMALS).map(|decimals| Number(rounded(exact, decimals)));
+    let wanted = rounded(total.0, decimals);
+    prices.find(|price| {
+        line_total(row, *price).is_some_and(|total| rounded(total, decimals) == wanted)
+    })
+}

@@ -1,0 +1,285 @@
+//! Finds the meaning of a spreadsheet's columns from their headers.
+
+use crate::{
+    Prices,
+    table::{Currencies, Record, SheetError, Table, split_brackets},
+    text::{Vocabulary, words},
+    unit_code,
+};
+use std::sync::LazyLock;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Name,
+    /// A name or an id, depending on the other columns.
+    Article,
+    Description,
+    Product,
+    Quantity,
+    Unit,
+    Price,
+    Total,
+    Tax,
+    TaxAmount,
+    Discount,
+    DiscountAmount,
+    Currency,
+}
+
+/// Headers without their currency, their `%`, and their words for net and gross. Of two columns, the earlier word wins.
+static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
+    Vocabulary::new(&[
+        (
+            Role::Name,
+            "name|item name|product name|article name|line item|title|service|services|task|activity|bezeichnung|artikelbezeichnung|produktbezeichnung|artikelname|produktname|leistung|tätigkeit|titel|désignation|libellé|nom|nom du produit|intitulé|prestation",
+        ),
+        (
+            Role::Article,
+            "item|items|product|article|artikel|produkt|produit|product/service",
+        ),
+        (
+            Role::Description,
+            "description|item description|product description|desc|details|text|beschreibung|artikelbeschreibung|leistungsbeschreibung|langtext|détail|descriptif",
+        ),
+        (
+            Role::Product,
+            "sku|product id|product code|product no|product number|item id|item code|item no|item number|item #|article no|article number|part no|part number|artikelnummer|artikel-nr|art-nr|produktnummer|produkt-nr|produkt-id|code article|code produit|référence article|référence produit|référence|réf|code",
+        ),
+        (
+            Role::Quantity,
+            "quantity|qty|quantities|menge|anzahl|anz|stückzahl|quantité|qté|nombre|count|units|hours|hrs|days|pieces|pcs|stunden|std|tage|stück|stk|heures|jours",
+        ),
+        (
+            Role::Unit,
+            "unit|uom|unit of measure|unit code|einheit|mengeneinheit|me|einh|unité|unité de mesure",
+        ),
+        (
+            Role::Price,
+            "unit price|price per unit|price/unit|price each|unit cost|unit amount|einzelpreis|e-preis|ep|stückpreis|preis pro einheit|preis je einheit|preis/einheit|preis pro stück|preis/stück|prix unitaire|prix unit|pu|hourly rate|daily rate|day rate|stundensatz|tagessatz|taux horaire|selling price|sales price|item price|verkaufspreis|vk|prix de vente|price|preis|prix|list price|listenpreis|rate|tarif|cost|fee",
+        ),
+        (
+            Role::Total,
+            "line total|line amount|total price|total amount|extended price|gesamtpreis|gesamtbetrag|g-preis|gp|zeilensumme|positionssumme|montant total|prix total|total ligne|total|subtotal|gesamt|summe|amount|betrag|montant|sum",
+        ),
+        (
+            Role::Tax,
+            "vat rate|tax rate|vat percent|tax percent|gst rate|mwst-satz|ust-satz|steuersatz|umsatzsteuersatz|mehrwertsteuersatz|taux de tva|taux tva|vat|tax|gst|sales tax|mwst|ust|steuer|mehrwertsteuer|umsatzsteuer|tva|taxe|tax category|vat category|tax code|vat code",
+        ),
+        (
+            Role::TaxAmount,
+            "vat amount|tax amount|mwst-betrag|ust-betrag|steuerbetrag|montant tva|montant de la tva",
+        ),
+        (
+            Role::Discount,
+            "discount|discount rate|disc|rabatt|rabattsatz|nachlass|remise|taux de remise|réduction|rabais",
+        ),
+        (
+            Role::DiscountAmount,
+            "discount amount|rabattbetrag|montant remise|montant de la remise",
+        ),
+        (Role::Currency, "currency|ccy|währung|devise|monnaie"),
+    ])
+});
+
+/// A column whose header is known.
+#[derive(Clone, Debug)]
+pub(super) struct Column {
+    pub index: usize,
+    role: Role,
+    rank: usize,
+    pub prices: Option<Prices>,
+    pub currencies: Option<Currencies>,
+    pub is_percent: bool,
+    /// The unit that a header such as `Hours` or `Quantity (kg)` names.
+    pub unit: Option<String>,
+}
+
+impl Column {
+    fn parse(index: usize, header: &str) -> Option<Column> {
+        let (header, currencies) = Currencies::split_off(header);
+        let (name, brackets) = split_brackets(&header);
+        let (all, bare) = (Qualified::parse(&header), Qualified::parse(name));
+        let alone = (bare.key.is_empty() && all.prices.is_some()).then_some("amount");
+        let keys = [Some(all.key.as_str()), Some(bare.key.as_str()), alone];
+        let known = keys.into_iter().find_map(|key| ROLES.ranked(key?));
+        let (role, rank) = known.or_else(|| price_per_unit(name))?;
+        let role = match role {
+            Role::Tax if currencies.is_some() => Role::TaxAmount,
+            Role::Discount if currencies.is_some() => Role::DiscountAmount,
+            Role::Price if all.is_percent => Role::Tax,
+            Role::Total if all.is_percent => return None,
+            role => role,
+        };
+        let units = [brackets.trim_end_matches([')', ']', ' ']), name.trim()];
+        let unit = units.into_iter().find(|unit| unit_code(unit).is_some());
+        Some(Column {
+            index,
+            role,
+            rank,
+            prices: all.prices,
+            currencies,
+            is_percent: all.is_percent
+                || ["rate", "satz", "taux"]
+                    .iter()
+                    .any(|word| all.key.contains(word)),
+            unit: unit.map(str::to_owned),
+        })
+    }
+}
+
+/// Looks up a header such as `Price per hour` or `Preis/kg`.
+fn price_per_unit(header: &str) -> Option<(Role, usize)> {
+    let header = header.to_lowercase();
+    let (name, unit) = ["/", " per ", " pro ", " je ", " par "]
+        .iter()
+        .find_map(|word| header.split_once(word))?;
+    // A price per 100 pieces is not that of one.
+    unit_code(&Qualified::parse(unit).key)?;
+    ROLES
+        .ranked(&Qualified::parse(name).key)
+        .filter(|(role, _)| *role == Role::Price)
+}
+
+/// A header, divided into its key and the words that qualify it.
+#[derive(Default)]
+struct Qualified {
+    key: String,
+    prices: Option<Prices>,
+    is_percent: bool,
+}
+
+impl Qualified {
+    fn parse(header: &str) -> Qualified {
+        let is_tax = |word: &String| {
+            ["vat", "tax", "gst", "mwst", "ust", "tva", "taxe", "taxes"].contains(&word.as_str())
+        };
+        let mut parsed = Qualified::default();
+        let mut words = words(header).into_iter().peekable();
+        while let Some(word) = words.next() {
+            let prices = match word.as_str() {
+                "net" | "ht" | "htva" | "ex" | "excl" | "excluding" | "without" | "before"
+                | "exkl" | "ohne" | "zzgl" | "hors" => Prices::Net,
+                "gross" | "ttc" | "tvac" | "inc" | "incl" | "including" | "with" | "inkl"
+                | "mit" => Prices::Gross,
+                "%" | "percent" | "percentage" | "pct" | "prozent" => {
+                    parsed.is_percent = true;
+                    continue;
+                }
+                "in" | "en" => continue,
+                // German joins these two to other words.
+                _ if word.contains("netto") => Prices::Net,
+                _ if word.contains("brutto") => Prices::Gross,
+                _ => {
+                    parsed.key += &word;
+                    continue;
+                }
+            };
+            parsed.prices = Some(prices);
+            if word.contains("tto") {
+                parsed.key += &word.replace("netto", "").replace("brutto", "");
+            }
+            words.next_if(is_tax);
+        }
+        parsed
+    }
+}
+
+/// Returns a row's cell in a column, if the sheet has that column and the cell is not empty.
+pub(super) fn cell<'a>(record: &'a Record, column: &Option<Column>) -> Option<&'a str> {
+    record.get(column.as_ref()?.index)
+}
+
+/// The columns that are read.
+pub(super) struct Columns {
+    pub name: Option<Column>,
+    pub description: Option<Column>,
+    pub product: Option<Column>,
+    pub quantity: Option<Column>,
+    pub unit: Option<Column>,
+    pub price: Option<Column>,
+    pub total: Option<Column>,
+    pub tax: Option<Column>,
+    pub discount: Option<Column>,
+    pub discount_amount: Option<Column>,
+    pub currency: Option<Column>,
+}
+
+impl Columns {
+    /// Counts the columns of a header, which needs one that names the items and one with numbers.
+    pub fn score(header: &[String]) -> usize {
+        let columns = Columns::of_header(header);
+        let names = [&columns.name, &columns.description, &columns.product];
+        let numbers = [&columns.quantity, &columns.price, &columns.total];
+        let is_header = [names, numbers]
+            .iter()
+            .all(|group| group.iter().any(|one| one.is_some()));
+        if is_header { columns.all().count() } else { 0 }
+    }
+
+    pub fn of(table: &Table) -> Result<Columns, SheetError> {
+        let columns = Columns::of_header(&table.header.cells);
+        columns
+            .all()
+            .try_for_each(|column| table.refuse_twin(column.index))?;
+        Ok(columns)
+    }
+
+    fn of_header(header: &[String]) -> Columns {
+        let known = header.iter().enumerate();
+        let mut known: Vec<Column> = known
+            .filter_map(|(index, cell)| Column::parse(index, cell))
+            .collect();
+        known.sort_by_key(|one| (one.prices == Some(Prices::Gross), !one.is_percent, one.rank));
+        let all = |role| known.iter().filter(move |one| one.role == role).cloned();
+        let best = |role| all(role).next();
+        let price = best(Role::Price);
+        // A net total says nothing about a gross price unless the VAT is known.
+        let is_gross = price
+            .as_ref()
+            .is_some_and(|price| price.prices == Some(Prices::Gross));
+        let total = all(Role::Total).find(|total| !is_gross || total.prices != Some(Prices::Net));
+        let (mut name, mut product) = (best(Role::Name), best(Role::Product));
+        let has_prices = price.is_some() || total.is_some();
+        if name.is_none() && (has_prices || product.is_some()) {
+            name = best(Role::Article);
+        } else if product.is_none() {
+            product = best(Role::Article);
+        }
+        Columns {
+            name,
+            description: best(Role::Description),
+            product,
+            quantity: best(Role::Quantity),
+            unit: best(Role::Unit),
+            price,
+            total,
+            tax: best(Role::Tax),
+            discount: best(Role::Discount),
+            discount_amount: best(Role::DiscountAmount),
+            currency: best(Role::Currency),
+        }
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Column> {
+        let texts = [
+            &self.name,
+            &self.description,
+            &self.product,
+            &self.unit,
+            &self.currency,
+        ];
+        texts.into_iter().flatten().chain(self.numeric())
+    }
+
+    pub fn numeric(&self) -> impl Iterator<Item = &Column> {
+        let numbers = [
+            &self.quantity,
+            &self.price,
+            &self.total,
+            &self.tax,
+            &self.discount,
+            &self.discount_amount,
+        ];
+        numbers.into_iter().flatten()
+    }
+}

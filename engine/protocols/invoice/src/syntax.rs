@@ -1,0 +1,204 @@
+//! The decisions that UBL and CII share, for writing and for reading.
+
+use crate::{
+    Adjustment, Category, Currency, Date, Document, Kind, Language, Line, Number, Party, Period,
+    ReadError, Tax, cii, ubl,
+    xml::{self, Element},
+};
+
+/// The identifier of the standard's core (BT-24), which is also that of Factur-X's profile EN 16931.
+pub(crate) const SPECIFICATION: &str = "urn:cen.eu:en16931:2017";
+/// The number that is written for a document without one.
+const DRAFT: &str = "DRAFT";
+/// The unit "one", for a line without another.
+const ONE: &str = "C62";
+/// The codes of UNTDID 1001 that EN 16931 takes as credit notes.
+const CREDIT_NOTES: [&str; 13] = [
+    "81", "83", "261", "262", "296", "308", "381", "396", "420", "458", "502", "503", "532",
+];
+
+/// Reads an invoice or a credit note in UBL or CII, with its amounts as they are stated. It checks no business rules.
+///
+/// # Errors
+/// The XML is something else, or a value that every invoice has is missing or wrong.
+pub fn read(xml: &[u8]) -> Result<Document, ReadError> {
+    xml::parse(xml, |root| {
+        let content = match root.name() {
+            // The envelope of Peppol holds a header, and then the document.
+            "StandardBusinessDocument" => root.children().last().unwrap_or(root),
+            _ => root,
+        };
+        match content.name() {
+            "Invoice" | "CreditNote" => ubl::read(content),
+            "CrossIndustryInvoice" => cii::read(content),
+            _ => Err(content.error(
+                "this is no e-invoice: expected Invoice or CreditNote (UBL), or CrossIndustryInvoice (CII)".into(),
+            )),
+        }
+    })
+}
+
+pub(crate) fn number(document: &Document) -> &str {
+    document.number.as_deref().unwrap_or(DRAFT)
+}
+
+pub(crate) fn read_number(element: Element) -> Option<String> {
+    Some(element.content()).filter(|number| number != DRAFT && !number.is_empty())
+}
+
+pub(crate) fn type_code(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Invoice => "380",
+        Kind::CreditNote => "381",
+    }
+}
+
+pub(crate) fn read_kind(type_code: Option<String>) -> Kind {
+    match type_code {
+        Some(code) if CREDIT_NOTES.contains(&code.as_str()) => Kind::CreditNote,
+        _ => Kind::Invoice,
+    }
+}
+
+/// Returns the seller and the buyer with the facts that EN 16931 allows for each.
+pub(crate) fn parties(document: &Document) -> (Party, Party) {
+    let (mut seller, mut buyer) = (document.seller.clone(), document.buyer.clone());
+    let mut categories = document.taxes.iter().map(|one| one.tax.category);
+    // BR-O-02
+    if categories.any(|category| category == Category::OutsideScope) {
+        (seller.vat_id, buyer.vat_id) = (None, None);
+    }
+    // BR-CO-26
+    if seller.id.is_none() && seller.vat_id.is_none() && seller.registration.is_none() {
+        seller.id.clone_from(&seller.tax_number);
+    }
+    (buyer.tax_number, buyer.legal) = (None, None);
+    (seller, buyer)
+}
+
+/// Splits a street into the three lines of an address. Further lines join the third.
+pub(crate) fn street_lines(street: Option<&str>) -> [String; 3] {
+    let lines = street.unwrap_or_default().lines().map(str::trim);
+    let mut lines = lines.filter(|line| !line.is_empty());
+    let mut next = || lines.next().unwrap_or_default().to_owned();
+    [next(), next(), lines.collect::<Vec<_>>().join(", ")]
+}
+
+/// Joins the texts at these paths, one on each line.
+pub(crate) fn read_lines(element: Element, paths: &[&str]) -> Option<String> {
+    let lines: Vec<String> = paths.iter().flat_map(|path| element.texts(path)).collect();
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// Returns the code of UNTDID 4461 for a transfer to the document's account, if it has one.
+pub(crate) fn transfer_code(document: &Document) -> Option<&'static str> {
+    let is_sepa = document.currency == Currency::EUR;
+    let code = if is_sepa { "58" } else { "30" };
+    document.payment.iban.as_ref().map(|_| code)
+}
+
+/// Returns an amount for writing. EN 16931 allows two decimals, so a third is written only if it is not 0.
+pub(crate) fn amount(currency: Currency, amount: i64) -> Number {
+    match currency.exponent() {
+        0..=2 => currency.major(amount),
+        _ => currency.major(amount).trimmed(),
+    }
+}
+
+/// Returns the totals of the discounts and of the charges. Each is written only if the document has any.
+pub(crate) fn adjustment_totals(document: &Document) -> (Option<i64>, Option<i64>) {
+    let has = |sign| document.adjustments.iter().any(|one| one.sign() == sign);
+    let totals = document.totals;
+    (
+        has(-1).then_some(totals.discounts),
+        has(1).then_some(totals.charges),
+    )
+}
+
+pub(crate) fn unless_zero(amount: i64) -> Option<i64> {
+    (amount != 0).then_some(amount)
+}
+
+/// Returns the reason of a discount or a charge, which must have one (BR-33, BR-38).
+pub(crate) fn reason(adjustment: &Adjustment, language: Language) -> &str {
+    let given = adjustment.reason.as_deref();
+    let given = given.filter(|reason| {
+        reason
+            .chars()
+            .any(|c| !c.is_whitespace() && !c.is_control())
+    });
+    given.unwrap_or(match (language, adjustment.is_charge) {
+        (Language::En, false) => "Discount",
+        (Language::En, true) => "Charge",
+        (Language::De, false) => "Rabatt",
+        (Language::De, true) => "Zuschlag",
+        (Language::Fr, false) => "Remise",
+        (Language::Fr, true) => "Frais",
+    })
+}
+
+/// Returns the rate, which category O must not have (BR-O-05).
+pub(crate) fn rate(tax: &Tax) -> Option<Number> {
+    (tax.category != Category::OutsideScope).then(|| tax.percent.trimmed())
+}
+
+/// Returns the reason for an exemption and its code, if the category allows them (BR-S-10, BR-Z-10).
+pub(crate) fn exemption(tax: &Tax) -> (Option<&str>, Option<&str>) {
+    match tax.category.has_rate() || tax.category == Category::Zero {
+        true => (None, None),
+        false => (tax.reason.as_deref(), tax.reason_code.as_deref()),
+    }
+}
+
+pub(crate) fn read_category(element: Element) -> Result<Category, ReadError> {
+    let code = element.content();
+    let known = Category::ALL.into_iter().find(|one| one.code() == code);
+    known.ok_or_else(|| {
+        let codes = Category::ALL.map(Category::code).join(", ");
+        element.error(format!("`{code}` is none of the VAT categories {codes}"))
+    })
+}
+
+pub(crate) fn unit(line: &Line) -> &str {
+    if line.unit.is_empty() {
+        ONE
+    } else {
+        &line.unit
+    }
+}
+
+pub(crate) fn read_unit(quantity: Element) -> String {
+    quantity.attribute("unitCode").unwrap_or(ONE).to_owned()
+}
+
+/// Reads the quantity of a line and the price of one unit. `price` holds an amount and the quantity for which it is stated.
+pub(crate) fn read_quantity_and_price(
+    quantity: Element,
+    price: Element,
+    [amount, base]: [&str; 2],
+) -> Result<(Number, Number), ReadError> {
+    let (quantity, stated): (Number, Number) = (quantity.value()?, price.need(amount)?.value()?);
+    let price = match price.optional(base, Element::value::<Number>)? {
+        Some(base) if base != Number::ZERO && base != Number::ONE => {
+            let too_large = || price.error("the price of one unit is too large".into());
+            Number(stated.0.checked_div(base.0).ok_or_else(too_large)?).trimmed()
+        }
+        _ => stated,
+    };
+    Ok(match price < Number::ZERO {
+        true => (-quantity, -price),
+        false => (quantity, price),
+    })
+}
+
+/// Returns a period if both its ends are known.
+pub(crate) fn period(start: Option<Date>, end: Option<Date>) -> Option<Period> {
+    Some(Period {
+        start: start?,
+        end: end?,
+    })
+}
+
+pub(crate) fn without_spaces(text: String) -> String {
+    text.split_whitespace().collect()
+}

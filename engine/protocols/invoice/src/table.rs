@@ -1,0 +1,255 @@
+//! Tables in CSV as people and banks save them: the cells, the header, and the values in all their spellings.
+
+mod cells;
+mod dates;
+mod numbers;
+
+pub(crate) use dates::{DateOrder, Day};
+pub(crate) use numbers::{Currencies, Figure, Mark, Marks};
+
+use crate::text::decode;
+use cells::Records;
+
+const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
+/// The header is among the first so many rows that are not empty.
+const MAX_TITLE_ROWS: usize = 50;
+/// The rows beyond its lines that a table may have, for headings, notes and totals.
+const MAX_OTHER_ROWS: usize = 1_000;
+/// A message quotes so many characters of a cell.
+const MAX_QUOTED: usize = 60;
+
+/// A table cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}{cause}", self.place())]
+pub struct SheetError {
+    /// The row as a spreadsheet counts it, from 1.
+    pub row: Option<usize>,
+    /// The column's letters and its header, such as `C (Price)`.
+    pub column: Option<String>,
+    /// The cause, and what would be right.
+    pub cause: String,
+}
+
+impl SheetError {
+    pub(crate) fn of_file(cause: impl Into<String>) -> SheetError {
+        SheetError {
+            row: None,
+            column: None,
+            cause: cause.into(),
+        }
+    }
+
+    pub(crate) fn of_row(row: usize, cause: impl Into<String>) -> SheetError {
+        SheetError {
+            row: Some(row),
+            ..SheetError::of_file(cause)
+        }
+    }
+
+    fn place(&self) -> String {
+        match (self.row, &self.column) {
+            (Some(row), Some(column)) => format!("row {row}, column {column}: "),
+            (Some(row), None) => format!("row {row}: "),
+            (None, _) => String::new(),
+        }
+    }
+}
+
+/// A row that is not empty.
+pub(crate) struct Record {
+    /// Its number as a spreadsheet counts it.
+    pub number: usize,
+    /// Its cells, trimmed, up to the last one that is not empty.
+    pub cells: Vec<String>,
+    /// The number of its cells, with the empty ones at its end.
+    width: usize,
+}
+
+impl Record {
+    /// Returns a cell, unless it is empty or only a dash.
+    pub fn get(&self, column: usize) -> Option<&str> {
+        let cell = self.cells.get(column).map(String::as_str);
+        cell.filter(|cell| !matches!(*cell, "" | "-" | "–" | "—"))
+    }
+
+    pub fn filled(&self) -> impl Iterator<Item = &str> {
+        (0..self.cells.len()).filter_map(|column| self.get(column))
+    }
+}
+
+/// The things that a reader expects of a table.
+pub(crate) struct Shape {
+    /// Counts the known columns of a row. It returns 0 unless the row has those that a header needs.
+    pub score: fn(&[String]) -> usize,
+    /// The header that it needs, in words.
+    pub header: &'static str,
+    pub max_lines: usize,
+}
+
+impl Shape {
+    pub fn too_long(&self) -> SheetError {
+        let max = self.max_lines;
+        SheetError::of_file(format!("the file has more than {max} lines: split it"))
+    }
+}
+
+/// A file's rows, divided at the header.
+pub(crate) struct Table {
+    pub titles: Vec<Record>,
+    pub header: Record,
+    pub rows: Vec<Record>,
+}
+
+impl Table {
+    /// Reads a file. The separator and the header are those with which most columns are known.
+    pub fn read(bytes: &[u8], shape: &Shape) -> Result<Table, SheetError> {
+        refuse_other_formats(bytes)?;
+        let text = decode(bytes).replace("\r\n", "\n").replace('\r', "\n");
+        // Old programs end a file with Ctrl-Z, and files that were joined have further byte order marks.
+        let text = text
+            .trim_end_matches(['\u{1A}', '\0'])
+            .replace('\u{FEFF}', "");
+        let (separators, text) = match declared_separator(&text) {
+            Some((separator, rest)) => (vec![separator], rest),
+            None => (SEPARATORS.to_vec(), text.as_str()),
+        };
+        let (separator, position) = find_header(text, &separators, shape)?;
+        let mut records = Records::new(text, separator);
+        let titles = records.by_ref().take(position).collect::<Result<_, _>>()?;
+        let header = records.next().expect("the header was found here")?;
+        let mut rows = Vec::new();
+        for record in records {
+            let record = record?;
+            if record.width > header.width && record.cells.len() > header.cells.len() {
+                let (found, named) = (record.cells.len(), header.cells.len());
+                let cause = format!(
+                    "it has {found} cells and the header {named}: put quotes around a value with {separator:?} in it"
+                );
+                return Err(SheetError::of_row(record.number, cause));
+            }
+            if rows.len() == shape.max_lines + MAX_OTHER_ROWS {
+                return Err(shape.too_long());
+            }
+            let is_comment = record.cells.len() == 1 && record.cells[0].starts_with("# ");
+            if !is_comment && record.cells != header.cells {
+                rows.push(record);
+            }
+        }
+        Ok(Table {
+            titles,
+            header,
+            rows,
+        })
+    }
+
+    /// Returns the cells of a column that are not empty.
+    pub fn column(&self, column: usize) -> impl Iterator<Item = &str> {
+        self.rows.iter().filter_map(move |row| row.get(column))
+    }
+
+    /// Returns an error that quotes a cell. `cause` continues the sentence that the cell begins.
+    pub fn error(&self, row: &Record, column: usize, cause: impl AsRef<str>) -> SheetError {
+        let cell = row.get(column).map_or("an empty cell".into(), quote);
+        let header = self.header.get(column).unwrap_or_default();
+        SheetError {
+            column: Some(format!("{} ({header})", letters(column))),
+            ..SheetError::of_row(row.number, format!("{cell} {}", cause.as_ref()))
+        }
+    }
+
+    /// Refuses a table in which a column that is read has a twin, since either could be meant.
+    pub fn refuse_twin(&self, column: usize) -> Result<(), SheetError> {
+        let names = &self.header.cells;
+        let is_twin = |other: &usize| {
+            names[*other].eq_ignore_ascii_case(&names[column])
+                && self
+                    .rows
+                    .iter()
+                    .any(|row| row.get(*other) != row.get(column))
+        };
+        match (0..names.len()).find(is_twin) {
+            Some(twin) => {
+                let cause = format!("also names column {}: rename one of them", letters(column));
+                Err(self.error(&self.header, twin, cause))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// Splits a header into its name and the text in its brackets: `Price (EUR)` into `Price` and `EUR`.
+pub(crate) fn split_brackets(header: &str) -> (&str, &str) {
+    header.split_once(['(', '[']).unwrap_or((header, ""))
+}
+
+fn quote(cell: &str) -> String {
+    match cell.char_indices().nth(MAX_QUOTED) {
+        Some((end, _)) => format!("`{}…`", &cell[..end]),
+        None => format!("`{cell}`"),
+    }
+}
+
+/// Names a column as spreadsheets do: A, B, …, Z, AA.
+fn letters(column: usize) -> String {
+    let last = char::from(b'A' + (column % 26) as u8);
+    match column / 26 {
+        0 => last.into(),
+        rest => format!("{}{last}", letters(rest - 1)),
+    }
+}
+
+fn refuse_other_formats(bytes: &[u8]) -> Result<(), SheetError> {
+    let format = match bytes {
+        [b'P', b'K', 3, 4, ..] => "an .xlsx, .ods or ZIP file",
+        [0xD0, 0xCF, 0x11, 0xE0, ..] => "an .xls file",
+        [b'%', b'P', b'D', b'F', ..] => "a PDF file",
+        _ => return Ok(()),
+    };
+    let cause = format!("this is {format}, which is not read: save the table as CSV");
+    Err(SheetError::of_file(cause))
+}
+
+/// Reads a first line such as `sep=;`, which Excel does not count as a row.
+fn declared_separator(text: &str) -> Option<(char, &str)> {
+    let (first, rest) = text.split_once('\n')?;
+    let (name, value) = first.trim_start_matches('"').split_once('=')?;
+    let separator = value.chars().next().filter(|c| *c != '"')?;
+    name.eq_ignore_ascii_case("sep")
+        .then_some((separator, rest))
+}
+
+/// Returns the separator, and the number of records above the header.
+fn find_header(
+    text: &str,
+    separators: &[char],
+    shape: &Shape,
+) -> Result<(char, usize), SheetError> {
+    let (mut best, mut best_score) = (None, 0);
+    for &separator in separators {
+        let records = Records::new(text, separator).map_while(Result::ok);
+        for (position, record) in records.take(MAX_TITLE_ROWS).enumerate() {
+            let score = (shape.score)(&record.cells);
+            if score > best_score {
+                (best, best_score) = (Some((separator, position)), score);
+            }
+        }
+    }
+    best.ok_or_else(|| {
+        let found = match text.lines().map(str::trim).find(|line| !line.is_empty()) {
+            Some(first) => format!("no row is a header (the file begins with {})", quote(first)),
+            None => "the file is empty".to_owned(),
+        };
+        SheetError::of_file(format!("{found}: it needs {}", shape.header))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn columns_have_the_letters_of_a_spreadsheet() {
+        assert_eq!(
+            [0, 25, 26, 701, 702].map(super::letters),
+            ["A", "Z", "AA", "ZZ", "AAA"]
+        );
+    }
+}

@@ -1,0 +1,310 @@
+//! Numbers and currencies as people write them.
+
+use super::{Record, SheetError, Table};
+use crate::{Currency, Number};
+use rust_decimal::Decimal;
+
+/// Signs and words, in lower case, with the currencies for which each may stand.
+const SIGNS: [(&[&str], &str); 10] = [
+    (&["€", "euro", "euros"], "EUR"),
+    (&["£"], "GBP"),
+    (&["$"], "USD CAD AUD NZD SGD HKD MXN"),
+    (&["us$", "$us"], "USD"),
+    (&["¥", "￥"], "JPY CNY"),
+    (&["fr", "sfr"], "CHF"),
+    (&["kr"], "DKK NOK SEK ISK"),
+    (&["zł"], "PLN"),
+    (&["kč"], "CZK"),
+    (&["₹"], "INR"),
+];
+
+/// The currencies that a sign may stand for. It is never empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Currencies(Vec<Currency>);
+
+impl Currencies {
+    /// Reads a code such as `EUR`, or a sign such as `$`.
+    pub fn of_sign(sign: &str) -> Option<Currencies> {
+        let sign = sign.trim_end_matches('.').to_lowercase();
+        let known = SIGNS
+            .iter()
+            .find(|(signs, _)| signs.contains(&sign.as_str()));
+        let codes = known.map_or(sign.as_str(), |(_, codes)| codes).split(' ');
+        let currencies: Result<_, _> = codes.map(str::parse).collect();
+        currencies.ok().map(Currencies)
+    }
+
+    /// Takes the currency out of a header such as `Price (EUR)` or `Preis/€`, and returns the rest with it.
+    pub fn split_off(header: &str) -> (String, Option<Currencies>) {
+        let is_sign = |c: char| "€£$¥₹".contains(c);
+        let (mut rest, mut found) = (String::new(), None);
+        for part in header.split_inclusive(|c: char| !c.is_alphabetic()) {
+            let word = part.trim_end_matches(|c: char| !c.is_alphabetic());
+            let sign = part.rmatches(is_sign).next().and_then(Currencies::of_sign);
+            match Currencies::of_sign(word) {
+                Some(named) => {
+                    found = Some(named);
+                    rest += &part[word.len()..];
+                }
+                None => {
+                    found = found.or(sign);
+                    rest += part;
+                }
+            }
+        }
+        (rest, found)
+    }
+
+    /// Returns the currencies that both allow, if there are any.
+    pub fn and(&self, other: &Currencies) -> Option<Currencies> {
+        let both: Vec<_> = self
+            .0
+            .iter()
+            .copied()
+            .filter(|one| other.0.contains(one))
+            .collect();
+        (!both.is_empty()).then_some(Currencies(both))
+    }
+
+    /// Returns the currency, if only one is possible.
+    pub fn only(&self) -> Option<Currency> {
+        (self.0.len() == 1).then(|| self.0[0])
+    }
+}
+
+/// A decimal mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mark {
+    Point,
+    Comma,
+}
+
+/// A cell with a number, whose decimal mark may still be open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Figure {
+    with_point: Option<Number>,
+    with_comma: Option<Number>,
+    /// The text around the number, such as `%`, `EUR` or `hours`.
+    pub label: String,
+}
+
+impl Figure {
+    /// Reads a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
+    pub fn parse(cell: &str) -> Option<Figure> {
+        let mut start = cell.find(|c: char| c.is_ascii_digit())?;
+        // The point of `.5` belongs to the number, and that of `Fr.5` does not.
+        if let Some(before) = cell[..start].strip_suffix(['.', ','])
+            && !before.ends_with(char::is_alphabetic)
+        {
+            start = before.len();
+        }
+        let is_numeric = |c: char| c.is_ascii_digit() || matches!(c, '.' | ',') || is_gap(c);
+        let tail = cell[start..].trim_start_matches(is_numeric);
+        let digits = cell[start..cell.len() - tail.len()].trim_end_matches(is_gap);
+        let (factor, tail) = exponent(tail).unwrap_or((Decimal::ONE, tail));
+        // `12,-` is a whole amount.
+        let tail = match digits.ends_with(['.', ',']) {
+            true => tail.trim_start_matches(is_minus),
+            false => tail,
+        };
+        let around = [&cell[..start], tail].concat();
+        let in_brackets = cell[..start].contains('(') && tail.contains(')');
+        let minuses = around.matches(is_minus).count() + usize::from(in_brackets);
+        let is_ornament =
+            |c| is_minus(c) || is_gap(c) || c == '+' || (in_brackets && "()".contains(c));
+        let read = |mark, group| {
+            let number = Number(plain(digits, mark, group)?.0.checked_mul(factor)?);
+            Some(if minuses == 1 { -number } else { number })
+        };
+        let figure = Figure {
+            with_point: read('.', ','),
+            with_comma: read(',', '.'),
+            label: around.replace(is_ornament, ""),
+        };
+        (minuses <= 1 && figure.with_point.or(figure.with_comma).is_some()).then_some(figure)
+    }
+
+    /// Returns the decimal mark, if only one gives a number.
+    fn mark(&self) -> Option<Mark> {
+        match (self.with_point, self.with_comma) {
+            (Some(_), None) => Some(Mark::Point),
+            (None, Some(_)) => Some(Mark::Comma),
+            _ => None,
+        }
+    }
+
+    /// Returns the number. `usual` decides only if the two marks give different ones.
+    pub fn value(&self, usual: Option<Mark>) -> Option<Number> {
+        match self.mark().or(usual) {
+            Some(Mark::Point) => self.with_point,
+            Some(Mark::Comma) => self.with_comma,
+            None => self
+                .with_point
+                .filter(|_| self.with_point == self.with_comma),
+        }
+    }
+}
+
+/// Reads an exponent such as `E+03` into its factor, and returns the text after it.
+fn exponent(text: &str) -> Option<(Decimal, &str)> {
+    let signed = text.strip_prefix(['E', 'e'])?;
+    let digits = signed.strip_prefix(['+', '-']).unwrap_or(signed);
+    let rest = digits.trim_start_matches(|c: char| c.is_ascii_digit());
+    let power: i8 = signed[..signed.len() - rest.len()].parse().ok()?;
+    let size = u32::from(power.unsigned_abs());
+    let factor = match power < 0 {
+        true => Decimal::try_new(1, size).ok()?,
+        false => Decimal::from(10_i64.checked_pow(size)?),
+    };
+    Some((factor, rest))
+}
+
+fn is_minus(c: char) -> bool {
+    matches!(c, '-' | '−' | '–' | '—')
+}
+
+/// Returns true for a character that groups digits with either decimal mark.
+fn is_gap(c: char) -> bool {
+    matches!(c, ' ' | '\u{A0}' | '\u{202F}' | '\u{2009}' | '\'' | '’')
+}
+
+/// Reads digits with this decimal mark. Groups have three digits, or two as in India.
+fn plain(digits: &str, mark: char, group: char) -> Option<Number> {
+    let (whole, decimals) = digits.split_once(mark).unwrap_or((digits, ""));
+    let groups: Vec<&str> = whole.split(|c| c == group || is_gap(c)).collect();
+    if let [first, middle @ .., last] = groups.as_slice() {
+        let starts_well = (1..=3).contains(&first.len()) && !first.starts_with('0');
+        let is_even = middle.iter().all(|group| matches!(group.len(), 2 | 3));
+        let has_one_kind = !(whole.contains(group) && whole.contains(is_gap));
+        if !(starts_well && is_even && has_one_kind && last.len() == 3) {
+            return None;
+        }
+    }
+    let point = if decimals.is_empty() { "" } else { "." };
+    format!("0{}{point}{decimals}", groups.concat())
+        .parse()
+        .ok()
+}
+
+/// The decimal mark of each column with numbers: its own if its cells agree on one, or else that of the whole file.
+pub(crate) struct Marks {
+    columns: Vec<(usize, Option<Mark>)>,
+    pub of_file: Option<Mark>,
+}
+
+impl Marks {
+    pub fn of(table: &Table, columns: impl IntoIterator<Item = usize>) -> Marks {
+        let seen = |column| {
+            let marks = table
+                .column(column)
+                .filter_map(|cell| Figure::parse(cell)?.mark());
+            (column, marks.collect::<Vec<Mark>>())
+        };
+        let agreed = |marks: &[Mark]| {
+            marks
+                .first()
+                .copied()
+                .filter(|first| marks.iter().all(|mark| mark == first))
+        };
+        let seen: Vec<(usize, Vec<Mark>)> = columns.into_iter().map(seen).collect();
+        let all: Vec<Mark> = seen.iter().flat_map(|(_, marks)| marks).copied().collect();
+        let of_file = agreed(&all);
+        let columns = seen
+            .iter()
+            .map(|(column, marks)| (*column, agreed(marks).or(of_file)));
+        Marks {
+            columns: columns.collect(),
+            of_file,
+        }
+    }
+
+    /// Reads a cell into its number and its label. An empty one gives `None`.
+    pub fn read(
+        &self,
+        table: &Table,
+        row: &Record,
+        column: usize,
+    ) -> Result<Option<(Number, String)>, SheetError> {
+        let Some(cell) = row.get(column) else {
+            return Ok(None);
+        };
+        let Some(figure) = Figure::parse(cell) else {
+            // The accounting format shows 0 as `€ -`.
+            let sign = cell.replace(|c| is_minus(c) || is_gap(c), "");
+            if cell.contains(is_minus) && Currencies::of_sign(&sign).is_some() {
+                return Ok(Some((Number::ZERO, sign)));
+            }
+            return Err(table.error(row, column, "is no number such as 1234.50 or 1.234,50"));
+        };
+        let usual = self.columns.iter().find(|(own, _)| *own == column);
+        let Some(number) = figure.value(usual.and_then(|(_, mark)| *mark)) else {
+            let both = [figure.with_point, figure.with_comma].map(Option::unwrap_or_default);
+            let (small, large) = match both[0].0.abs() < both[1].0.abs() {
+                true => (both[0], both[1]),
+                false => (both[1], both[0]),
+            };
+            let cause = format!(
+                "may have a decimal mark or a separator of thousands, and the other cells do not tell which: write {small}0 or {large}"
+            );
+            return Err(table.error(row, column, cause));
+        };
+        Ok(Some((number, figure.label)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(cell: &str, usual: Option<Mark>) -> Option<String> {
+        let figure = Figure::parse(cell)?;
+        Some(format!("{}{}", figure.value(usual)?, figure.label))
+    }
+
+    #[test]
+    fn a_number_with_one_reading_needs_no_help() {
+        for (cell, expected) in [
+            ("1234", "1234"),
+            ("1,234.50", "1234.50"),
+            ("1.234,50 €", "1234.50€"),
+            ("1\u{202F}234,567", "1234.567"),
+            ("Fr. 1'234.–", "1234Fr."),
+            ("12,34,567.00", "1234567.00"),
+            ("1.234.567", "1234567"),
+            ("0,125", "0.125"),
+            ("1234.567", "1234.567"),
+            (".5", "0.5"),
+            ("1.25E+01", "12.50"),
+            ("-5e-2 EUR", "-0.05EUR"),
+            ("($12.00)", "-12.00$"),
+            ("12,50-", "-12.50"),
+            ("− EUR 3", "-3EUR"),
+            ("+19 %", "19%"),
+            ("2,5 m2", "2.5m2"),
+        ] {
+            assert_eq!(read(cell, None).as_deref(), Some(expected), "{cell}");
+        }
+    }
+
+    #[test]
+    fn three_digits_after_a_mark_need_the_usual_mark() {
+        assert_eq!(read("1,234", None), None);
+        assert_eq!(read("1,234", Some(Mark::Point)).as_deref(), Some("1234"));
+        assert_eq!(read("1,234", Some(Mark::Comma)).as_deref(), Some("1.234"));
+    }
+
+    #[test]
+    fn other_things_are_no_numbers() {
+        for cell in [
+            "n/a",
+            "1.2.3",
+            "31.01.2027",
+            "12 34",
+            "--5",
+            "1,23,4",
+            "2027-01-31",
+        ] {
+            assert_eq!(read(cell, Some(Mark::Point)), None, "{cell}");
+        }
+    }
+}

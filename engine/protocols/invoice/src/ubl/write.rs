@@ -1,0 +1,260 @@
+//! Writes UBL. The order of the elements is the schema's.
+
+use crate::{
+    Address, Adjustment, Currency, Document, Kind, Line, Party, Period, Tax, syntax, xml::Writer,
+};
+
+const NAMESPACE: &str = "urn:oasis:names:specification:ubl:schema:xsd";
+/// The code of UNTDID 4461 for a means of payment that is not defined.
+const ANY_MEANS: &str = "1";
+
+/// The names in which an invoice and a credit note differ.
+struct Names {
+    root: &'static str,
+    type_code: &'static str,
+    line: &'static str,
+    quantity: &'static str,
+}
+
+fn names(kind: Kind) -> Names {
+    match kind {
+        Kind::Invoice => Names {
+            root: "Invoice",
+            type_code: "cbc:InvoiceTypeCode",
+            line: "cac:InvoiceLine",
+            quantity: "cbc:InvoicedQuantity",
+        },
+        Kind::CreditNote => Names {
+            root: "CreditNote",
+            type_code: "cbc:CreditNoteTypeCode",
+            line: "cac:CreditNoteLine",
+            quantity: "cbc:CreditedQuantity",
+        },
+    }
+}
+
+/// Writes a document as a UBL 2.1 Invoice or CreditNote that follows EN 16931. A draft gets the number `DRAFT`.
+pub fn write(document: &Document) -> String {
+    let names = names(document.kind);
+    let [own, aggregate, basic] = [
+        names.root,
+        "CommonAggregateComponents",
+        "CommonBasicComponents",
+    ]
+    .map(|part| format!("{NAMESPACE}:{part}-2"));
+    let namespaces = [
+        ("xmlns", &*own),
+        ("xmlns:cac", &*aggregate),
+        ("xmlns:cbc", &*basic),
+    ];
+    Writer::document(names.root, &namespaces, |xml| {
+        header(xml, document);
+        let (seller, buyer) = syntax::parties(document);
+        party(xml, "cac:AccountingSupplierParty/cac:Party", &seller);
+        party(xml, "cac:AccountingCustomerParty/cac:Party", &buyer);
+        xml.group("cac:Delivery", |xml| {
+            xml.optional("cbc:ActualDeliveryDate", document.delivery_date);
+            if let Some(place) = &document.delivery_address {
+                address(xml, "cac:DeliveryLocation/cac:Address", place);
+            }
+        });
+        payment(xml, document);
+        for one in &document.adjustments {
+            adjustment(xml, document, one);
+        }
+        taxes(xml, document);
+        totals(xml, document);
+        for (number, one) in (1..).zip(&document.lines) {
+            xml.group(names.line, |xml| line(xml, document, number, one));
+        }
+    })
+}
+
+fn header(xml: &mut Writer, document: &Document) {
+    xml.text("cbc:CustomizationID", syntax::SPECIFICATION);
+    xml.text("cbc:ID", syntax::number(document));
+    xml.text("cbc:IssueDate", document.issue_date);
+    if document.kind == Kind::Invoice {
+        xml.optional("cbc:DueDate", document.due_date);
+    }
+    let type_code = syntax::type_code(document.kind);
+    xml.text(names(document.kind).type_code, type_code);
+    for note in &document.notes {
+        // The text between the first two `#` is taken as the code of a subject (BR-CL-08). AAI is "general information".
+        let may_be_mistaken = note.matches('#').count() >= 2;
+        let subject = if may_be_mistaken { "#AAI#" } else { "" };
+        xml.text("cbc:Note", format_args!("{subject}{note}"));
+    }
+    xml.text("cbc:DocumentCurrencyCode", document.currency);
+    xml.optional("cbc:BuyerReference", document.buyer_reference.as_ref());
+    period(xml, document.period);
+    let order = document.order_reference.as_ref();
+    xml.optional("cac:OrderReference/cbc:ID", order);
+    if let Some(preceding) = &document.preceding {
+        xml.group("cac:BillingReference/cac:InvoiceDocumentReference", |xml| {
+            xml.text("cbc:ID", &preceding.number);
+            xml.optional("cbc:IssueDate", preceding.issue_date);
+        });
+    }
+}
+
+fn period(xml: &mut Writer, period: Option<Period>) {
+    xml.group("cac:InvoicePeriod", |xml| {
+        xml.optional("cbc:StartDate", period.map(|period| period.start));
+        xml.optional("cbc:EndDate", period.map(|period| period.end));
+    });
+}
+
+fn party(xml: &mut Writer, path: &str, party: &Party) {
+    xml.group(path, |xml| {
+        if let Some(email) = &party.email {
+            xml.text_with("cbc:EndpointID", &[("schemeID", "EM")], email);
+        }
+        xml.optional("cac:PartyIdentification/cbc:ID", party.id.as_ref());
+        address(xml, "cac:PostalAddress", &party.address);
+        for (scheme, id) in [("VAT", &party.vat_id), ("FC", &party.tax_number)] {
+            let Some(id) = id else { continue };
+            xml.group("cac:PartyTaxScheme", |xml| {
+                xml.text("cbc:CompanyID", id);
+                xml.text("cac:TaxScheme/cbc:ID", scheme);
+            });
+        }
+        xml.group("cac:PartyLegalEntity", |xml| {
+            xml.text("cbc:RegistrationName", &party.name);
+            xml.optional("cbc:CompanyID", party.registration.as_ref());
+            xml.optional("cbc:CompanyLegalForm", party.legal.as_ref());
+        });
+        xml.group("cac:Contact", |xml| {
+            xml.optional("cbc:Name", party.contact.as_ref());
+            xml.optional("cbc:Telephone", party.phone.as_ref());
+            xml.optional("cbc:ElectronicMail", party.email.as_ref());
+        });
+    });
+}
+
+fn address(xml: &mut Writer, path: &str, address: &Address) {
+    let [first, second, third] = syntax::street_lines(address.street.as_deref());
+    xml.group(path, |xml| {
+        xml.text("cbc:StreetName", first);
+        xml.text("cbc:AdditionalStreetName", second);
+        xml.optional("cbc:CityName", address.city.as_ref());
+        xml.optional("cbc:PostalZone", address.postcode.as_ref());
+        xml.optional("cbc:CountrySubentity", address.region.as_ref());
+        xml.text("cac:AddressLine/cbc:Line", third);
+        xml.text("cac:Country/cbc:IdentificationCode", &address.country);
+    });
+}
+
+fn payment(xml: &mut Writer, document: &Document) {
+    let payment = &document.payment;
+    // A credit note has no DueDate of its own.
+    let due_date = document.due_date;
+    let due_date = due_date.filter(|_| document.kind == Kind::CreditNote);
+    let transfer = syntax::transfer_code(document);
+    if transfer.is_some() || due_date.is_some() || payment.reference.is_some() {
+        xml.group("cac:PaymentMeans", |xml| {
+            xml.text("cbc:PaymentMeansCode", transfer.unwrap_or(ANY_MEANS));
+            xml.optional("cbc:PaymentDueDate", due_date);
+            xml.optional("cbc:PaymentID", payment.reference.as_ref());
+            let Some(iban) = &payment.iban else { return };
+            xml.group("cac:PayeeFinancialAccount", |xml| {
+                xml.text("cbc:ID", iban);
+                xml.optional("cbc:Name", payment.account_name.as_ref());
+                let bic = payment.bic.as_ref();
+                xml.optional("cac:FinancialInstitutionBranch/cbc:ID", bic);
+            });
+        });
+    }
+    xml.optional("cac:PaymentTerms/cbc:Note", payment.terms.as_ref());
+}
+
+fn amount(xml: &mut Writer, name: &str, currency: Currency, amount: impl Into<Option<i64>>) {
+    if let Some(amount) = amount.into() {
+        let number = syntax::amount(currency, amount);
+        xml.text_with(name, &[("currencyID", currency.code())], number);
+    }
+}
+
+fn adjustment(xml: &mut Writer, document: &Document, adjustment: &Adjustment) {
+    xml.group("cac:AllowanceCharge", |xml| {
+        xml.text("cbc:ChargeIndicator", adjustment.is_charge);
+        let reason = syntax::reason(adjustment, document.language);
+        xml.text("cbc:AllowanceChargeReason", reason);
+        xml.optional("cbc:MultiplierFactorNumeric", adjustment.percent);
+        amount(xml, "cbc:Amount", document.currency, adjustment.amount);
+        amount(xml, "cbc:BaseAmount", document.currency, adjustment.base);
+        if let Some(tax) = &adjustment.tax {
+            category(xml, "cac:TaxCategory", tax, (None, None));
+        }
+    });
+}
+
+fn category(xml: &mut Writer, name: &str, tax: &Tax, exemption: (Option<&str>, Option<&str>)) {
+    let (reason, code) = exemption;
+    xml.group(name, |xml| {
+        xml.text("cbc:ID", tax.category.code());
+        xml.optional("cbc:Percent", syntax::rate(tax));
+        xml.optional("cbc:TaxExemptionReasonCode", code);
+        xml.optional("cbc:TaxExemptionReason", reason);
+        xml.text("cac:TaxScheme/cbc:ID", "VAT");
+    });
+}
+
+fn taxes(xml: &mut Writer, document: &Document) {
+    let currency = document.currency;
+    xml.group("cac:TaxTotal", |xml| {
+        amount(xml, "cbc:TaxAmount", currency, document.totals.tax);
+        for one in &document.taxes {
+            xml.group("cac:TaxSubtotal", |xml| {
+                amount(xml, "cbc:TaxableAmount", currency, one.taxable);
+                amount(xml, "cbc:TaxAmount", currency, one.amount);
+                let exemption = syntax::exemption(&one.tax);
+                category(xml, "cac:TaxCategory", &one.tax, exemption);
+            });
+        }
+    });
+}
+
+fn totals(xml: &mut Writer, document: &Document) {
+    let totals = document.totals;
+    let (discounts, charges) = syntax::adjustment_totals(document);
+    let amounts = [
+        ("cbc:LineExtensionAmount", Some(totals.lines)),
+        ("cbc:TaxExclusiveAmount", Some(totals.net)),
+        ("cbc:TaxInclusiveAmount", Some(totals.total)),
+        ("cbc:AllowanceTotalAmount", discounts),
+        ("cbc:ChargeTotalAmount", charges),
+        ("cbc:PrepaidAmount", syntax::unless_zero(totals.prepaid)),
+        (
+            "cbc:PayableRoundingAmount",
+            syntax::unless_zero(totals.rounding),
+        ),
+        ("cbc:PayableAmount", Some(totals.payable)),
+    ];
+    xml.group("cac:LegalMonetaryTotal", |xml| {
+        for (name, value) in amounts {
+            amount(xml, name, document.currency, value);
+        }
+    });
+}
+
+fn line(xml: &mut Writer, document: &Document, number: usize, line: &Line) {
+    let currency = document.currency;
+    xml.text("cbc:ID", number);
+    let unit = [("unitCode", syntax::unit(line))];
+    xml.text_with(names(document.kind).quantity, &unit, line.quantity);
+    amount(xml, "cbc:LineExtensionAmount", currency, line.amount);
+    period(xml, line.period);
+    for one in &line.adjustments {
+        adjustment(xml, document, one);
+    }
+    xml.group("cac:Item", |xml| {
+        xml.optional("cbc:Description", line.description.as_ref());
+        xml.text("cbc:Name", &line.name);
+        let product = line.product.as_ref();
+        xml.optional("cac:SellersItemIdentification/cbc:ID", product);
+        category(xml, "cac:ClassifiedTaxCategory", &line.tax, (None, None));
+    });
+    let attributes = [("currencyID", currency.code())];
+    xml.text_with("cac:Price/cbc:PriceAmount", &attributes, line.price);
+}

@@ -1,0 +1,276 @@
+//! Spreadsheets of lines as people save them.
+
+use holdfast_invoice::{Prices, sheet, unit_code};
+
+pub const GERMAN: &str = "Rechnung Januar;;;;;;;\r\n;;;;;;;\r\n\
+    Pos.;Bezeichnung;Menge;Einheit;Einzelpreis netto (€);MwSt.;Rabatt;Gesamtpreis\r\n\
+    1;\"Eiche; geölt\";2,5;m²;1.200,00 €;19 %;10 %;2.700,00 €\r\n\
+    ;Arbeit;;;;;;\r\n\
+    2;Montage;3;Std.;45,-;7%;;135,00 €\r\n\
+    ;;;;;;Summe netto:;2.835,00 €\r\n\
+    ;zzgl. 19 % MwSt.;;;;;;513,00 €\r\n\
+    ;Gesamtbetrag;5,5;;;;;3.357,45 €\r\n\r\nVielen Dank!\r\n";
+
+/// Writes the rows in short: `name #product quantity unit × price -discount @tax`.
+fn rows(bytes: &[u8]) -> String {
+    let sheet = sheet::read(bytes)
+        .unwrap_or_else(|error| panic!("{}: {error}", String::from_utf8_lossy(bytes)));
+    let rows = sheet.rows.into_iter().map(|row| {
+        let parts = [
+            row.name,
+            row.description.map(|text| format!("({text})")),
+            row.product.map(|id| format!("#{id}")),
+            Some(row.quantity.trimmed().to_string()),
+            row.unit
+                .map(|unit| unit_code(&unit).expect("a unit").to_owned()),
+            row.price.map(|price| format!("× {}", price.trimmed())),
+            row.discount_percent
+                .map(|percent| format!("-{}%", percent.trimmed())),
+            row.discount_amount
+                .map(|amount| format!("-{}", amount.trimmed())),
+            row.tax.map(|tax| format!("@{tax}")),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    });
+    rows.collect::<Vec<_>>().join(" | ")
+}
+
+#[test]
+fn a_german_sheet_is_read_in_every_encoding_and_with_every_line_end() {
+    let expected = "Eiche; geölt 2.5 MTK × 1200 -10% @19 | Montage 3 HUR × 45 @7";
+    let wide = |text: &str, order: fn(u16) -> [u8; 2]| {
+        text.encode_utf16().flat_map(order).collect::<Vec<u8>>()
+    };
+    let marked = format!("\u{FEFF}{GERMAN}");
+    for bytes in [
+        GERMAN.into(),
+        GERMAN.replace("\r\n", "\r").into(),
+        format!("sep=;\n{GERMAN}").into(),
+        encoding_rs::WINDOWS_1252.encode(GERMAN).0.into_owned(),
+        wide(&marked, u16::to_le_bytes),
+        wide(&marked, u16::to_be_bytes),
+        wide(GERMAN, u16::to_le_bytes),
+        marked.clone().into(),
+    ] {
+        assert_eq!(rows(&bytes), expected);
+    }
+    let sheet = sheet::read(GERMAN.as_bytes()).expect("a sheet");
+    assert_eq!(
+        sheet.rows.iter().map(|row| row.row).collect::<Vec<_>>(),
+        [4, 6]
+    );
+    assert_eq!(sheet.ignored, ["Pos."]);
+}
+
+#[test]
+fn ordinary_sheets_are_read() {
+    for (text, expected) in [
+        ("name,price\nTea,4", "Tea 1 × 4"),
+        (
+            "ITEM|QTY|UNIT_PRICE|VAT\nTea|2|4.50|0.19",
+            "Tea 2 × 4.5 @19",
+        ),
+        (
+            "Désignation\tQté\tP.U. HT\tTVA\nThé\t2\t1 200,5\t5,5",
+            "Thé 2 × 1200.5 @5.5",
+        ),
+        (
+            "Item, Description, Price\nTea, \"green,\nloose\", \"$1,234.50\"",
+            "Tea (green,\nloose) 1 × 1234.5",
+        ),
+        (
+            "Description,Hours,Rate,Amount\nDesign,1.5,80,120",
+            "Design 1.5 HUR × 80",
+        ),
+        (
+            "Name,Quantity (kg),Price,Tax\nTea,2,4,reduced\nWork,3 h,5,0.9",
+            "Tea 2 KGM × 4 @reduced | Work 3 HUR × 5 @0.9",
+        ),
+        (
+            "Name,Price,VAT\nMu\u{308}sli,4,Reduced (7%)",
+            "Müsli 1 × 4 @7",
+        ),
+        (
+            "Name,Stunden,Preis/Std. netto\nArbeit,2,50",
+            "Arbeit 2 HUR × 50",
+        ),
+        ("product,quantity\nTEA-1,2", "#TEA-1 2"),
+        ("SKU,Name,Qty,Price\nTEA-1,,2,", "#TEA-1 2"),
+        (
+            "Name,Price\nRefund,(12.00)\nDeposit,−5\nGift,€ -",
+            "Refund 1 × -12 | Deposit 1 × -5 | Gift 1 × 0",
+        ),
+        (
+            "Name;Menge;Preis\nA;1;1.234\nB;1;2,50",
+            "A 1 × 1234 | B 1 × 2.5",
+        ),
+        ("Name;Menge;Preis\nA;0,5;1,234", "A 0.5 × 1.234"),
+        ("Name,Qty,Total\nTea,3,100.00", "Tea 3 × 33.333"),
+        ("Name,Qty,Discount %,Total\nTea,2,10,18", "Tea 2 × 10 -10%"),
+        (
+            "Name,Qty,Price,Discount,Total\nA,2,10,5,19\nB,2,10,5,15\nC,2,10,0.1,18",
+            "A 2 × 10 -5% | B 2 × 10 -5 | C 2 × 10 -10%",
+        ),
+        ("Name,Price,Discount (EUR)\nTea,10,-2", "Tea 1 × 10 -2"),
+        (
+            "Name,Price,VAT,VAT %,Total incl. VAT\nTea,200,38.00,19,238",
+            "Tea 1 × 200 @19",
+        ),
+        (
+            "Name,Qty,Price,Total\nTotal care,1,5,5\nNet,2,3,6\n,3,,11",
+            "Total care 1 × 5 | Net 2 × 3",
+        ),
+        (
+            "Name,Price\nTea,4\nName,Price\nCake,3\n\nPrices as of May",
+            "Tea 1 × 4 | Cake 1 × 3",
+        ),
+    ] {
+        assert_eq!(rows(text.as_bytes()), expected, "{text}");
+    }
+}
+
+#[test]
+fn headers_and_cells_tell_the_currency_and_whether_vat_is_included() {
+    for (text, prices, currency) in [
+        ("Name,Price\nTea,4", None, None),
+        ("Name,Price\nTea,$4", None, None),
+        ("Name,Price,Currency\nTea,$4,cad", None, Some("CAD")),
+        (
+            "Name,Price (incl. VAT)\nTea,£4",
+            Some(Prices::Gross),
+            Some("GBP"),
+        ),
+        (
+            "Name,Bruttopreis in CHF\nTea,4",
+            Some(Prices::Gross),
+            Some("CHF"),
+        ),
+        ("Nom,Prix TTC,Prix HT\nThé,6,5", Some(Prices::Net), None),
+        ("Name,Netto\nTea,4 EUR", Some(Prices::Net), Some("EUR")),
+        (
+            "Name,Price,VAT,Gross\nTea,100,19,119",
+            Some(Prices::Net),
+            None,
+        ),
+        (
+            "Name,Price,VAT,Gross\nTea,119,19,119",
+            Some(Prices::Gross),
+            None,
+        ),
+    ] {
+        let sheet = sheet::read(text.as_bytes()).expect(text);
+        assert_eq!(
+            (sheet.prices, sheet.currency.map(|it| it.code())),
+            (prices, currency),
+            "{text}"
+        );
+    }
+}
+
+/// Checks how the refusal of each text starts and ends.
+fn assert_refused(cases: &[(&str, &str, &str)]) {
+    for (text, start, end) in cases {
+        let refusal = sheet::read(text.as_bytes()).expect_err(text).to_string();
+        assert!(
+            refusal.starts_with(start) && refusal.ends_with(end),
+            "{refusal}"
+        );
+    }
+}
+
+#[test]
+fn a_file_that_is_no_clear_table_is_refused_with_a_remedy() {
+    assert_refused(&[
+        ("", "the file is empty", "`Name,Quantity,Price,VAT`"),
+        (
+            "Tea,2,4",
+            "no row is a header (the file begins with `Tea,2,4`)",
+            "VAT`",
+        ),
+        ("PK\u{3}\u{4}", "this is an .xlsx", "save the table as CSV"),
+        (
+            "Name,Amount\n,5\nTea,4",
+            "row 2: the line has no name",
+            "a product",
+        ),
+        ("Name,Price\n", "row 1: no lines", "for each item"),
+        (
+            "Name;Price\n\nTea;1,234",
+            "row 3, column B (Price): `1,234` may have",
+            "write 1.2340 or 1234",
+        ),
+        (
+            "Name,Price\nTea,4,50",
+            "row 2: it has 3 cells and the header 2",
+            "with ',' in it",
+        ),
+        ("Name,Price\n\"Tea,4\nCake,3", "row 2: a quote", "remove it"),
+    ]);
+}
+
+#[test]
+fn a_wrong_line_is_refused_with_its_place_and_a_remedy() {
+    assert_refused(&[
+        (
+            "Name,Price\nTea,\nCake,3",
+            "row 2, column B (Price): an empty cell is no price",
+            "free item",
+        ),
+        (
+            "Name,Price\nTea,free",
+            "row 2, column B (Price): `free` is no number",
+            "1.234,50",
+        ),
+        (
+            "Name,Price\nTea,€4\nCake,$3",
+            "row 3, column B (Price): `$3` names another currency",
+            "only one",
+        ),
+        (
+            "Name,Price,Price\nTea,4,5",
+            "row 1, column C (Price): `Price` also names column B",
+            "one of them",
+        ),
+        (
+            "Name,Qty,Price\n,2,4",
+            "row 2: the line has no name",
+            "a product",
+        ),
+        (
+            "Name,Qty,Price,Total\nTea,3,33.33,100",
+            "row 2, column D (Total): `100` differs from 3 × 33.33, which is 99.99",
+            "one of them",
+        ),
+        (
+            "Name,Price,VAT\nTea,200,38.00",
+            "row 2, column C (VAT): `38.00` is no rate",
+            "`VAT amount`",
+        ),
+        (
+            "Name,Price,Discount\nTea,20,5",
+            "row 2, column C (Discount): `5` may be",
+            "`Discount amount`",
+        ),
+        (
+            "Name,Price,Discount %\nTea,20,0.1",
+            "row 2, column C (Discount %): `0.1` may be",
+            "10 %",
+        ),
+    ]);
+}
+
+#[test]
+fn the_number_of_rows_is_bounded() {
+    let read =
+        |rows| sheet::read(format!("Name,Price\n{}Total,1", "Tea,4\n".repeat(rows)).as_bytes());
+    assert_eq!(
+        read(sheet::MAX_ROWS).map(|sheet| sheet.rows.len()),
+        Ok(10_000)
+    );
+    for rows in [sheet::MAX_ROWS + 1, 2 * sheet::MAX_ROWS] {
+        assert_eq!(
+            read(rows).expect_err("too long").to_string(),
+            "the file has more than 10000 lines: split it"
+        );
+    }
+}
