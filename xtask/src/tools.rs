@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// Every such program.
-pub const TOOLS: [Tool; 7] = [
+pub const TOOLS: [Tool; 10] = [
     Tool {
         program: "curl",
         package: "curl",
@@ -31,6 +31,21 @@ pub const TOOLS: [Tool; 7] = [
         program: "hledger",
         package: "hledger",
         needed_for: "exports of the ledger, checked by hledger",
+    },
+    Tool {
+        program: "qpdf",
+        package: "qpdf",
+        needed_for: "the structure of invoices in PDF",
+    },
+    Tool {
+        program: "pdfdetach",
+        package: "poppler-utils",
+        needed_for: "the text and the attachment of invoices in PDF",
+    },
+    Tool {
+        program: "zbarimg",
+        package: "zbar-tools",
+        needed_for: "the QR code of invoices in PDF",
     },
     Tool {
         program: "javac",

@@ -68,6 +68,14 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// The node itself, which may do everything.
+    pub(crate) fn of_the_node() -> Identity {
+        Identity {
+            actor: Actor::Anonymous,
+            grants: None,
+        }
+    }
+
     /// Refuses (403) who was not granted `scope`.
     pub fn check(&self, scope: Scope) -> Result<(), Problem> {
         match &self.grants {

@@ -65,7 +65,21 @@ pub struct Asked<'a> {
     pub(crate) caller: Option<Caller>,
 }
 
-impl Asked<'_> {
+impl<'a> Asked<'a> {
+    /// The context in which one service carries out an operation of another. The audit log names `service` as the actor.
+    pub fn by_service<T: Typed>(backend: &'a Backend, parts: &'a Parts, service: &str) -> Self {
+        Asked {
+            backend,
+            parts,
+            identity: Identity::of_the_node(),
+            caller: Some(Caller {
+                actor: service.to_owned(),
+                operation: T::OPERATION.id.to_owned(),
+                idempotency: None,
+            }),
+        }
+    }
+
     /// The caller of a change, for a service whose tables are in another group.
     pub fn caller(&self) -> Option<Caller> {
         self.caller.clone()
@@ -136,6 +150,11 @@ impl<T> From<T> for Answer<T> {
 }
 
 impl<T> Answer<T> {
+    /// Returns the reply without its headers.
+    pub fn into_reply(self) -> T {
+        self.reply
+    }
+
     /// Adds a header with an ASCII value.
     #[must_use]
     pub fn with(mut self, name: HeaderName, value: impl Into<String>) -> Self {

@@ -13,6 +13,7 @@ enum Room {
     Http,
     Fixtures,
     Fuzz,
+    Paper,
     Protocols,
     Storage,
     Replication,
@@ -30,11 +31,12 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 17] = [
+    const FOLDERS: [(&str, Room); 18] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
+        ("engine/protocols/invoice/paper", Room::Paper),
         ("engine/protocols", Room::Protocols),
         ("engine/storage", Room::Storage),
         ("engine/replication", Room::Replication),
@@ -62,13 +64,22 @@ impl Room {
         use Room::*;
         match self {
             Host | Protocols | Record | Fixtures => &[],
-            Fuzz => &[Protocols],
+            Fuzz | Paper => &[Protocols],
             Http => &[Host, Protocols],
             Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],
             Api => &[Host, Http, Protocols, Storage, Replication],
-            Services => &[Host, Http, Protocols, Storage, Replication, Api],
-            Node => &[Host, Http, Protocols, Storage, Replication, Api, Services],
+            Services => &[Host, Http, Protocols, Paper, Storage, Replication, Api],
+            Node => &[
+                Host,
+                Http,
+                Protocols,
+                Paper,
+                Storage,
+                Replication,
+                Api,
+                Services,
+            ],
             Sim => &[
                 Host,
                 Http,
@@ -96,6 +107,7 @@ impl Room {
                 Host,
                 Http,
                 Protocols,
+                Paper,
                 Storage,
                 Replication,
                 Api,
@@ -133,8 +145,8 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Protocols | Storage | Replication | Api | Services
-            | Node | Record => &[MADSIM, POLARS],
+            Host | Http | Fixtures | Fuzz | Paper | Protocols | Storage | Replication | Api
+            | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],
         }

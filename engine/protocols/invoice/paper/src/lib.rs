@@ -45,8 +45,8 @@ pub fn exemption_words(category: Category, language: Language) -> Option<&'stati
 /// The parts of a PDF that are not in the document.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Extras<'a> {
-    /// The seller's logo, as PNG or JPEG.
-    pub logo: Option<&'a [u8]>,
+    /// The seller's logo.
+    pub logo: Option<&'a Logo>,
     /// The document as CII of the profile EN 16931. It is attached as `factur-x.xml`.
     pub cii: Option<&'a str>,
     /// True if the invoice was voided.
@@ -87,7 +87,7 @@ pub enum PaperError {
     NoAttachment,
 }
 
-/// A logo that is checked and decoded once, for any number of PDFs. Clones share its pixels.
+/// A logo that is checked and decoded once, for any number of PDFs: that takes longer than writing one. Clones share its pixels.
 #[derive(Clone, Debug)]
 pub struct Logo(pdf::Image);
 
@@ -101,35 +101,12 @@ impl Logo {
     }
 }
 
-/// Checks that a logo can be printed. A logo that passes never makes [`pdf()`] fail.
-///
-/// # Errors
-/// [`PaperError::Logo`] says what is wrong with it.
-pub fn check_logo(bytes: &[u8]) -> Result<(), PaperError> {
-    Logo::new(bytes).map(drop)
-}
-
 /// Returns the invoice as PDF/A-3. With [`Extras::cii`], it is a Factur-X invoice.
 ///
 /// # Errors
-/// [`PaperError::Logo`] if the logo does not pass [`check_logo`].
-pub fn pdf(document: &Document, extras: &Extras<'_>) -> Result<Vec<u8>, PaperError> {
-    let logo = extras.logo.map(pdf::decode_logo).transpose()?;
-    pdf::write(document, extras, logo.as_ref())
-}
-
-/// Returns the same bytes as [`pdf()`], with a prepared logo in place of [`Extras::logo`].
-///
-/// Decoding a PNG takes longer than writing the rest of an invoice, so a run of many invoices should use this function.
-///
-/// # Errors
 /// [`PaperError::Write`] if the result would not be valid PDF/A. No document is known to cause that.
-pub fn pdf_with_logo(
-    document: &Document,
-    extras: &Extras<'_>,
-    logo: &Logo,
-) -> Result<Vec<u8>, PaperError> {
-    pdf::write(document, extras, Some(&logo.0))
+pub fn pdf(document: &Document, extras: &Extras<'_>) -> Result<Vec<u8>, PaperError> {
+    pdf::write(document, extras, extras.logo.map(|logo| &logo.0))
 }
 
 /// Returns the invoice XML that is attached to a Factur-X, ZUGFeRD or XRechnung PDF.

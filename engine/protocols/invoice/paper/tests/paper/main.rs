@@ -16,9 +16,9 @@ mod tools;
 #[test]
 #[cfg(not(feature = "pdf"))]
 fn a_build_without_pdf_says_so() {
-    use holdfast_paper::{Extras, PaperError, attachment, check_logo, pdf};
+    use holdfast_paper::{Extras, Logo, PaperError, attachment, pdf};
     let document = samples::invoice(holdfast_invoice::Language::En);
     assert_eq!(pdf(&document, &Extras::default()), Err(PaperError::NoPdf));
-    assert_eq!(check_logo(b""), Err(PaperError::NoPdf));
+    assert_eq!(Logo::new(b"").map(drop), Err(PaperError::NoPdf));
     assert_eq!(attachment(b""), Err(PaperError::NoPdf));
 }

@@ -5,16 +5,21 @@ use crate::{
     tools::Desk,
 };
 use holdfast_invoice::{Document, Language};
-use holdfast_paper::{Extras, Logo, attachment, check_logo, pdf, pdf_with_logo};
+use holdfast_paper::{Extras, Logo, attachment, pdf};
+use std::sync::LazyLock;
 
 const PNG: &[u8] = include_bytes!("logos/logo.png");
 const JPEG: &[u8] = include_bytes!("logos/logo.jpg");
 const XML: &str = "<?xml version=\"1.0\"?>\r\n<invoice>Söhne €</invoice>\n";
-const EXTRAS: Extras<'_> = Extras {
-    logo: Some(PNG),
-    cii: Some(XML),
-    is_void: false,
-};
+static LOGO: LazyLock<Logo> = LazyLock::new(|| Logo::new(PNG).expect("a logo"));
+
+fn extras() -> Extras<'static> {
+    Extras {
+        logo: Some(&LOGO),
+        cii: Some(XML),
+        is_void: false,
+    }
+}
 
 fn print(document: &Document, extras: &Extras<'_>) -> Desk {
     Desk::with(&pdf(document, extras).expect("a PDF"))
@@ -34,10 +39,11 @@ fn with_lines(count: usize) -> Document {
 
 #[test]
 fn qpdf_finds_no_fault() {
+    let logo = Logo::new(JPEG).expect("a logo");
     let jpeg = Extras {
-        logo: Some(JPEG),
+        logo: Some(&logo),
         is_void: true,
-        ..EXTRAS
+        ..extras()
     };
     for document in [
         invoice(Language::En),
@@ -45,7 +51,7 @@ fn qpdf_finds_no_fault() {
         awkward(),
         with_lines(0),
     ] {
-        for extras in [EXTRAS, jpeg, Extras::default()] {
+        for extras in [extras(), jpeg, Extras::default()] {
             print(&document, &extras).run("qpdf --check in.pdf");
         }
     }
@@ -53,7 +59,7 @@ fn qpdf_finds_no_fault() {
 
 #[test]
 fn the_xml_comes_back_unchanged() {
-    let bytes = pdf(&invoice(Language::En), &EXTRAS).expect("a PDF");
+    let bytes = pdf(&invoice(Language::En), &extras()).expect("a PDF");
     assert_eq!(attachment(&bytes).as_deref(), Ok(XML.as_bytes()));
     let desk = Desk::with(&bytes);
     if desk.run("pdfdetach -saveall in.pdf").is_some() {
@@ -66,7 +72,7 @@ fn the_metadata_declares_factur_x_if_there_is_xml() {
     let mut document = invoice(Language::En);
     document.seller.name = "</rdf:RDF> <?xpacket begin <<\nendstream\nxref\n".to_owned();
     let metadata = |extras| print(&document, &extras).run("pdfinfo -meta in.pdf");
-    let (Some(with), Some(without)) = (metadata(EXTRAS), metadata(Extras::default())) else {
+    let (Some(with), Some(without)) = (metadata(extras()), metadata(Extras::default())) else {
         return;
     };
     assert_has(
@@ -90,16 +96,18 @@ fn the_metadata_declares_factur_x_if_there_is_xml() {
 #[test]
 fn the_same_input_gives_the_same_bytes() {
     let document = invoice(Language::De);
-    let first = pdf(&document, &EXTRAS).expect("a PDF");
-    assert!(pdf(&document, &EXTRAS).as_ref() == Ok(&first));
-    let (logo, extras) = (
-        Logo::new(PNG).expect("a logo"),
-        Extras {
-            logo: None,
-            ..EXTRAS
-        },
+    let first = pdf(&document, &extras()).expect("a PDF");
+    assert!(pdf(&document, &extras()).as_ref() == Ok(&first));
+    let logo = Logo::new(PNG).expect("a logo");
+    assert!(
+        pdf(
+            &document,
+            &Extras {
+                logo: Some(&logo),
+                ..extras()
+            }
+        ) == Ok(first)
     );
-    assert!(pdf_with_logo(&document, &extras, &logo) == Ok(first));
 }
 
 #[test]
@@ -135,7 +143,7 @@ fn the_figures_are_printed_in_each_language() {
         ),
     ];
     for (document, parts) in cases {
-        let Some(pages) = print(&document, &EXTRAS).pages() else {
+        let Some(pages) = print(&document, &extras()).pages() else {
             return;
         };
         assert_eq!(pages.len(), 1);
@@ -145,7 +153,7 @@ fn the_figures_are_printed_in_each_language() {
 
 #[test]
 fn a_long_table_repeats_its_head_and_loses_no_line() {
-    let Some(pages) = print(&with_lines(1000), &EXTRAS).pages() else {
+    let Some(pages) = print(&with_lines(1000), &extras()).pages() else {
         return;
     };
     for (page, number) in pages.iter().zip(1..) {
@@ -169,7 +177,7 @@ fn a_long_table_repeats_its_head_and_loses_no_line() {
 fn awkward_texts_are_printed_in_full_and_within_the_margins() {
     let mut document = awkward();
     document.seller.legal = Some("Legalese ".repeat(2000));
-    let desk = print(&document, &EXTRAS);
+    let desk = print(&document, &extras());
     let Some(all) = desk.pages().map(|pages| pages.join(" ")) else {
         return;
     };
@@ -200,7 +208,7 @@ fn no_character_fails_a_pdf() {
         .collect();
     let mut document = invoice(Language::En);
     (document.seller.name, document.notes) = (all.clone(), vec![all]);
-    print(&document, &EXTRAS).run("qpdf --check in.pdf");
+    print(&document, &extras()).run("qpdf --check in.pdf");
 }
 
 #[test]
@@ -213,10 +221,10 @@ fn drafts_and_void_invoices_say_so() {
         &invoice(Language::En),
         &Extras {
             is_void: true,
-            ..EXTRAS
+            ..extras()
         },
     );
-    let (Some(draft), Some(void)) = (print(&draft, &EXTRAS).pages(), void.pages()) else {
+    let (Some(draft), Some(void)) = (print(&draft, &extras()).pages(), void.pages()) else {
         return;
     };
     assert_has(&draft[0], &["DRAFT", "has not been issued"]);
@@ -236,7 +244,7 @@ fn the_qr_code_is_a_sepa_transfer() {
         let mut document = invoice(Language::En);
         document.payment.account_name = Some("Nordwind\nSöhne".to_owned());
         document.payment.reference = reference.map(str::to_owned);
-        let desk = print(&document, &EXTRAS);
+        let desk = print(&document, &extras());
         let image = desk.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
         let scan = "zbarimg --quiet --raw --oneshot --nodbus -Sbinary page.pgm";
         let Some(text) = image.and_then(|_| desk.run(scan)) else {
@@ -262,7 +270,7 @@ fn only_an_amount_to_pay_in_euros_gets_a_qr_code() {
         (refund, false),
         (credit_note, false),
     ] {
-        let Some(pages) = print(&document, &EXTRAS).pages() else {
+        let Some(pages) = print(&document, &extras()).pages() else {
             return;
         };
         assert_eq!(pages.concat().contains("GiroCode"), has_code);
@@ -284,7 +292,6 @@ fn a_bad_logo_is_explained() {
         (&vec![0; 3 << 20], "more than 2 MiB"),
     ];
     for (bytes, reason) in cases {
-        assert_has(&check_logo(bytes).expect_err(reason).to_string(), &[reason]);
+        assert_has(&Logo::new(bytes).expect_err(reason).to_string(), &[reason]);
     }
-    assert_eq!((check_logo(PNG), check_logo(JPEG)), (Ok(()), Ok(())));
 }
