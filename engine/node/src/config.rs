@@ -16,6 +16,7 @@ pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, TlsSection, parse_g
 pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
 pub use holdfast_crawl::CrawlSection;
+pub use holdfast_invoices::InvoicesSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
 pub use holdfast_links::{LinksSection, SiteSection};
@@ -67,6 +68,8 @@ pub struct NodeConfig {
     pub discovery: DiscoverySection,
     /// `[ledger]`: the double-entry ledger.
     pub ledger: LedgerSection,
+    /// `[invoices]`: the mail server and the payment provider.
+    pub invoices: InvoicesSection,
     /// `[search]`: full-text search.
     pub search: SearchSection,
     /// `[columns]`: the column store.
@@ -381,6 +384,7 @@ impl NodeConfig {
         .or_else(|| self.auth.fault())
         .or_else(|| self.links.fault())
         .or_else(|| self.crawl.fault())
+        .or_else(|| self.invoices.fault())
         .or_else(|| self.dht.fault())
         .or_else(|| self.blobs.fault(self.tls.is_on()))
         .or_else(|| self.discovery.fault(&self.dht, &self.node))

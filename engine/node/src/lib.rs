@@ -79,6 +79,7 @@ mod embedded;
 pub mod folder;
 mod founding;
 mod groups;
+mod invoices;
 mod known_peers;
 mod ledger;
 mod lineage;

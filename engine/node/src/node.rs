@@ -479,6 +479,10 @@ async fn serve(
     if let Some(handle) = api.part::<holdfast_crawl::CrawlHandle>() {
         upkeep.crawl.get_or_init(|| handle.clone());
     }
+    let api = crate::invoices::start(api, config, &links_settings, &rig.planted)?;
+    if config.invoices.enabled {
+        upkeep.invoices.get_or_init(|| tables.clone());
+    }
     #[cfg(feature = "columns")]
     let (api, columns, columns_drain) =
         crate::columns::start(api, config, &starter, doors, &rig.planted).await;

@@ -17,6 +17,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_clocks::api::SERVICE,
     &holdfast_documents::api::SERVICE,
     &holdfast_ledger_service::api::SERVICE,
+    &holdfast_invoices::api::SERVICE,
     &holdfast_flags_service::api::SERVICE,
     #[cfg(feature = "columns")]
     &holdfast_columns::api::SERVICE,

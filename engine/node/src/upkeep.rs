@@ -20,6 +20,7 @@ use holdfast_crawl::CrawlHandle;
 use holdfast_host::{Host, race::both};
 use holdfast_kv::{Kv, api::Keeper};
 use holdfast_replica::{Consistency, ReplicaHandle};
+use holdfast_tables::TablesHandle;
 use std::{
     convert::Infallible,
     path::PathBuf,
@@ -28,7 +29,7 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 10] = [
+pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -39,6 +40,7 @@ pub(crate) const ALARMS: [(&str, bool); 10] = [
     ("certificate", true),
     ("other-cluster", true),
     ("crawl-stuck", true),
+    ("invoices-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -60,6 +62,8 @@ pub(crate) struct Upkeep {
     pub mutant: Option<Mutant>,
     /// Set once the node has a crawler.
     pub crawl: Arc<OnceLock<CrawlHandle>>,
+    /// Set once the node works on invoices.
+    pub invoices: Arc<OnceLock<TablesHandle>>,
     rivals: Rivals,
 }
 
@@ -79,6 +83,7 @@ impl Upkeep {
             data: config.node.data.clone(),
             mutant,
             crawl: Arc::default(),
+            invoices: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -147,8 +152,19 @@ impl Upkeep {
             Some(crawl) => crawl.recent_jobs().await,
             None => Vec::new(),
         };
+        let mut invoices = None;
+        if let Some(tables) = self.invoices.get().filter(|_| writing_for < SLOW_WRITE) {
+            let read = tables.read(Consistency::Stale, holdfast_invoices::backlog);
+            invoices = self
+                .host
+                .timeout(SLOW_WRITE, read)
+                .await
+                .ok()
+                .and_then(Result::ok);
+        }
         Reading {
             crawls,
+            invoices: invoices.unwrap_or_default(),
             now: self.host.now(),
             main,
             groups,

@@ -53,6 +53,14 @@ impl State {
         }
         write_timings(&mut page, &reading);
         write_crawls(&mut page, &reading.crawls);
+        page.family(
+            "holdfast_invoice_tasks",
+            Kind::Gauge,
+            "Entries, mail, charges and webhooks that are not done, by their state; up to 10,000.",
+        );
+        for (state, count) in &reading.invoices.tasks {
+            page.sample(&[("state", state)], *count as f64);
+        }
         self.write_upkeep(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",

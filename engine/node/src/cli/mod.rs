@@ -7,6 +7,7 @@ pub mod columns;
 pub mod crawl;
 mod credentials;
 pub mod dht;
+pub mod invoices;
 pub mod keys;
 pub mod kv;
 pub mod links;
@@ -80,6 +81,9 @@ pub enum Command {
     /// Ask and store in the BitTorrent DHT
     #[command(subcommand)]
     Dht(dht::Dht),
+    /// Make, send and check invoices, and record their payments
+    #[command(subcommand)]
+    Invoices(invoices::Invoices),
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),

@@ -37,6 +37,8 @@ pub(crate) struct Reading {
     pub rivals: Vec<u64>,
     /// The newest crawl jobs.
     pub crawls: Vec<holdfast_crawl::CrawlJob>,
+    /// The work on invoices that is not done.
+    pub invoices: holdfast_invoices::Backlog,
 }
 
 impl Reading {
@@ -61,6 +63,12 @@ impl Reading {
             let (id, why) = (&job.id, job.reason.as_deref().unwrap_or_default());
             alarm("crawl-stuck", format!("a crawl job has paused itself: {why}. Mend that, and say `engine crawl resume {id}`"))
         }));
+        alarms.extend(
+            self.invoices
+                .trouble
+                .clone()
+                .map(|trouble| alarm("invoices-stuck", trouble)),
+        );
         alarms.extend(
             self.credentials
                 .iter()
@@ -224,6 +232,7 @@ mod tests {
             credentials: Vec::new(),
             rivals: Vec::new(),
             crawls: Vec::new(),
+            invoices: Default::default(),
         };
         change(&mut reading);
         reading

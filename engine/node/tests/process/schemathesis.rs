@@ -16,7 +16,7 @@ fn schemathesis_finds_the_document_to_be_true() {
         return skip("the test with schemathesis: HOLDFAST_SCHEMATHESIS does not name it");
     };
     let folder = tempfile::tempdir().expect("a folder");
-    // No site that it makes up is crawled.
+    // No site that it makes up is crawled, and no such webhook is called.
     let own = ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
     let data = folder.path().join("data");
     let engine = Engine::start_with(
@@ -26,6 +26,8 @@ fn schemathesis_finds_the_document_to_be_true() {
             &[
                 "--set",
                 "links.enabled=false",
+                "--set",
+                "invoices.enabled=false",
                 "--set",
                 "ledger.enabled=true",
             ],

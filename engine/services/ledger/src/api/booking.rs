@@ -184,10 +184,19 @@ pub(super) async fn book(
     Ok(made.map(|results| results[0].status == TransferStatus::Created))
 }
 
+/// The words of a refusal for a day in a closed period.
+const CLOSED: &str = "the books are closed until";
+
+/// Returns true if a transaction was refused because its day lies in a closed period.
+pub fn is_of_closed_period(problem: &Problem) -> bool {
+    let words = problem.detail.rsplit("was refused: ").next();
+    problem.kind == P::WrongStatus && words.is_some_and(|words| words.starts_with(CLOSED))
+}
+
 /// Words the refusal of a name or a description.
 pub(super) fn refused_words(what: &str, refusal: &Refusal) -> Problem {
     let words = match refusal {
-        Refusal::Closed(day) => format!("the books are closed until {}", date(*day)),
+        Refusal::Closed(day) => format!("{CLOSED} {}", date(*day)),
         other => other.to_string(),
     };
     Problem::new(P::WrongStatus, format!("`{what}` was refused: {words}"))

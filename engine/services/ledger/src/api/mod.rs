@@ -21,6 +21,7 @@ pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
+pub use booking::is_of_closed_period;
 pub use changes::{ChangeReply, Changes, ChangesReply, ChangesRequest};
 pub use export::ExportFormat;
 pub use journal::{

@@ -1,0 +1,168 @@
+//! The node's invoices: their worker, and the ledger as they see it.
+
+use crate::{
+    api::Api,
+    config::NodeConfig,
+    http::{Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed},
+    node::NodeError,
+};
+use holdfast_host::BoxFuture;
+use holdfast_invoices::{Books, NotBooked, Outside, Worker, types::Entry};
+use holdfast_ledger_service::{
+    LedgerHandle,
+    api::{
+        AccountName, BalanceRule, Book, BookRequest, GetTransaction, Number, Open, OpenRequest,
+        TransactionRequest,
+    },
+};
+use holdfast_links::LinksSettings;
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The code of the service's accounts and transfers in the ledger: that of a commercial invoice in UNTDID 1001.
+const CODE: u16 = 380;
+
+/// Gives the operations what they need, and starts the worker if it is enabled. It stops with the interface.
+pub(crate) fn start(
+    api: Api,
+    config: &NodeConfig,
+    web: &LinksSettings,
+    planted: &Planted,
+) -> Result<Api, NodeError> {
+    let backend = api.backend();
+    let books = api.part::<LedgerHandle>().map(|ledger| {
+        let mut parts = Parts::default();
+        parts.insert(ledger.clone());
+        Arc::new(Ledger {
+            backend: backend.clone(),
+            parts,
+        }) as Arc<dyn Books>
+    });
+    let outside = Outside {
+        section: config.invoices.clone(),
+        books,
+        addresses: web.addresses,
+        roots: web.roots.clone(),
+        printer: Default::default(),
+        mutant: planted.get(),
+    };
+    let worker = config
+        .invoices
+        .enabled
+        .then(|| Worker::start(&backend.host, backend.tables.clone(), &outside));
+    let worker = worker.transpose().map_err(NodeError::Links)?;
+    Ok(api.with_part(outside).with_part(worker))
+}
+
+/// The ledger, reached through its own operations.
+struct Ledger {
+    backend: Arc<Backend>,
+    parts: Parts,
+}
+
+/// The id of an entry whose day lay in a closed period. It is booked on the day of its booking.
+fn late(id: &str) -> String {
+    format!("{id}:late")
+}
+
+impl Ledger {
+    async fn ask<T: Typed>(&self, request: T::Request) -> Result<T::Reply, Problem> {
+        let asked = Asked::by_service::<T>(&self.backend, &self.parts, "invoices");
+        Ok(T::carry_out(asked, request).await?.into_reply())
+    }
+
+    async fn book_in(&self, request: BookRequest, ledger: u32) -> Result<(), Problem> {
+        match self.ask::<Book>(request.clone()).await {
+            Err(problem) if problem.kind == ProblemKind::NotFound => {}
+            booked => return booked.map(drop),
+        }
+        for name in request.debit.keys().chain(request.credit.keys()) {
+            let account = OpenRequest {
+                id: AccountName::parse(name).map_err(Problem::bad_request)?,
+                name: None,
+                class: None,
+                ledger,
+                code: CODE,
+                rule: BalanceRule::Any,
+                user_data_128: Number(0),
+                user_data_64: 0,
+                user_data_32: 0,
+            };
+            match self.ask::<Open>(account).await {
+                // Somebody has opened it with choices of their own.
+                Err(problem) if problem.kind == ProblemKind::WrongStatus => {}
+                opened => drop(opened?),
+            }
+        }
+        self.ask::<Book>(request).await.map(drop)
+    }
+}
+
+impl Books for Ledger {
+    fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>> {
+        Box::pin(async move {
+            let side = |sign: i64| {
+                let own = entry
+                    .postings
+                    .iter()
+                    .filter(|(_, amount)| amount.signum() == sign);
+                own.map(|(name, amount)| (name.clone(), Number(amount.unsigned_abs().into())))
+                    .collect()
+            };
+            let request = BookRequest {
+                id: id.to_owned(),
+                debit: side(1),
+                credit: side(-1),
+                description: entry.description.clone(),
+                // The ledger's days begin with 1970.
+                date: (entry.date.number() >= 0).then(|| entry.date.to_string()),
+                notes: [("customer".to_owned(), entry.customer.clone())].into(),
+                code: CODE,
+            };
+            let ledger = entry.currency.number().into();
+            let booked = match self.book_in(request.clone(), ledger).await {
+                Err(problem) if holdfast_ledger_service::api::is_of_closed_period(&problem) => {
+                    self.book_in(
+                        BookRequest {
+                            id: late(id),
+                            date: None,
+                            ..request
+                        },
+                        ledger,
+                    )
+                    .await
+                }
+                booked => booked,
+            };
+            booked.map_err(|problem| NotBooked(format!("the ledger: {}", problem.detail)))
+        })
+    }
+
+    fn postings<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, i64>, NotBooked>> {
+        Box::pin(async move {
+            let mut postings = BTreeMap::new();
+            for id in [id.to_owned(), late(id)] {
+                match self
+                    .ask::<GetTransaction>(TransactionRequest {
+                        id,
+                        consistency: Consistency::Linearizable,
+                    })
+                    .await
+                {
+                    Ok(found) if found.reversed_by.is_some() => {}
+                    Ok(found) => {
+                        for posting in found.postings {
+                            *postings.entry(posting.account).or_insert(0) +=
+                                posting.debit.0 as i64 - posting.credit.0 as i64;
+                        }
+                    }
+                    Err(problem) if problem.kind == ProblemKind::NotFound => {}
+                    Err(problem) => return Err(NotBooked(problem.detail)),
+                }
+            }
+            Ok(postings)
+        })
+    }
+}

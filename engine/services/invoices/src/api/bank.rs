@@ -1,0 +1,356 @@
+//! Money that others report: bank statements, and the events of Stripe.
+
+use super::{
+    AtRow, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, WRITES, command, outcome, outside,
+    propose, read_back, show,
+};
+use crate::{
+    Invoices,
+    command::{Applied, Order},
+    store::{self, column, word},
+    types::{BankLine, LineState},
+    worker::{is_signed_by_stripe, reported_payment},
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Problem, ProblemKind as P, Query, ReplyBody, Typed,
+    call::json_reply,
+    list_request,
+    table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
+};
+use holdfast_invoice::{Number, statement};
+use holdfast_tables::{Caller, Reader, params};
+use http::{Method, Response};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The lines of a statement in one command.
+const LINES_AT_ONCE: usize = 100;
+
+/// The result of importing a bank statement.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "BankStatementImport")]
+pub struct StatementReply {
+    /// The number of lines that were new.
+    pub new: u32,
+    /// The number of lines by which money went out. They are left alone.
+    pub outgoing: u32,
+    /// The lines by which money came in, as they stand now.
+    pub lines: Vec<BankLine>,
+}
+
+impl StatementReply {
+    /// Writes it for people.
+    pub fn text(&self) -> String {
+        let count = |state| self.lines.iter().filter(|line| line.state == state).count();
+        let (matched, unmatched, known) = (
+            count(LineState::Matched),
+            count(LineState::Unmatched),
+            self.lines.len() - self.new as usize,
+        );
+        let lines: String = self.lines.iter().map(show::bank_line).collect();
+        format!(
+            "{lines}{matched} matched, {unmatched} unmatched; {known} were imported before, {} outgoing\n",
+            self.outgoing
+        )
+    }
+}
+
+/// Imports a bank statement.
+pub struct ImportStatement;
+
+impl ImportStatement {
+    /// Its path.
+    pub const PATH: &str = "/v1/invoices/statements";
+    pub(super) const OPERATION: Operation = super::files::upload(
+        Method::POST,
+        [
+            "invoicesImportStatement",
+            "Match the lines of a bank statement to invoices; a line that comes again counts once",
+            "camt.053, camt.054, MT940 or CSV.",
+        ],
+        Reply::json::<StatementReply>(
+            "The lines, each matched or with the invoices that it may be for.",
+        ),
+        |call| Box::pin(import(call)),
+    );
+}
+
+fn line(tables: Reader<'_>, id: &str) -> Applied<BankLine> {
+    Ok(tables.one(
+        "SELECT body FROM invoices_bank_lines WHERE id = ?1",
+        [id],
+        store::body,
+    )?)
+}
+
+async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    Query::parse(call.head.uri.query())?.finish()?;
+    let body = call.read_body().await?;
+    // The lines' ids make a repetition harmless, and the commands cannot share one key.
+    let caller = Caller {
+        idempotency: None,
+        ..call.caller(&[])?
+    };
+    let all = statement::read(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
+    let (incoming, outgoing): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|line| line.amount > Number::ZERO);
+    let incoming = incoming.into_iter().map(
+        |statement::Line {
+             id,
+             date,
+             amount,
+             currency,
+             payer,
+             iban,
+             text,
+         }| BankLine {
+            id,
+            state: LineState::Unmatched,
+            date,
+            amount,
+            currency,
+            payer,
+            iban,
+            text,
+            invoices: Vec::new(),
+            reason: None,
+        },
+    );
+    let mut reply = StatementReply {
+        new: 0,
+        outgoing: outgoing.len() as u32,
+        lines: Vec::new(),
+    };
+    for some in incoming.collect::<Vec<_>>().chunks(LINES_AT_ONCE) {
+        let command = command(call.backend, Order::Statement(some.to_vec()));
+        reply.new += outcome(
+            call.backend
+                .propose_to::<Invoices>(caller.clone(), &command)
+                .await?,
+        )?
+        .0
+        .done;
+        let ids: Vec<String> = some.iter().map(|line| line.id.clone()).collect();
+        let read = read_back(call.backend, move |tables| {
+            ids.iter()
+                .map(|id| line(tables, id))
+                .collect::<Applied<Vec<_>>>()
+        });
+        reply.lines.extend(read.await?);
+    }
+    Ok(json_reply(&reply))
+}
+
+list_request! {
+    /// Asks for lines of bank statements.
+    pub struct BankLinesRequest {
+        /// Those in this state; the unmatched ones without it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub state: Option<LineState>,
+    }
+}
+
+/// Lists lines of bank statements.
+pub struct BankLines;
+
+impl Typed for BankLines {
+    type Request = BankLinesRequest;
+    type Reply = Page<BankLine>;
+
+    const PATH: &'static str = "/v1/invoices/bank-lines";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesBankLines",
+        READS,
+        "List the bank lines that no invoice was found for",
+        "A page, the oldest first.",
+    )
+    .refusing(OF_READS)
+    .verb("bank-lines", &[]);
+
+    fn show(page: &Page<BankLine>) -> String {
+        page.items.iter().map(show::bank_line).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: BankLinesRequest) -> Carrying<'_, Page<BankLine>> {
+        let state = word(&request.state.unwrap_or(LineState::Unmatched));
+        let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+            let sql = "SELECT place, body FROM invoices_bank_lines WHERE state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
+            tables.all(
+                sql,
+                params![state, from.map_or(0, |from| from.0), limit as i64],
+                |row| Ok((row.get(0)?, column(row, 1)?)),
+            )
+        };
+        Box::pin(async move {
+            let (found, next) = asked
+                .list(&request.list(), PAGE, read, |(place, _)| AtRow(*place))
+                .await?;
+            Ok(Page::answer((
+                found.into_iter().map(|(_, line)| line).collect(),
+                next,
+            )))
+        })
+    }
+}
+
+/// The invoices that a bank line pays.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "BankLineAssignment")]
+pub struct AssignRequest {
+    /// The id of the line.
+    pub id: String,
+    /// Their ids or numbers. Each gets what it has open, and the last one all that is left.
+    pub invoices: Vec<String>,
+}
+
+async fn assign(
+    asked: Asked<'_>,
+    id: String,
+    invoices: Vec<String>,
+) -> Result<Answer<BankLine>, Problem> {
+    let (_, is_replayed) = propose(
+        &asked,
+        Order::Assign {
+            line: id.clone(),
+            invoices,
+        },
+    )
+    .await?;
+    Ok(
+        Answer::from(read_back(asked.backend, move |tables| line(tables, &id)).await?)
+            .replayed(is_replayed),
+    )
+}
+
+/// Assigns a bank line to invoices.
+pub struct Assign;
+
+impl Typed for Assign {
+    type Request = AssignRequest;
+    type Reply = BankLine;
+
+    const PATH: &'static str = "/v1/invoices/bank-lines/{id}/assign";
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::POST,
+        "invoicesAssign",
+        WRITES,
+        "Record a bank line as the payment of invoices",
+        Reply::json::<BankLine>("The line."),
+    )
+    .refusing(OF_CHANGES)
+    .with_body::<Self>("The invoices.")
+    .verb("assign", &[("invoices", "")]);
+
+    fn show(line: &BankLine) -> String {
+        show::bank_line(line)
+    }
+
+    fn carry_out(
+        asked: Asked<'_>,
+        AssignRequest { id, invoices }: AssignRequest,
+    ) -> Carrying<'_, BankLine> {
+        Box::pin(async move {
+            match invoices.is_empty() {
+                true => Err(Problem::bad_request("`invoices` names none")),
+                false => assign(asked, id, invoices).await,
+            }
+        })
+    }
+}
+
+/// Notes that a bank line pays no invoice.
+pub struct Dismiss;
+
+impl Typed for Dismiss {
+    type Request = Named;
+    type Reply = BankLine;
+
+    const PATH: &'static str = "/v1/invoices/bank-lines/{id}/dismiss";
+    const OPERATION: Operation = Operation::change::<Self>(
+        Method::POST,
+        "invoicesDismiss",
+        WRITES,
+        "Note that a bank line pays no invoice",
+        Reply::json::<BankLine>("The line."),
+    )
+    .refusing(OF_CHANGES)
+    .verb("dismiss", &[]);
+
+    fn show(line: &BankLine) -> String {
+        show::bank_line(line)
+    }
+
+    fn carry_out(asked: Asked<'_>, Named { id }: Named) -> Carrying<'_, BankLine> {
+        Box::pin(assign(asked, id, Vec::new()))
+    }
+}
+
+/// The path to which Stripe posts events. Their signature stands for a key.
+pub(super) const STRIPE: &[Path] = &[Path {
+    template: "/stripe/events",
+    label: "invoices",
+    parameters: &[],
+    operations: &[Operation {
+        method: Method::POST,
+        head: Head::No,
+        id: "invoicesStripeEvent",
+        summary: "Take in an event of Stripe",
+        access: Access::Open,
+        effect: Effect::Change,
+        parameters: &[],
+        types: None,
+        request: Some(RequestBody {
+            content: Content::Bytes,
+            limit: BodyLimit::Value,
+            about: "The event.",
+        }),
+        reply: Reply::text("application/json", "It is taken in, or of no concern."),
+        refusals: OF_CHANGES,
+        run: |call| Box::pin(stripe_event(call)),
+    }],
+}];
+
+async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let secret = outside(call.parts).section.stripe_webhook_secret.as_ref();
+    let secret = secret.ok_or_else(|| {
+        Problem::new(
+            P::NotFound,
+            "the node's configuration has no invoices.stripe_webhook_secret",
+        )
+    })?;
+    let body = call.read_body().await?;
+    let header = call
+        .head
+        .headers
+        .get("stripe-signature")
+        .and_then(|header| header.to_str().ok());
+    let now = call.backend.host.unix_time().as_nanos() / 1_000_000_000;
+    if !is_signed_by_stripe(&secret.0, header.unwrap_or_default(), &body, now) {
+        return Err(Problem::bad_request(
+            "Stripe-Signature is missing, wrong, or not of the last five minutes",
+        ));
+    }
+    let event: Value =
+        serde_json::from_slice(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
+    if let Some(order) = reported_payment(&event) {
+        let caller = Caller {
+            actor: "stripe".to_owned(),
+            operation: call.operation.id.to_owned(),
+            idempotency: None,
+        };
+        let carried = call
+            .backend
+            .propose_to::<Invoices>(caller, &command(call.backend, order))
+            .await?;
+        outcome(carried).inspect_err(|problem| {
+            tracing::warn!(
+                event = event["id"].as_str(),
+                why = problem.detail,
+                "Stripe reports a payment that no invoice takes"
+            );
+        })?;
+    }
+    Ok(json_reply(&json!({"received": true})))
+}

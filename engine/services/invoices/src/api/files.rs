@@ -1,0 +1,252 @@
+//! Operations whose request or reply is a file.
+
+use super::{
+    ImportStatement, OF_CHANGES, OF_READS, PATH, READS, WRITES, command, outcome, outside, read,
+};
+use crate::{
+    Invoices,
+    command::Order,
+    render::{self, Format, Validation},
+    store,
+    types::Draft,
+};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use bytes::Bytes;
+use holdfast_api::{
+    Problem, ProblemKind as P, Query, ReplyBody,
+    call::{consistency, json_reply},
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
+        Reply, RequestBody, Run,
+    },
+};
+use holdfast_invoice::sheet;
+use http::{HeaderValue, Method, Response, StatusCode, header};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The path of the logo.
+pub const LOGO_PATH: &str = "/v1/invoices/logo";
+/// The most bytes of a logo. Every PDF has it.
+pub const MAX_LOGO_BYTES: usize = 512 << 10;
+
+/// An operation that takes a file. The texts are its id, its summary, and the formats of the file.
+pub(super) const fn upload(
+    method: Method,
+    [id, summary, about]: [&'static str; 3],
+    reply: Reply,
+    run: Run,
+) -> Operation {
+    Operation {
+        method,
+        head: Head::No,
+        id,
+        summary,
+        access: Access::Scope(WRITES),
+        effect: Effect::Change,
+        parameters: &[],
+        types: None,
+        request: Some(RequestBody {
+            content: Content::Bytes,
+            limit: BodyLimit::Body,
+            about,
+        }),
+        reply,
+        refusals: OF_CHANGES,
+        run,
+    }
+}
+
+const FILE: Operation = Operation {
+    method: Method::GET,
+    head: Head::AsGet,
+    id: "invoicesFile",
+    summary: "Write an invoice as PDF with Factur-X, as UBL, CII, HTML or text",
+    access: Access::Scope(READS),
+    effect: Effect::Read,
+    parameters: &[
+        Parameter::query(
+            "format",
+            Kind::Choice(&Format::NAMES),
+            "The format; PDF without one.",
+        ),
+        Parameter::CONSISTENCY,
+    ],
+    types: None,
+    request: None,
+    reply: Reply {
+        content: Content::Bytes,
+        ..Reply::text("", "The file.")
+    },
+    refusals: OF_READS,
+    run: |call| Box::pin(file(call)),
+};
+
+const VALIDATE: Operation = upload(
+    Method::POST,
+    [
+        "invoicesValidate",
+        "Check an e-invoice against the rules of EN 16931",
+        "UBL, CII, or a PDF with Factur-X.",
+    ],
+    Reply::json::<Validation>("The broken rules."),
+    |call| Box::pin(validate(call)),
+);
+
+const SHEET: Operation = upload(
+    Method::POST,
+    [
+        "invoicesReadSheet",
+        "Read the lines of an invoice from a spreadsheet",
+        "CSV.",
+    ],
+    Reply::json::<SheetReply>("A draft that lacks only its customer. Nothing is stored."),
+    |call| Box::pin(read_sheet(call)),
+);
+
+const SET_LOGO: Operation = upload(
+    Method::PUT,
+    [
+        "invoicesSetLogo",
+        "Set the logo of later invoices",
+        "PNG or JPEG. An empty body removes the logo.",
+    ],
+    Reply::nothing("It is set."),
+    |call| Box::pin(set_logo(call)),
+);
+
+pub(super) const PATHS: &[Path] = &[
+    Path {
+        template: "/v1/invoices/{invoice}/file",
+        parameters: &[Parameter {
+            name: "invoice",
+            place: Place::Path,
+            kind: Kind::Text,
+            about: "Its id or its number.",
+        }],
+        operations: &[FILE],
+        ..PATH
+    },
+    Path {
+        template: "/v1/invoices/validation",
+        operations: &[VALIDATE],
+        ..PATH
+    },
+    Path {
+        template: "/v1/invoices/sheets",
+        operations: &[SHEET],
+        ..PATH
+    },
+    Path {
+        template: LOGO_PATH,
+        operations: &[SET_LOGO],
+        ..PATH
+    },
+    Path {
+        template: ImportStatement::PATH,
+        operations: &[ImportStatement::OPERATION],
+        ..PATH
+    },
+];
+
+async fn file(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let format = query
+        .text("format")?
+        .map_or(Some(Format::Pdf), |name| Format::named(&name));
+    let format = format.ok_or_else(|| {
+        Problem::bad_request(format!(
+            "`format` must be one of {}",
+            Format::NAMES.join(", ")
+        ))
+    })?;
+    let consistency = consistency(&mut query)?;
+    query.finish()?;
+    let name = String::from_utf8_lossy(&call.path.get("invoice")).into_owned();
+    let printer = outside(call.parts).printer.clone();
+    let printable = read(call.backend, consistency, move |tables| {
+        Ok(printer.read(tables, &store::find(tables, &name)?)?)
+    })
+    .await?;
+    let mut response = Response::new(ReplyBody::full(
+        printable
+            .write(format)
+            .map_err(|why| Problem::new(P::WrongStatus, why))?,
+    ));
+    let disposition = format!("inline; filename=\"{}\"", printable.file_name(format));
+    let headers = response.headers_mut();
+    headers.insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static(format.media().0),
+    );
+    headers.insert(
+        header::CONTENT_DISPOSITION,
+        disposition.parse().expect("the name is ASCII"),
+    );
+    if format == Format::Html {
+        headers.insert(
+            header::CONTENT_SECURITY_POLICY,
+            HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'"),
+        );
+    }
+    Ok(response)
+}
+
+async fn uploaded(call: &mut Call<'_>) -> Result<Bytes, Problem> {
+    Query::parse(call.head.uri.query())?.finish()?;
+    call.read_body().await
+}
+
+async fn validate(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    Ok(json_reply(
+        &render::validate(&uploaded(&mut call).await?).map_err(Problem::bad_request)?,
+    ))
+}
+
+/// The lines of a spreadsheet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceSheet")]
+struct SheetReply {
+    /// A draft with them.
+    draft: Draft,
+    /// The headers of the columns that were not used.
+    ignored: Vec<String>,
+}
+
+async fn read_sheet(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let sheet = sheet::read(&uploaded(&mut call).await?)
+        .map_err(|error| Problem::bad_request(error.to_string()))?;
+    let mut reply = SheetReply {
+        draft: Draft::default(),
+        ignored: sheet.ignored.clone(),
+    };
+    reply.draft.add_sheet(sheet);
+    Ok(json_reply(&reply))
+}
+
+async fn set_logo(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let body = uploaded(&mut call).await?;
+    if body.len() > MAX_LOGO_BYTES {
+        return Err(Problem::new(
+            P::TooLarge,
+            format!(
+                "a logo has at most {} KiB, since every PDF holds it",
+                MAX_LOGO_BYTES >> 10
+            ),
+        ));
+    }
+    let logo =
+        (!body.is_empty()).then(|| holdfast_paper::Logo::new(&body).map(|_| BASE64.encode(&body)));
+    let logo = logo
+        .transpose()
+        .map_err(|error| Problem::bad_request(error.to_string()))?;
+    let command = command(call.backend, Order::Logo(logo));
+    outcome(
+        call.backend
+            .propose_to::<Invoices>(call.caller(&body)?, &command)
+            .await?,
+    )?;
+    let mut response = Response::new(ReplyBody::Full(None));
+    *response.status_mut() = StatusCode::NO_CONTENT;
+    Ok(response)
+}

@@ -1,0 +1,244 @@
+//! Lists of invoices, of their events, and of tasks that are not done.
+
+use super::{AtRow, OF_READS, PAGE, Page, READS, show};
+use crate::{
+    query::{self, Filter},
+    store::{self, column, word},
+    types::{Event, Status, Summary, Task, TaskState},
+};
+use holdfast_api::{Asked, Carrying, Typed, list_request, page::Position, table::Operation};
+use holdfast_invoice::Date;
+use holdfast_tables::{Reader, params};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+list_request! {
+    /// Asks for invoices and credit notes.
+    pub struct ListInvoices {
+        /// Only those with this status.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub status: Option<Status>,
+        /// Only those of the customer with this id.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub customer: Option<String>,
+        /// Only those of which something is open.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub unpaid: bool,
+        /// Only those with this text in their number, id, customer or references.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub search: Option<String>,
+        /// Only those of this date or a later one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub since: Option<Date>,
+        /// Only those of this date or an earlier one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub until: Option<Date>,
+    }
+}
+
+/// Lists invoices and credit notes.
+pub struct List;
+
+impl Typed for List {
+    type Request = ListInvoices;
+    type Reply = Page<Summary>;
+
+    const PATH: &'static str = "/v1/invoices";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesList",
+        READS,
+        "List and search invoices and credit notes",
+        "A page, the newest first.",
+    )
+    .refusing(OF_READS)
+    .verb("list", &[]);
+
+    fn show(page: &Page<Summary>) -> String {
+        page.items.iter().map(show::row).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: ListInvoices) -> Carrying<'_, Page<Summary>> {
+        Box::pin(async move {
+            let page = request.page::<AtRow>(PAGE)?;
+            let ListInvoices {
+                status,
+                customer,
+                unpaid,
+                search,
+                since,
+                until,
+                consistency,
+                ..
+            } = request;
+            let search = search
+                .map(|text| text.trim().to_lowercase())
+                .filter(|text| !text.is_empty());
+            let filter = Filter {
+                status,
+                customer,
+                is_unpaid: unpaid,
+                search,
+                since,
+                until,
+            };
+            let read = move |tables: Reader<'_>| {
+                query::invoices(tables, &filter, page.from.map(|from| from.0), page.limit)
+            };
+            let (items, next) = asked.backend.read_tables(consistency, read).await?;
+            Ok(Page::answer((
+                items,
+                next.map(|place| AtRow(place).to_cursor()),
+            )))
+        })
+    }
+}
+
+list_request! {
+    /// Asks for events.
+    pub struct EventsRequest {
+        /// Only those behind the one with this `sequence`.
+        #[serde(default)]
+        pub after: u32,
+    }
+}
+
+/// An event with its place among all.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceListedEvent")]
+pub struct ListedEvent {
+    /// Its number, which rises with each event.
+    pub sequence: i64,
+    /// The event.
+    #[serde(flatten)]
+    pub event: Event,
+}
+
+/// Lists the events of all invoices.
+pub struct Events;
+
+impl Typed for Events {
+    type Request = EventsRequest;
+    type Reply = Page<ListedEvent>;
+
+    const PATH: &'static str = "/v1/invoices/events";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesEvents",
+        READS,
+        "List the events of all invoices",
+        "A page, the oldest first.",
+    )
+    .refusing(OF_READS)
+    .verb("events", &[]);
+
+    fn show(page: &Self::Reply) -> String {
+        show::columns(
+            page,
+            &["sequence", "timestamp", "type", "invoice", "detail"],
+        )
+    }
+
+    fn carry_out(asked: Asked<'_>, request: EventsRequest) -> Carrying<'_, Self::Reply> {
+        let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+            let sql = "SELECT id, body FROM invoices_events WHERE id > ?1 ORDER BY id LIMIT ?2";
+            let after = from.map_or(request.after.into(), |from| from.0);
+            tables.all(sql, [after, limit as i64], |row| {
+                Ok(ListedEvent {
+                    sequence: row.get(0)?,
+                    event: column(row, 1)?,
+                })
+            })
+        };
+        Box::pin(async move {
+            asked
+                .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
+                .await
+                .map(Page::answer)
+        })
+    }
+}
+
+list_request! {
+    /// Asks for tasks that are not done.
+    pub struct TasksRequest {
+        /// Only those in this state.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub state: Option<TaskState>,
+    }
+}
+
+/// A task that is not done, with its invoice.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceOpenTask")]
+pub struct OpenTask {
+    /// The number of its invoice, or the id of a draft.
+    pub invoice: String,
+    /// The task.
+    pub task: Task,
+}
+
+/// The place of a task in that list: its state and its row.
+#[derive(Serialize, Deserialize)]
+struct AtTask(String, i64);
+
+impl Position for AtTask {
+    const LIST: u8 = 24;
+}
+
+/// Lists the tasks that are not done.
+pub struct Tasks;
+
+impl Typed for Tasks {
+    type Request = TasksRequest;
+    type Reply = Page<OpenTask>;
+
+    const PATH: &'static str = "/v1/invoices/tasks";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesTasks",
+        READS,
+        "List the entries, mail, charges and webhooks that are under way or have failed",
+        "A page.",
+    )
+    .refusing(OF_READS)
+    .verb("tasks", &[]);
+
+    fn show(page: &Page<OpenTask>) -> String {
+        page.items
+            .iter()
+            .map(|one| format!("{}  {}\n", one.invoice, show::task(&one.task)))
+            .collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: TasksRequest) -> Carrying<'_, Page<OpenTask>> {
+        let wanted = request.state.as_ref().map(word);
+        let read = move |tables: Reader<'_>, from: Option<AtTask>, limit| {
+            let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_left
+                       WHERE state <> 'done' AND (state, id) > (?1, ?2) AND state <= ?3 ORDER BY state, id LIMIT ?4";
+            let AtTask(state, row) = from.unwrap_or(AtTask(wanted.clone().unwrap_or_default(), 0));
+            let rows = tables.all(
+                sql,
+                params![state, row, wanted.as_deref().unwrap_or("z"), limit as i64],
+                store::task_row,
+            )?;
+            let named = |it: store::TaskRow| {
+                let invoice =
+                    store::at(tables, it.place)?.map(|found| found.summary.name().to_owned());
+                Ok((
+                    it.row,
+                    OpenTask {
+                        invoice: invoice.unwrap_or_default(),
+                        task: it.task,
+                    },
+                ))
+            };
+            rows.into_iter().map(named).collect()
+        };
+        Box::pin(async move {
+            let position = |(row, last): &(i64, OpenTask)| AtTask(word(&last.task.state), *row);
+            let (found, next) = asked.list(&request.list(), PAGE, read, position).await?;
+            Ok(Page::answer((
+                found.into_iter().map(|(_, task)| task).collect(),
+                next,
+            )))
+        })
+    }
+}

@@ -1,0 +1,260 @@
+//! The operations for clients.
+
+mod bank;
+mod catalog;
+mod files;
+mod invoices;
+mod lists;
+mod proof;
+mod show;
+mod subscriptions;
+
+pub use bank::{
+    Assign, AssignRequest, BankLines, BankLinesRequest, Dismiss, ImportStatement, StatementReply,
+};
+pub use catalog::{
+    Customers, DeleteCustomer, DeleteProduct, DeleteRate, DeleteWebhook, GetCustomer, GetProduct,
+    GetSeller, Products, Rates, SeriesList, SetCustomer, SetProduct, SetRate, SetSeller, SetSeries,
+    SetWebhook, Webhooks,
+};
+pub use files::{LOGO_PATH, MAX_LOGO_BYTES};
+pub use invoices::{
+    Collect, Create, Credit, Delete, Finalize, GetInvoice, InvoiceName, InvoiceRequest, Pay,
+    ReasonRequest, Refund, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest, Void,
+    WriteOff,
+};
+pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
+pub use proof::{Proof, Prove, ProvenEntry};
+pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscribe, Subscriptions};
+
+use crate::{
+    Invoices, Outside,
+    command::{Applied, Command, Order, Outcome, Refusal, separated},
+};
+use holdfast_api::{
+    Answer, Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    backend::{COMMAND, Carried, READ},
+    page::Position,
+    table::{Path, Service},
+    typed_paths,
+};
+use holdfast_tables::Reader;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "invoices",
+    about: "Invoices from draft to paid, as EN 16931 wants them, with their entries in the ledger. Amounts are whole numbers of the minor \
+            unit, such as cents; a request may also give one as a text such as \"19.90\". Prices, quantities and rates are decimal \
+            numbers.",
+    paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
+    foreign: bank::STRIPE,
+    tables: Some(|services, planted| {
+        services.with(Invoices {
+            mutant: planted.get(),
+        })
+    }),
+    page: Some(include_str!("../console.js")),
+    ..Service::BARE
+};
+
+const TYPED: &[Path] = typed_paths!("invoices":
+    List, Create;
+    GetInvoice, Replace, Delete;
+    Finalize;
+    SendInvoice;
+    Remind;
+    Pay;
+    Refund;
+    Collect;
+    Credit;
+    Void;
+    WriteOff;
+    Prove;
+    Retry;
+    Events;
+    Tasks;
+    GetSeller, SetSeller;
+    Customers;
+    GetCustomer, SetCustomer, DeleteCustomer;
+    Products;
+    GetProduct, SetProduct, DeleteProduct;
+    Rates;
+    SetRate, DeleteRate;
+    SeriesList;
+    SetSeries;
+    Webhooks;
+    SetWebhook, DeleteWebhook;
+    Subscriptions;
+    GetSubscription, Subscribe;
+    Change;
+    Cancel;
+    BankLines;
+    Assign;
+    Dismiss;
+);
+
+const PATH: Path = Path {
+    template: "",
+    label: "invoices",
+    parameters: &[],
+    operations: &[],
+};
+
+/// Puts two lists of paths together.
+const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N] {
+    let mut all = [PATH; N];
+    let mut at = 0;
+    while at < N {
+        let path = if at < first.len() {
+            &first[at]
+        } else {
+            &second[at - first.len()]
+        };
+        all[at] = Path { ..*path };
+        at += 1;
+    }
+    all
+}
+
+const READS: Scope = Scope::new("invoices:read");
+const WRITES: Scope = Scope::new("invoices:write");
+/// Refusals of reads and of changes.
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
+/// The items of a page if the request names no limit, and the most.
+const PAGE: usize = 100;
+
+/// A page of a list.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "{T}Page")]
+pub struct Page<T> {
+    /// The items.
+    pub items: Vec<T>,
+    /// The cursor of the next page. A page may be short or empty although there is a next one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+impl<T> Page<T> {
+    fn answer((items, next): (Vec<T>, Option<String>)) -> Answer<Page<T>> {
+        Answer::from(Page {
+            items,
+            next: next.clone(),
+        })
+        .then(next)
+    }
+}
+
+/// A cursor of a list that is ordered by rows.
+#[derive(Serialize, Deserialize)]
+struct AtRow(i64);
+
+impl Position for AtRow {
+    const LIST: u8 = 22;
+}
+
+/// A cursor of a list that is ordered by ids.
+#[derive(Default, Serialize, Deserialize)]
+struct AtId(String);
+
+impl Position for AtId {
+    const LIST: u8 = 23;
+}
+
+/// Names a record, a subscription or a bank line.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceRecordName")]
+pub struct Named {
+    /// Its id.
+    pub id: String,
+}
+
+/// Names a record or a subscription to read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReadRequest {
+    /// Its id.
+    pub id: String,
+    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    #[serde(default)]
+    pub consistency: Consistency,
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        match refusal {
+            Refusal::NotFound(words) => Problem::new(P::NotFound, words),
+            Refusal::Invalid(words) => Problem::bad_request(words),
+            Refusal::Conflict(words) => Problem::new(P::WrongStatus, words),
+        }
+    }
+}
+
+fn outside(parts: &Parts) -> &Outside {
+    parts.get().expect("the node brings it")
+}
+
+fn command(backend: &Backend, order: Order) -> Command {
+    Command {
+        now: backend.host.unix_time().as_nanos(),
+        order,
+    }
+}
+
+/// Returns the outcome of a command, and whether an earlier request has done it.
+fn outcome(carried: Carried<Invoices>) -> Result<(Outcome, bool), Problem> {
+    let outcome = carried.outcome?;
+    Ok((outcome, carried.replayed || outcome.done == 0))
+}
+
+async fn propose(asked: &Asked<'_>, order: Order) -> Result<(Outcome, bool), Problem> {
+    outcome(
+        asked
+            .propose::<Invoices>(&command(asked.backend, order))
+            .await?,
+    )
+}
+
+async fn read<T: Send + 'static>(
+    backend: &Backend,
+    consistency: Consistency,
+    read: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
+) -> Result<T, Problem> {
+    Ok(backend
+        .read_tables(consistency, |tables| separated(read(tables)))
+        .await??)
+}
+
+/// Reads what a command has just written. If that fails, the client must not take the command for undone.
+async fn read_back<T: Send + 'static>(
+    backend: &Backend,
+    look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
+) -> Result<T, Problem> {
+    let found = backend
+        .read_tables(Consistency::Stale, |tables| separated(look(tables)))
+        .await;
+    Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)
+}
+
+/// Refuses work for which this node's configuration lacks a key.
+fn require(asked: &Asked<'_>, needs: &[(bool, Need)]) -> Result<(), Problem> {
+    let section = &outside(asked.parts).section;
+    let mut wanted = needs.iter().filter(|(is_wanted, _)| *is_wanted);
+    let lack = wanted.find_map(|(_, need)| match need {
+        Need::Mail if section.smtp.is_none() => {
+            Some("there is no mail server: set invoices.smtp in the node's configuration. `by_hand` marks an invoice as sent without mail")
+        }
+        Need::Provider if section.stripe_key.is_none() => Some("there is no payment provider: set invoices.stripe_key in the node's configuration"),
+        _ => None,
+    });
+    lack.map_or(Ok(()), |lack| Err(Problem::new(P::WrongStatus, lack)))
+}
+
+/// Something outside that a request needs.
+enum Need {
+    Mail,
+    Provider,
+}

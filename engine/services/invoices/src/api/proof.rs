@@ -1,0 +1,204 @@
+//! Lists every record of an invoice, and compares it with the ledger.
+
+use super::{InvoiceRequest, OF_READS, READS, outside, read, show};
+use crate::{
+    Books, NotBooked,
+    apply::{Account, account},
+    command::Applied,
+    store,
+    types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
+};
+use holdfast_api::{Answer, Asked, Carrying, Typed, table::Operation};
+use holdfast_tables::Reader;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Every record that belongs to an invoice. That of a credit note is the proof of its invoice.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceProof")]
+pub struct Proof {
+    /// The invoice.
+    pub invoice: Summary,
+    /// Its events, the oldest first.
+    pub events: Vec<Event>,
+    /// Its payments and refunds.
+    pub payments: Vec<Payment>,
+    /// Its credit notes.
+    pub credit_notes: Vec<Summary>,
+    /// Its entries, each with what the ledger has.
+    pub entries: Vec<ProvenEntry>,
+    /// The mail, charges and webhooks of the invoice and its credit notes.
+    pub tasks: Vec<Task>,
+    /// The number of entries and tasks that have not ended.
+    pub under_way: u32,
+    /// True if the ledger has every entry, and they add up to the invoice's amounts.
+    pub books_agree: bool,
+    /// The reason why the ledger could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread: Option<String>,
+    /// Contradictions between the records. There must be none.
+    pub faults: Vec<String>,
+}
+
+/// An entry of an invoice, and the ledger's transaction with its id.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceProvenEntry")]
+pub struct ProvenEntry {
+    /// The id of the transaction in the ledger.
+    pub id: String,
+    /// The state of its task.
+    pub state: TaskState,
+    /// The reason why it waits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The entry.
+    pub entry: Entry,
+    /// The ledger's postings; none until it is booked.
+    pub booked: BTreeMap<String, i64>,
+}
+
+impl Proof {
+    fn read(tables: Reader<'_>, name: &str) -> Applied<Proof> {
+        let mut invoice = store::find(tables, name)?;
+        if let Some(id) = &invoice.summary.corrects {
+            invoice = store::find(tables, &format!("id:{id}"))?;
+        }
+        let notes = store::credit_notes(tables, &invoice.summary.id)?;
+        let (mut entries, mut tasks, mut under_way) = (Vec::new(), Vec::new(), 0);
+        for place in [&invoice].into_iter().chain(&notes).map(|one| one.place) {
+            for store::TaskRow { task, .. } in store::tasks(tables, place)? {
+                under_way += u32::from(!task.state.has_ended());
+                match task {
+                    Task {
+                        id,
+                        state,
+                        reason,
+                        work: Work::Entry(entry),
+                        ..
+                    } => {
+                        entries.push(ProvenEntry {
+                            id,
+                            state,
+                            reason,
+                            entry,
+                            booked: BTreeMap::new(),
+                        });
+                    }
+                    other => tasks.push(other),
+                }
+            }
+        }
+        Ok(Proof {
+            events: tables.all(
+                "SELECT body FROM invoices_events WHERE place = ?1 ORDER BY id",
+                [invoice.place],
+                store::body,
+            )?,
+            payments: store::payments(tables, invoice.place)?,
+            invoice: invoice.summary,
+            credit_notes: notes.into_iter().map(|note| note.summary).collect(),
+            entries,
+            tasks,
+            under_way,
+            books_agree: false,
+            unread: None,
+            faults: Vec::new(),
+        })
+    }
+
+    async fn look_into(&mut self, books: Option<&dyn Books>) -> Result<(), NotBooked> {
+        for proven in &mut self.entries {
+            let none = || {
+                NotBooked("this node keeps no ledger. Entries are booked once its configuration says ledger.enabled = true".to_owned())
+            };
+            proven.booked = books.ok_or_else(none)?.postings(&proven.id).await?;
+            let is_expected = proven.state == TaskState::Done || !proven.booked.is_empty();
+            if is_expected && proven.booked != proven.entry.postings {
+                let what = if proven.booked.is_empty() {
+                    "lacks"
+                } else {
+                    "has other postings for"
+                };
+                self.faults.push(format!(
+                    "the ledger {what} {}, or has reversed it",
+                    proven.id
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the invoice with its payments and its entries.
+    fn add_up(&mut self) {
+        let it = &self.invoice;
+        let mut compare = |what: &str, sum: i64, stated: i64| {
+            if sum != stated {
+                self.faults.push(format!(
+                    "{what} add up to {}, not {}",
+                    it.currency.show(sum),
+                    it.currency.show(stated)
+                ));
+            }
+        };
+        compare(
+            "the payments and refunds",
+            self.payments.iter().map(|one| one.amount).sum(),
+            it.paid - it.refunded,
+        );
+        for one in Account::ALL {
+            let name = account(one, it.currency);
+            let sum = self
+                .entries
+                .iter()
+                .filter_map(|proven| proven.entry.postings.get(&name))
+                .sum();
+            compare(&format!("the postings to {name}"), sum, one.share(it));
+        }
+        self.books_agree = self.faults.is_empty()
+            && self
+                .entries
+                .iter()
+                .all(|proven| proven.booked == proven.entry.postings);
+    }
+}
+
+/// Proves an invoice.
+pub struct Prove;
+
+impl Typed for Prove {
+    type Request = InvoiceRequest;
+    type Reply = Proof;
+
+    const PATH: &'static str = "/v1/invoices/{invoice}/proof";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesProve",
+        READS,
+        "List every record of an invoice and what is under way, and compare it with the ledger",
+        "The records.",
+    )
+    .refusing(OF_READS)
+    .verb("prove", &[]);
+
+    fn show(proof: &Proof) -> String {
+        show::proof(proof)
+    }
+
+    fn fault(proof: &Proof) -> Option<String> {
+        (!proof.faults.is_empty()).then(|| proof.faults.join("; "))
+    }
+
+    fn carry_out(asked: Asked<'_>, request: InvoiceRequest) -> Carrying<'_, Proof> {
+        Box::pin(async move {
+            // The tables first: the ledger then has at least what they call done.
+            let mut proof = read(asked.backend, request.consistency, move |tables| {
+                Proof::read(tables, &request.invoice)
+            })
+            .await?;
+            let books = outside(asked.parts).books.as_deref();
+            proof.unread = proof.look_into(books).await.err().map(|NotBooked(why)| why);
+            proof.add_up();
+            Ok(Answer::from(proof))
+        })
+    }
+}

@@ -1,0 +1,222 @@
+//! Begins, changes, cancels and reads subscriptions.
+
+use super::{
+    AtId, Need, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
+    read_back, require, show,
+};
+use crate::{
+    command::Order,
+    store,
+    types::{ChangeRequest, SubscribeRequest, Subscription},
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Problem, Typed,
+    page::ListRequest,
+    table::{Operation, Reply},
+};
+use holdfast_invoice::Date;
+use holdfast_tables::{Reader, params};
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+    Operation::change::<T>(
+        method,
+        id,
+        WRITES,
+        summary,
+        Reply::json::<Subscription>("The subscription."),
+    )
+    .refusing(OF_CHANGES)
+}
+
+async fn change(
+    asked: &Asked<'_>,
+    id: String,
+    order: Order,
+) -> Result<Answer<Subscription>, Problem> {
+    let (_, is_replayed) = propose(asked, order).await?;
+    let subscription = read_back(asked.backend, move |tables| {
+        store::subscription(tables, &id)
+    })
+    .await?;
+    Ok(Answer::from(subscription).replayed(is_replayed))
+}
+
+/// Begins a subscription.
+pub struct Subscribe;
+
+impl Typed for Subscribe {
+    type Request = SubscribeRequest;
+    type Reply = Subscription;
+
+    const PATH: &'static str = "/v1/invoices/subscriptions/{id}";
+    const OPERATION: Operation = changing::<Self>(
+        Method::PUT,
+        "invoicesSubscribe",
+        "Begin a subscription: an invoice for each period",
+    )
+    .with_body::<Self>("Its terms.")
+    .verb("subscribe", &[("lines", "line")]);
+
+    fn show(reply: &Subscription) -> String {
+        show::subscription(reply)
+    }
+
+    fn carry_out(asked: Asked<'_>, mut request: SubscribeRequest) -> Carrying<'_, Subscription> {
+        Box::pin(async move {
+            request.tidy().map_err(Problem::bad_request)?;
+            require(
+                &asked,
+                &[
+                    (request.send, Need::Mail),
+                    (request.collect, Need::Provider),
+                ],
+            )?;
+            change(&asked, request.id.clone(), Order::Subscribe(request)).await
+        })
+    }
+}
+
+/// Gives a subscription other lines.
+pub struct Change;
+
+impl Typed for Change {
+    type Request = ChangeRequest;
+    type Reply = Subscription;
+
+    const PATH: &'static str = "/v1/invoices/subscriptions/{id}/change";
+    const OPERATION: Operation = changing::<Self>(
+        Method::POST,
+        "invoicesChange",
+        "Give a subscription other lines, with proration",
+    )
+    .with_body::<Self>("The lines.")
+    .verb("change", &[("lines", "line")]);
+
+    fn show(reply: &Subscription) -> String {
+        show::subscription(reply)
+    }
+
+    fn carry_out(asked: Asked<'_>, mut request: ChangeRequest) -> Carrying<'_, Subscription> {
+        Box::pin(async move {
+            request.tidy().map_err(Problem::bad_request)?;
+            change(&asked, request.id.clone(), Order::Change(request)).await
+        })
+    }
+}
+
+/// A subscription to end.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "SubscriptionCancellation")]
+pub struct CancelRequest {
+    /// Its id.
+    pub id: String,
+    /// The first day without it, in the current period. A last invoice credits the unused days. Without it, it ends with the period.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<Date>,
+}
+
+/// Ends a subscription.
+pub struct Cancel;
+
+impl Typed for Cancel {
+    type Request = CancelRequest;
+    type Reply = Subscription;
+
+    const PATH: &'static str = "/v1/invoices/subscriptions/{id}/cancel";
+    const OPERATION: Operation = changing::<Self>(
+        Method::POST,
+        "invoicesCancel",
+        "End a subscription with its period, or earlier",
+    )
+    .with_body::<Self>("The day.")
+    .verb("cancel", &[]);
+
+    fn show(reply: &Subscription) -> String {
+        show::subscription(reply)
+    }
+
+    fn carry_out(
+        asked: Asked<'_>,
+        CancelRequest { id, from }: CancelRequest,
+    ) -> Carrying<'_, Subscription> {
+        Box::pin(async move { change(&asked, id.clone(), Order::Cancel { id, from }).await })
+    }
+}
+
+/// Reads a subscription.
+pub struct GetSubscription;
+
+impl Typed for GetSubscription {
+    type Request = ReadRequest;
+    type Reply = Subscription;
+
+    const PATH: &'static str = Subscribe::PATH;
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesSubscription",
+        READS,
+        "Read a subscription",
+        "The subscription.",
+    )
+    .refusing(OF_READS)
+    .verb("subscription", &[]);
+
+    fn show(reply: &Subscription) -> String {
+        show::subscription(reply)
+    }
+
+    fn carry_out(
+        asked: Asked<'_>,
+        ReadRequest { id, consistency }: ReadRequest,
+    ) -> Carrying<'_, Subscription> {
+        Box::pin(async move {
+            read(asked.backend, consistency, move |tables| {
+                store::subscription(tables, &id)
+            })
+            .await
+            .map(Answer::from)
+        })
+    }
+}
+
+/// Lists the subscriptions.
+pub struct Subscriptions;
+
+impl Typed for Subscriptions {
+    type Request = ListRequest;
+    type Reply = Page<Subscription>;
+
+    const PATH: &'static str = "/v1/invoices/subscriptions";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "invoicesSubscriptions",
+        READS,
+        "List the subscriptions",
+        "A page, in the order of the ids.",
+    )
+    .refusing(OF_READS)
+    .verb("subscriptions", &[]);
+
+    fn show(page: &Page<Subscription>) -> String {
+        page.items.iter().map(show::subscription).collect()
+    }
+
+    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, Page<Subscription>> {
+        let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
+            let sql = "SELECT body FROM invoices_subscriptions WHERE id > ?1 ORDER BY id LIMIT ?2";
+            tables.all(
+                sql,
+                params![from.unwrap_or_default().0, limit as i64],
+                store::body::<Subscription>,
+            )
+        };
+        Box::pin(async move {
+            asked
+                .list(&request, PAGE, read, |last| AtId(last.terms.id.clone()))
+                .await
+                .map(Page::answer)
+        })
+    }
+}

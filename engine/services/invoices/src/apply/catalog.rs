@@ -1,0 +1,99 @@
+//! Changes of records.
+
+use super::{Desk, compose::is_blank};
+use crate::{
+    command::{Applied, conflict, invalid, not_found},
+    store::{self, LOGO, json},
+    types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
+};
+use holdfast_tables::SqlError;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+/// The most webhooks, since each event makes a task for each.
+pub(super) const MAX_WEBHOOKS: usize = 20;
+
+fn whole<R: Record>(members: &Map<String, Value>) -> Applied<R> {
+    let record = R::deserialize(members).map_err(|error| invalid(error.to_string()))?;
+    record.lack().map_or(Ok(record), |lack| Err(invalid(lack)))
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn put(
+        &mut self,
+        kind: &str,
+        id: &str,
+        members: Map<String, Value>,
+        defaults: Map<String, Value>,
+    ) -> Applied {
+        self.change.concerns(format!("{kind} {id}"));
+        let known: Option<Map<String, Value>> = store::any_record(self.tables(), kind, id)?;
+        let is_new = known.is_none();
+        let mut all = defaults;
+        all.extend(known.into_iter().flatten().chain(members));
+        all.retain(|_, value| {
+            value
+                .as_str()
+                .is_none_or(|text| !text.chars().all(is_blank))
+        });
+        let tax = match kind {
+            Seller::KIND => whole::<Seller>(&all)?.tax,
+            Customer::KIND => whole::<Customer>(&all)?.tax,
+            Product::KIND => whole::<Product>(&all)?.tax,
+            TaxRate::KIND => whole::<TaxRate>(&all).map(|_| None)?,
+            Series::KIND => whole::<Series>(&all).map(|_| None)?,
+            _ if is_new
+                && store::records::<Webhook>(self.tables(), "", MAX_WEBHOOKS)?.len()
+                    == MAX_WEBHOOKS =>
+            {
+                return Err(conflict(format!(
+                    "there may be at most {MAX_WEBHOOKS} webhooks"
+                )));
+            }
+            _ => whole::<Webhook>(&all).map(|_| None)?,
+        };
+        tax.map(|tax| self.tax(&tax, "tax", self.today, Default::default()))
+            .transpose()?;
+        self.write_record(kind, id, &all)?;
+        self.change.execute(
+            "UPDATE invoices_subscriptions SET next_day = 0 WHERE is_stuck",
+            [],
+        )?;
+        if kind == Seller::KIND
+            && self.seller.reminders.as_deref() != all.get("reminders").and_then(Value::as_str)
+        {
+            self.review_reminders()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove(&mut self, kind: &str, id: &str) -> Applied {
+        self.change.concerns(format!("{kind} {id}"));
+        match self.change.execute(
+            "DELETE FROM invoices_records WHERE kind = ?1 AND id = ?2",
+            [kind, id],
+        )? {
+            0 => Err(not_found(format!("there is no {kind} `{id}`"))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sets the logo of later invoices. Earlier logos stay for the invoices that show them.
+    pub(super) fn set_logo(&mut self, logo: Option<String>) -> Applied {
+        let hash = |logo: &String| format!("{:032x}", xxhash_rust::xxh3::xxh3_128(logo.as_bytes()));
+        if let Some(logo) = &logo {
+            self.write_record(LOGO, &hash(logo), logo)?;
+        }
+        Ok(self.write_record(LOGO, SELLER, &logo.as_ref().map(hash))?)
+    }
+
+    /// The id of the present logo.
+    pub(super) fn logo(&self) -> Result<Option<String>, SqlError> {
+        Ok(store::any_record(self.tables(), LOGO, SELLER)?.flatten())
+    }
+
+    fn write_record(&self, kind: &str, id: &str, body: &impl Serialize) -> Result<(), SqlError> {
+        let sql = "INSERT INTO invoices_records (kind, id, body) VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET body = ?3";
+        self.change.execute(sql, [kind, id, &json(body)]).map(drop)
+    }
+}

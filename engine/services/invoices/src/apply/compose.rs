@@ -1,0 +1,322 @@
+//! Makes the document of a draft from the records. Nothing is written here.
+
+use super::Desk;
+use crate::{
+    command::{Applied, invalid},
+    store,
+    types::{
+        Customer, Draft, DraftAdjustment, DraftLine, Product, RateName, TaxRate, category_named,
+    },
+};
+use holdfast_invoice::{
+    Basis, Category, Currency, Date, Document, Item, Kind, Language, Line, Number, Payment, Prices,
+    Reduction, Size, Tax, compute,
+};
+
+const DUE_DAYS: u32 = 30;
+/// The unit of things that are counted.
+pub(super) const PIECES: &str = "C62";
+
+/// The choices that hold for all lines of a document.
+pub(super) struct Setting<'a> {
+    pub currency: Currency,
+    pub language: Language,
+    /// The day whose rates apply.
+    pub day: Date,
+    /// The VAT that comes before that of a product.
+    pub tax: Option<&'a RateName>,
+    /// The VAT of lines that name none, before everything else.
+    pub only_tax: Option<&'a Tax>,
+}
+
+/// Returns true for a character that a document does not show.
+pub(super) fn is_blank(letter: char) -> bool {
+    letter.is_whitespace() || letter.is_control()
+}
+
+/// A text, unless it is blank.
+pub(super) fn said(text: &Option<String>) -> Option<String> {
+    text.as_deref()
+        .map(|text| text.trim_matches(is_blank))
+        .filter(|text| !text.is_empty())
+        .map(str::to_owned)
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn customer(&self, id: &str) -> Applied<Customer> {
+        let unknown = || {
+            invalid(format!(
+                "`customer`: there is no customer `{id}`. `engine invoices set-customer` adds one"
+            ))
+        };
+        store::record(self.tables(), id)?.ok_or_else(unknown)
+    }
+
+    /// Makes a document without a number. `more` are further lines, whose amounts are computed with the others.
+    pub(super) fn compose(&self, draft: &Draft, more: &[Line]) -> Applied<Document> {
+        let (seller, customer) = (&self.seller, self.customer(&draft.customer)?);
+        if seller.name.is_none() {
+            return Err(invalid(
+                "BR-06: there is no seller yet. `engine invoices set-seller` sets it",
+            ));
+        }
+        let issue_date = draft.issue_date.unwrap_or(self.today);
+        let delivery_date = draft
+            .delivery_date
+            .or(draft.period.is_none().then_some(issue_date));
+        let setting = Setting {
+            currency: draft
+                .currency
+                .or(customer.currency)
+                .or(seller.currency)
+                .unwrap_or(Currency::EUR),
+            language: draft
+                .language
+                .or(customer.language)
+                .or(seller.language)
+                .unwrap_or_default(),
+            day: delivery_date
+                .or(draft.period.map(|period| period.end))
+                .unwrap_or(issue_date),
+            tax: draft.tax.as_ref().or(customer.tax.as_ref()),
+            only_tax: None,
+        };
+        let mut items = self.items(&draft.lines, &setting)?;
+        items.extend(more.iter().cloned().map(|line| Item {
+            line,
+            reductions: Vec::new(),
+        }));
+        let prepaid = draft
+            .prepaid
+            .map(|prepaid| prepaid.minor(setting.currency, "prepaid"));
+        let basis = Basis {
+            currency: setting.currency,
+            prices: if draft.prices_include_tax {
+                Prices::Gross
+            } else {
+                Prices::Net
+            },
+            items,
+            reductions: self.reductions("", [&draft.discounts, &draft.charges], &setting)?,
+            prepaid: prepaid.transpose().map_err(invalid)?.unwrap_or(0),
+            round_to: draft.round_to.unwrap_or(0).into(),
+        };
+        let computed = compute(basis).map_err(|error| invalid(error.to_string()))?;
+        let due_days = draft
+            .due_days
+            .or(customer.due_days)
+            .or(seller.due_days)
+            .unwrap_or(DUE_DAYS);
+        let buyer = customer.party();
+        let crosses_a_border = computed
+            .taxes
+            .iter()
+            .any(|one| one.tax.category == Category::IntraCommunity);
+        Ok(Document {
+            kind: Kind::Invoice,
+            number: None,
+            issue_date,
+            due_date: Some(draft.due_date.unwrap_or(issue_date.plus(due_days.into()))),
+            currency: setting.currency,
+            language: setting.language,
+            buyer_reference: said(&draft.buyer_reference).or(customer.buyer_reference),
+            order_reference: said(&draft.order_reference),
+            preceding: None,
+            delivery_date,
+            delivery_address: draft
+                .delivery_address
+                .clone()
+                .or(crosses_a_border.then(|| buyer.address.clone())),
+            period: draft.period,
+            notes: [&draft.note, &seller.note]
+                .into_iter()
+                .filter_map(said)
+                .collect(),
+            payment: Payment {
+                terms: seller.terms.clone(),
+                reference: None,
+                iban: seller.iban.clone(),
+                bic: seller.bic.clone(),
+                account_name: seller.account_name.clone(),
+            },
+            seller: seller.party(),
+            buyer,
+            lines: computed.lines,
+            adjustments: computed.adjustments,
+            taxes: computed.taxes,
+            totals: computed.totals,
+        })
+    }
+
+    pub(super) fn items(&self, lines: &[DraftLine], setting: &Setting<'_>) -> Applied<Vec<Item>> {
+        let lines = lines.iter().enumerate();
+        lines
+            .map(|(at, line)| self.item(&format!("lines[{at}]."), line, setting))
+            .collect()
+    }
+
+    fn item(&self, path: &str, line: &DraftLine, setting: &Setting<'_>) -> Applied<Item> {
+        let (id, name, currency) = (said(&line.product), said(&line.name), setting.currency);
+        let product = id
+            .as_ref()
+            .map(|id| store::record::<Product>(self.tables(), id));
+        let product = match (product.transpose()?.flatten(), &id) {
+            (None, Some(id)) if name.is_none() || line.price.is_none() => {
+                return Err(invalid(format!(
+                    "`{path}product`: there is no product `{id}`. Add it with `engine invoices set-product`, or give the line a name and a price"
+                )));
+            }
+            (product, _) => product.unwrap_or_default(),
+        };
+        let (name, description) = match (
+            name.or(product.name),
+            said(&line.description).or(product.description),
+        ) {
+            (Some(name), description) => (name, description),
+            (None, Some(description)) => (description, None),
+            (None, None) => {
+                return Err(invalid(format!(
+                    "`{path}name`: BR-25: a line needs a name, or a product"
+                )));
+            }
+        };
+        let listed = product
+            .prices
+            .and_then(|prices| prices.get(currency.code()).copied());
+        let price = line.price.or(listed).ok_or_else(|| {
+            invalid(format!("`{path}price`: BR-26: `{name}` needs a price in {currency}, on the line or at its product"))
+        })?;
+        let rate = line
+            .tax
+            .as_ref()
+            .or(setting.tax)
+            .or(product.tax.as_ref())
+            .or(self.seller.tax.as_ref());
+        let tax = match (setting.only_tax.filter(|_| line.tax.is_none()), rate) {
+            (Some(tax), _) => tax.clone(),
+            (None, Some(rate)) => {
+                self.tax(rate, &format!("{path}tax"), setting.day, setting.language)?
+            }
+            (None, None) => {
+                return Err(invalid(format!(
+                    "`{path}tax`: BR-CO-04: `{name}` needs its VAT, such as 19 or exempt. The invoice, the customer, the product or the seller may have it, too"
+                )));
+            }
+        };
+        Ok(Item {
+            reductions: self.reductions(path, [&line.discounts, &line.charges], setting)?,
+            line: Line {
+                name,
+                description,
+                product: id,
+                quantity: line.quantity.unwrap_or(Number::ONE),
+                unit: said(&line.unit)
+                    .or(product.unit)
+                    .unwrap_or_else(|| PIECES.to_owned()),
+                price,
+                period: line.period,
+                tax,
+                ..Line::default()
+            },
+        })
+    }
+
+    /// Reads discounts and charges, in this order.
+    fn reductions(
+        &self,
+        path: &str,
+        both: [&[DraftAdjustment]; 2],
+        setting: &Setting<'_>,
+    ) -> Applied<Vec<Reduction>> {
+        let mut reductions = Vec::new();
+        for (member, all) in ["discounts", "charges"].into_iter().zip(both) {
+            for (at, one) in all.iter().enumerate() {
+                let path = |name: &str| format!("{path}{member}[{at}].{name}");
+                let size = match one.amount {
+                    Some(amount) => Size::Amount(
+                        amount
+                            .minor(setting.currency, &path("amount"))
+                            .map_err(invalid)?,
+                    ),
+                    None => Size::Percent(one.percent.unwrap_or_default()),
+                };
+                let tax = one
+                    .tax
+                    .as_ref()
+                    .map(|rate| self.tax(rate, &path("tax"), setting.day, setting.language));
+                reductions.push(Reduction {
+                    is_charge: member == "charges",
+                    reason: said(&one.reason),
+                    size,
+                    tax: tax.transpose()?,
+                });
+            }
+        }
+        Ok(reductions)
+    }
+
+    /// Finds the VAT that a name stands for on a day.
+    pub(super) fn tax(
+        &self,
+        RateName(name): &RateName,
+        member: &str,
+        day: Date,
+        language: Language,
+    ) -> Applied<Tax> {
+        let known = match store::record::<TaxRate>(self.tables(), name)? {
+            Some(rate) => Some(rate),
+            None => store::record(self.tables(), &name.to_lowercase())?,
+        };
+        let rate = known
+            .map_or_else(|| unnamed_rate(name), Ok)
+            .map_err(|why| invalid(format!("`{member}`: {why}")))?;
+        let category = rate.category.unwrap_or_default();
+        let code = match category {
+            Category::ReverseCharge => Some("VATEX-EU-AE"),
+            Category::IntraCommunity => Some("VATEX-EU-IC"),
+            Category::Export => Some("VATEX-EU-G"),
+            Category::OutsideScope => Some("VATEX-EU-O"),
+            _ => None,
+        };
+        let words = holdfast_paper::exemption_words(category, language);
+        Ok(Tax {
+            category,
+            percent: rate.percent_on(day),
+            reason: rate.reason.or(words.map(str::to_owned)),
+            reason_code: rate.reason_code.or(code.map(str::to_owned)),
+        })
+    }
+}
+
+/// Reads a percentage, or a category that has no rate.
+fn unnamed_rate(name: &str) -> Result<TaxRate, String> {
+    if let Some(category) = category_named(name).filter(|category| !category.has_rate()) {
+        return Ok(TaxRate {
+            category: Some(category),
+            ..TaxRate::default()
+        });
+    }
+    let percent: Number = name.trim_end_matches(['%', ' ']).replace(',', ".").parse().map_err(|_| {
+        format!(
+            "there is no rate `{name}`. Write a percentage such as 19, one of zero, exempt, reverse-charge, intra-community, export and \
+             outside-scope, or add it with `engine invoices set-rate`"
+        )
+    })?;
+    let category = match percent {
+        _ if percent == Number::ZERO => Category::Zero,
+        _ if !(Number::ZERO..=100.into()).contains(&percent) => {
+            return Err(format!("a rate is from 0 to 100 percent, not {percent}"));
+        }
+        _ if percent < Number::ONE && !name.ends_with('%') => {
+            return Err(format!(
+                "a rate is in percent, such as 19. If {percent} percent is meant, write \"{percent}%\""
+            ));
+        }
+        _ => Category::Standard,
+    };
+    Ok(TaxRate {
+        category: Some(category),
+        percent: Some(percent),
+        ..TaxRate::default()
+    })
+}

@@ -1,0 +1,286 @@
+//! Drafts, and the step that makes them final.
+
+use super::{Desk, conformity, entries::Cause};
+use crate::{
+    Mutant,
+    command::{Applied, Outcome, conflict, invalid},
+    store::{self, Placed, fingerprint, json},
+    types::{Draft, EventKind, Series, Status, Summary},
+};
+use holdfast_invoice::{Document, Kind};
+use holdfast_tables::{SqlError, params};
+
+/// The next number of a series. It is taken only when its invoice is written.
+pub(super) struct NextNumber {
+    series: String,
+    form: String,
+    count: i64,
+    text: String,
+}
+
+/// The summary of a document that is not final yet.
+pub(super) fn draft_summary(id: String, document: &Document) -> Summary {
+    Summary {
+        id,
+        number: None,
+        kind: document.kind,
+        status: Status::Draft,
+        version: 0,
+        customer: document.buyer.id.clone().unwrap_or_default(),
+        customer_name: document.buyer.name.clone(),
+        issue_date: document.issue_date,
+        due_date: document.due_date,
+        currency: document.currency,
+        decimals: document.currency.exponent(),
+        total: document.totals.total,
+        payable: 0,
+        paid: 0,
+        refunded: 0,
+        credited: 0,
+        written_off: 0,
+        open: 0,
+        overpaid: 0,
+        sent_on: None,
+        sent_to: Vec::new(),
+        reminders: 0,
+        reminded_on: None,
+        corrects: None,
+        subscription: None,
+    }
+}
+
+impl Desk<'_, '_> {
+    /// Finds what the same request has made before under this id.
+    pub(super) fn repeated(&self, id: Option<&str>, request: i64) -> Applied<Option<Outcome>> {
+        let sql = "SELECT place, request FROM invoices JOIN invoices_documents USING (place) WHERE id = ?1";
+        match self
+            .tables()
+            .first(sql, [id], |row| Ok((row.get(0)?, row.get::<_, i64>(1)?)))?
+        {
+            Some((place, known)) if known == request => Ok(Some(Outcome { place, done: 0 })),
+            Some(_) => Err(conflict(format!(
+                "`id`: `{}` was made by another request",
+                id.unwrap_or_default()
+            ))),
+            None => Ok(None),
+        }
+    }
+
+    pub(super) fn create(&mut self, draft: Draft) -> Applied<Outcome> {
+        let request = fingerprint(&draft);
+        if let Some(known) = self.repeated(draft.id.as_deref(), request)? {
+            return Ok(known);
+        }
+        let document = self.compose(&draft, &[])?;
+        let id = draft.id.clone().unwrap_or_else(|| self.new_id("inv"));
+        self.change.concerns(&id);
+        let mut invoice = self.insert(draft_summary(id, &document), request)?;
+        self.go_on(&mut invoice, &draft, document)?;
+        if invoice.summary.status == Status::Draft {
+            self.record(&mut invoice, EventKind::Drafted, None, None, |_| ())?;
+        }
+        Ok(Outcome {
+            place: invoice.place,
+            done: 1,
+        })
+    }
+
+    pub(super) fn replace(&mut self, invoice: &mut Placed, draft: Draft) -> Applied {
+        Self::only_draft(invoice, "changed")?;
+        let document = self.compose(&draft, &[])?;
+        self.go_on(invoice, &draft, document)
+    }
+
+    /// Keeps a draft, or issues and mails it if it says so.
+    fn go_on(&mut self, invoice: &mut Placed, draft: &Draft, document: Document) -> Applied {
+        Self::describe(invoice, &document);
+        if !draft.finalize && !draft.send {
+            let number = self.next_number(&document, draft.series.as_deref())?;
+            if self.has(Mutant::NumberAtDraft) {
+                self.take(&number)?;
+            }
+            self.write_document(invoice, Some(draft), &document)?;
+            return Ok(self.save(invoice)?);
+        }
+        let number = self.check(&document, draft.series.as_deref())?;
+        self.issue(invoice, document, &number)?;
+        match draft.send {
+            true => self.send(invoice, Vec::new()),
+            false => Ok(()),
+        }
+    }
+
+    fn describe(invoice: &mut Placed, document: &Document) {
+        let known = &invoice.summary;
+        invoice.summary = Summary {
+            version: known.version,
+            ..draft_summary(known.id.clone(), document)
+        };
+    }
+
+    pub(super) fn delete(&mut self, invoice: &mut Placed) -> Applied {
+        Self::only_draft(invoice, "deleted")?;
+        for sql in [
+            "DELETE FROM invoices WHERE place = ?1",
+            "DELETE FROM invoices_documents WHERE place = ?1",
+            "DELETE FROM invoices_words WHERE place = ?1",
+        ] {
+            self.change.execute(sql, [invoice.place])?;
+        }
+        Ok(())
+    }
+
+    fn only_draft(invoice: &Placed, verb: &str) -> Applied {
+        match invoice.summary.status {
+            Status::Draft => Ok(()),
+            _ => Err(conflict(format!(
+                "{} is final and cannot be {verb}. A credit note corrects it, and `void` cancels it",
+                invoice.summary.name()
+            ))),
+        }
+    }
+
+    /// Finalises a draft with the records as they are now. An invoice that is final stays as it is.
+    pub(super) fn finalize(&mut self, invoice: &mut Placed) -> Applied {
+        let Some(draft) = store::draft(self.tables(), invoice.place)? else {
+            if self.has(Mutant::FinalizedAgain) {
+                let number =
+                    self.next_number(&store::document(self.tables(), invoice.place)?, None)?;
+                self.take(&number)?;
+                invoice.summary.number = Some(number.text);
+                self.save(invoice)?;
+            }
+            return Ok(());
+        };
+        let document = self.compose(&draft, &[])?;
+        self.go_on(
+            invoice,
+            &Draft {
+                finalize: true,
+                ..draft
+            },
+            document,
+        )
+    }
+
+    /// Checks that a document may be issued, and finds its number. Nothing is written.
+    pub(super) fn check(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
+        match conformity::fault(document) {
+            Some(fault) => Err(invalid(fault)),
+            None => self.next_number(document, series),
+        }
+    }
+
+    fn next_number(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
+        let id = series.unwrap_or(match document.kind {
+            Kind::Invoice => "invoice",
+            Kind::CreditNote => "credit-note",
+        });
+        let series = store::record::<Series>(self.tables(), id)?.or_else(|| Series::built_in(id));
+        let unknown = || {
+            invalid(format!(
+                "`series`: there is no series `{id}`. `engine invoices set-series` adds one"
+            ))
+        };
+        let series = series.ok_or_else(unknown)?;
+        let (before, width, behind) = series.form(document.issue_date).ok_or_else(unknown)?;
+        let form = format!("{before}{{}}{behind}");
+        let sql = "SELECT coalesce((SELECT last + 1 FROM invoices_counters WHERE form = ?1),
+                                   (SELECT 1 FROM invoices_counters WHERE series = ?2), ?3)";
+        let count: i64 =
+            self.tables()
+                .one(sql, params![form, id, series.first.unwrap_or(1)], |row| {
+                    row.get(0)
+                })?;
+        let text = format!("{before}{count:0width$}{behind}");
+        match store::by_number(self.tables(), &text)? {
+            Some(_) => Err(conflict(format!(
+                "`series`: another series has given the number {text}. Change the pattern of `{id}`"
+            ))),
+            None => Ok(NextNumber {
+                series: series.id,
+                form,
+                count,
+                text,
+            }),
+        }
+    }
+
+    fn take(&self, number: &NextNumber) -> Result<(), SqlError> {
+        let sql = "INSERT INTO invoices_counters (form, series, last) VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET last = ?3";
+        self.change
+            .execute(sql, params![number.form, number.series, number.count])
+            .map(drop)
+    }
+
+    /// Gives a document that was [checked](Self::check) its number, and freezes it.
+    pub(super) fn issue(
+        &mut self,
+        invoice: &mut Placed,
+        mut document: Document,
+        number: &NextNumber,
+    ) -> Result<(), SqlError> {
+        self.take(number)?;
+        document.number = Some(number.text.clone());
+        invoice.summary.number = document.number.clone();
+        if document.kind == Kind::CreditNote {
+            self.write_document(invoice, None, &document)?;
+            return self.record(invoice, EventKind::Issued, None, None, |it| {
+                it.status = Status::Issued
+            });
+        }
+        document.payment.reference = document.number.clone();
+        self.write_document(invoice, None, &document)?;
+        let cause = Cause::sale(&document, 1, format!("Invoice {}", number.text));
+        self.record(invoice, EventKind::Finalized, None, Some(cause), |it| {
+            (it.status, it.payable) = (Status::Open, document.totals.payable);
+        })
+    }
+
+    /// Makes the rows of a new invoice. Its document and its summary are to be written next.
+    pub(super) fn insert(&self, summary: Summary, request: i64) -> Result<Placed, SqlError> {
+        let sql = "INSERT INTO invoices (id, customer, corrects, status, open, summary) VALUES (?1, ?2, ?3, 'draft', 0, '')";
+        let place = self
+            .change
+            .insert(sql, params![summary.id, summary.customer, summary.corrects])?;
+        self.change.execute(
+            "INSERT INTO invoices_documents (place, request, document) VALUES (?1, ?2, '')",
+            [place, request],
+        )?;
+        Ok(Placed { place, summary })
+    }
+
+    fn write_document(
+        &self,
+        invoice: &Placed,
+        draft: Option<&Draft>,
+        document: &Document,
+    ) -> Result<(), SqlError> {
+        let sql =
+            "UPDATE invoices_documents SET logo = ?2, draft = ?3, document = ?4 WHERE place = ?1";
+        self.change.execute(
+            sql,
+            params![invoice.place, self.logo()?, draft.map(json), json(document)],
+        )?;
+        let it = &invoice.summary;
+        let references = [
+            &it.number,
+            &document.order_reference,
+            &document.buyer_reference,
+            &it.subscription,
+        ];
+        let words =
+            references
+                .into_iter()
+                .flatten()
+                .chain([&it.id, &it.customer, &it.customer_name]);
+        let words = words
+            .map(|word| word.to_lowercase())
+            .collect::<Vec<_>>()
+            .join("\n");
+        let sql = "INSERT OR REPLACE INTO invoices_words (place, words) VALUES (?1, ?2)";
+        self.change
+            .execute(sql, params![invoice.place, words])
+            .map(drop)
+    }
+}

@@ -1,0 +1,150 @@
+//! Sending, due dates and reminders.
+
+use super::{AT_ONCE, Desk};
+use crate::{
+    command::{Applied, conflict, invalid},
+    store::{self, Placed, word},
+    types::{Customer, EventKind, Mail, Status, Summary, Work},
+};
+use holdfast_invoice::Date;
+use holdfast_tables::SqlError;
+
+impl Desk<'_, '_> {
+    /// Mails an invoice, to its customer if no address is given. A draft is finalised first.
+    pub(super) fn send(&mut self, invoice: &mut Placed, to: Vec<String>) -> Applied {
+        self.finalize(invoice)?;
+        if invoice.summary.status == Status::Void {
+            return Err(conflict(format!("{} is void", invoice.summary.name())));
+        }
+        let to = if to.is_empty() {
+            vec![self.mail_address(&invoice.summary.customer)?]
+        } else {
+            to
+        };
+        self.check_sender()?;
+        Ok(self.mail(invoice, Mail { to, reminder: None })?)
+    }
+
+    pub(super) fn check_sender(&self) -> Applied {
+        let fault =
+            "`seller.email`: mail needs a sender. `engine invoices set-seller --email` sets it";
+        self.seller
+            .email
+            .as_ref()
+            .map(drop)
+            .ok_or_else(|| invalid(fault))
+    }
+
+    pub(super) fn mail_address(&self, customer: &str) -> Applied<String> {
+        let address =
+            store::record::<Customer>(self.tables(), customer)?.and_then(|known| known.email);
+        address.ok_or_else(|| {
+            invalid(format!(
+                "`customer.email`: customer `{customer}` has no mail address"
+            ))
+        })
+    }
+
+    pub(super) fn mail(&mut self, invoice: &Placed, mail: Mail) -> Result<(), SqlError> {
+        let id = self.new_id("mail");
+        self.add_task(invoice.place, id, Work::Mail(mail))
+    }
+
+    /// Notes that an invoice has reached its customer on another way. A draft is finalised first.
+    pub(super) fn mark_sent(&mut self, invoice: &mut Placed) -> Applied {
+        self.finalize(invoice)?;
+        match invoice.summary.sent_on {
+            Some(_) => Ok(()),
+            None => Ok(self.sent(invoice, &[])?),
+        }
+    }
+
+    pub(super) fn sent(&mut self, invoice: &mut Placed, to: &[String]) -> Result<(), SqlError> {
+        let (today, detail) = (self.today, (!to.is_empty()).then(|| to.join(", ")));
+        self.record(invoice, EventKind::Sent, detail, None, |it| {
+            it.sent_on.get_or_insert(today);
+            it.sent_to = to.to_vec();
+        })
+    }
+
+    /// Mails the next reminder now.
+    pub(super) fn remind(&mut self, invoice: &mut Placed) -> Applied {
+        let it = &invoice.summary;
+        if it.status != Status::Overdue {
+            return Err(conflict(format!(
+                "{} is {}, not overdue",
+                it.name(),
+                word(&it.status)
+            )));
+        }
+        self.check_sender()?;
+        let to = match it.sent_to.is_empty() {
+            true => vec![self.mail_address(&it.customer)?],
+            false => it.sent_to.clone(),
+        };
+        Ok(self.mail_reminder(invoice, to)?)
+    }
+
+    fn mail_reminder(&mut self, invoice: &mut Placed, to: Vec<String>) -> Result<(), SqlError> {
+        let (today, number) = (self.today, invoice.summary.reminders + 1);
+        self.record(
+            invoice,
+            EventKind::Reminded,
+            Some(to.join(", ")),
+            None,
+            |it| {
+                (it.reminders, it.reminded_on) = (number, Some(today));
+            },
+        )?;
+        self.mail(
+            invoice,
+            Mail {
+                to,
+                reminder: Some(number),
+            },
+        )
+    }
+
+    /// The day on which an invoice becomes overdue, or gets its next reminder. Only one that was mailed gets reminders, and they keep
+    /// their distance when the first is late.
+    pub(super) fn next_day(&self, it: &Summary) -> Option<Date> {
+        let due = it.due_date.filter(|_| it.open > 0)?;
+        if it.status != Status::Overdue {
+            return Some(due.plus(1));
+        }
+        let (days, done) = (self.seller.reminder_days(), it.reminders as usize);
+        let gap = days.get(done)? - done.checked_sub(1).map_or(0, |last| days[last]);
+        let sent = it.sent_on.filter(|_| !it.sent_to.is_empty())?;
+        Some(it.reminded_on.unwrap_or(sent).max(due).plus(gap.into()))
+    }
+
+    /// Has the scheduler look at all overdue invoices, since the days of the reminders have changed.
+    pub(super) fn review_reminders(&self) -> Result<(), SqlError> {
+        self.change
+            .execute(
+                "UPDATE invoices SET next_day = 0 WHERE status = 'overdue'",
+                [],
+            )
+            .map(drop)
+    }
+
+    /// Works on some invoices whose day has come. Returns their number.
+    pub(super) fn dun_due(&mut self) -> Result<usize, SqlError> {
+        let sql = "SELECT place, summary FROM invoices WHERE next_day <= ?1 ORDER BY next_day, place LIMIT ?2";
+        let mut due = self
+            .tables()
+            .all(sql, [self.today.number(), AT_ONCE], store::placed)?;
+        for invoice in &mut due {
+            let it = &invoice.summary;
+            match self.next_day(it).filter(|day| *day <= self.today) {
+                None => self.save(invoice)?,
+                Some(_) if it.status == Status::Overdue => {
+                    let to = it.sent_to.clone();
+                    self.mail_reminder(invoice, to)?;
+                }
+                Some(_) => self.record(invoice, EventKind::Overdue, None, None, |_| ())?,
+            }
+        }
+        Ok(due.len())
+    }
+}

@@ -1,0 +1,125 @@
+//! The entries that changes of an invoice make in the ledger.
+
+use crate::{
+    store::word,
+    types::{Entry, Payment, Summary},
+};
+use holdfast_invoice::{Currency, Date, Document};
+use std::collections::BTreeMap;
+
+/// The accounts whose balances follow from the state of the invoices.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Account {
+    /// Open amounts.
+    Receivable,
+    /// Overpaid amounts.
+    CustomerCredit,
+    /// Amounts that were written off.
+    BadDebts,
+}
+
+impl Account {
+    pub(crate) const ALL: [Account; 3] = [
+        Account::Receivable,
+        Account::CustomerCredit,
+        Account::BadDebts,
+    ];
+
+    /// An invoice's part of the account's debits less its credits.
+    pub(crate) fn share(self, invoice: &Summary) -> i64 {
+        match self {
+            Account::Receivable => invoice.open,
+            Account::CustomerCredit => -invoice.overpaid,
+            Account::BadDebts => invoice.written_off,
+        }
+    }
+}
+
+/// The name of such an account in the ledger.
+pub(crate) fn account(account: Account, currency: Currency) -> String {
+    let name = match account {
+        Account::Receivable => "assets:receivable",
+        Account::CustomerCredit => "liabilities:customer-credit",
+        Account::BadDebts => "expenses:bad-debts",
+    };
+    format!("{name}:{currency}")
+}
+
+/// One side of an entry: the sale, or the money. The other side is the change of the invoice's amounts.
+pub(super) struct Cause {
+    pub date: Date,
+    pub description: String,
+    pub postings: Vec<(String, i64)>,
+}
+
+impl Cause {
+    /// The income and the VAT of a document. With the sign -1 they are taken back.
+    pub fn sale(document: &Document, sign: i64, description: String) -> Cause {
+        let (currency, totals) = (document.currency, document.totals);
+        let taxes = document.taxes.iter();
+        let taxes = taxes.map(|one| {
+            (
+                format!("liabilities:vat:{currency}:{}", one.tax.percent.trimmed()),
+                -one.amount,
+            )
+        });
+        let others = [
+            ("income:sales", -totals.net),
+            ("income:rounding", -totals.rounding),
+            ("liabilities:prepayments", totals.prepaid),
+        ];
+        let others = others.map(|(name, amount)| (format!("{name}:{currency}"), amount));
+        Cause {
+            date: document.issue_date,
+            description,
+            postings: taxes
+                .chain(others)
+                .map(|(name, amount)| (name, sign * amount))
+                .collect(),
+        }
+    }
+
+    /// The money of a payment or a refund.
+    pub fn money(invoice: &Summary, payment: &Payment) -> Cause {
+        let noun = if payment.amount < 0 {
+            "Refund"
+        } else {
+            "Payment"
+        };
+        Cause {
+            date: payment.date,
+            description: format!("{noun} for invoice {}", invoice.name()),
+            postings: vec![(
+                format!("assets:{}:{}", word(&payment.method), invoice.currency),
+                payment.amount,
+            )],
+        }
+    }
+
+    /// Makes the entry for a change of an invoice, unless all its amounts are 0.
+    pub fn entry(self, before: &Summary, after: &Summary) -> Option<Entry> {
+        let changes = Account::ALL.map(|one| {
+            (
+                account(one, after.currency),
+                one.share(after) - one.share(before),
+            )
+        });
+        let mut postings = BTreeMap::new();
+        for (name, amount) in self.postings.into_iter().chain(changes) {
+            *postings.entry(name).or_insert(0) += amount;
+        }
+        postings.retain(|_, amount| *amount != 0);
+        assert_eq!(
+            postings.values().sum::<i64>(),
+            0,
+            "debits are equal to credits"
+        );
+        (!postings.is_empty()).then(|| Entry {
+            date: self.date,
+            description: self.description,
+            customer: after.customer.clone(),
+            currency: after.currency,
+            postings,
+        })
+    }
+}

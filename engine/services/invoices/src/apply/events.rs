@@ -1,0 +1,147 @@
+//! The one way in which the state of an invoice changes.
+
+use super::{Desk, catalog::MAX_WEBHOOKS, entries::Cause, matching::key};
+use crate::{
+    Mutant,
+    store::{self, Placed, json, word},
+    types::{Event, EventKind, Status, Summary, Webhook, Work},
+};
+use holdfast_host::UnixTime;
+use holdfast_invoice::Date;
+use holdfast_tables::{SqlError, params};
+
+/// Computes what is open or overpaid, and the status that follows on a day.
+fn derive(it: &mut Summary, today: Date) {
+    let owed = it.payable - it.paid + it.refunded - it.credited;
+    // Money that comes after all lessens the loss.
+    it.written_off = it.written_off.min(owed.max(0));
+    (it.open, it.overpaid) = (owed.max(0) - it.written_off, (-owed).max(0));
+    it.status = match it.status {
+        fixed @ (Status::Draft | Status::Void | Status::Issued) => fixed,
+        _ if it.open > 0 && it.due_date.is_some_and(|due| due < today) => Status::Overdue,
+        // A node whose clock is behind does not take it back.
+        Status::Overdue if it.open > 0 => Status::Overdue,
+        _ if it.open > 0 && it.paid > it.refunded => Status::PartlyPaid,
+        _ if it.open > 0 && it.sent_on.is_some() => Status::Sent,
+        _ if it.open > 0 => Status::Open,
+        _ if it.written_off > 0 => Status::Uncollectible,
+        _ if it.credited > 0 && it.credited >= it.payable => Status::Credited,
+        _ => Status::Paid,
+    };
+}
+
+impl Desk<'_, '_> {
+    /// Changes an invoice. Records the event, and writes the tasks for the ledger and for webhooks.
+    pub(super) fn record(
+        &mut self,
+        invoice: &mut Placed,
+        kind: EventKind,
+        detail: Option<String>,
+        cause: Option<Cause>,
+        change: impl FnOnce(&mut Summary),
+    ) -> Result<(), SqlError> {
+        let before = invoice.summary.clone();
+        change(&mut invoice.summary);
+        self.record_since(before, invoice, kind, detail, cause)
+    }
+
+    fn record_since(
+        &mut self,
+        before: Summary,
+        invoice: &mut Placed,
+        kind: EventKind,
+        detail: Option<String>,
+        cause: Option<Cause>,
+    ) -> Result<(), SqlError> {
+        derive(&mut invoice.summary, self.today);
+        invoice.summary.version += 1;
+        self.save(invoice)?;
+        let after = &invoice.summary;
+        match cause {
+            Some(cause) => {
+                if let Some(entry) = cause.entry(&before, after) {
+                    self.add_task(
+                        invoice.place,
+                        format!("invoice:{}:{}", after.id, after.version),
+                        Work::Entry(entry),
+                    )?;
+                }
+            }
+            None => assert_eq!(
+                (before.open, before.overpaid),
+                (after.open, after.overpaid),
+                "amounts change with an entry"
+            ),
+        }
+        let event = Event {
+            kind,
+            timestamp: holdfast_api::rfc3339(UnixTime::from_nanos(self.now)),
+            invoice: after.id.clone(),
+            version: after.version,
+            detail,
+        };
+        self.change.execute(
+            "INSERT INTO invoices_events (place, body) VALUES (?1, ?2)",
+            params![invoice.place, json(&event)],
+        )?;
+        let told = match self.has(Mutant::HookBeforeChange) {
+            true => &Summary {
+                version: after.version,
+                ..before.clone()
+            },
+            false => after,
+        };
+        self.tell_webhooks(invoice.place, &event, told)?;
+        let is_newly_overdue = after.status == Status::Overdue && before.status != Status::Overdue;
+        match is_newly_overdue && kind != EventKind::Overdue {
+            true => self.record_since(after.clone(), invoice, EventKind::Overdue, None, None),
+            false => Ok(()),
+        }
+    }
+
+    fn tell_webhooks(
+        &mut self,
+        place: i64,
+        event: &Event,
+        invoice: &Summary,
+    ) -> Result<(), SqlError> {
+        let webhooks = store::records::<Webhook>(self.tables(), "", MAX_WEBHOOKS)?;
+        for webhook in webhooks
+            .into_iter()
+            .filter(|webhook| webhook.hears(event.kind))
+        {
+            let body = serde_json::json!({"type": event.kind, "timestamp": event.timestamp, "detail": event.detail, "data": invoice});
+            let id = self.new_id("msg");
+            self.add_task(
+                place,
+                id,
+                Work::Webhook {
+                    webhook: webhook.id,
+                    body: body.to_string(),
+                },
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Writes the summary of an invoice, and the columns by which it is found.
+    pub(super) fn save(&self, Placed { place, summary }: &Placed) -> Result<(), SqlError> {
+        let sql = "UPDATE invoices SET number = ?2, number_key = ?3, customer = ?4, status = ?5, open = ?6, next_day = ?7, summary = ?8
+                   WHERE place = ?1";
+        let (number, next_day) = (
+            summary.number.as_deref(),
+            self.next_day(summary).map(Date::number),
+        );
+        let values = params![
+            place,
+            number,
+            number.map(key),
+            summary.customer,
+            word(&summary.status),
+            summary.open,
+            next_day,
+            json(summary)
+        ];
+        self.change.execute(sql, values).map(drop)
+    }
+}

@@ -1,0 +1,298 @@
+//! Matches the lines of bank statements to invoices. A line is matched only if there is no doubt.
+
+use super::{
+    Desk,
+    payments::{only_standing, unsettled},
+};
+use crate::{
+    Mutant,
+    command::{Applied, conflict, invalid, not_found},
+    store::{self, Placed, json, word},
+    types::{BankLine, Customer, LineState, Method, Payment},
+};
+use holdfast_invoice::{Currency, Kind};
+use holdfast_tables::{SqlError, params};
+
+/// The most runs of letters or digits that are read of a transfer's text, and the most that one number has.
+const MAX_RUNS: usize = 400;
+const RUNS_OF_A_NUMBER: usize = 7;
+/// A number with fewer letters and digits may stand in a text by chance, so it counts only with the right amount.
+const SURE_LENGTH: usize = 6;
+/// The most invoices with a line's amount that are looked at, and the most that are suggested.
+const MAX_EQUAL: i64 = 200;
+const MAX_SUGGESTED: usize = 5;
+
+/// The letters and digits of a text in capitals.
+pub(super) fn key(text: &str) -> String {
+    text.chars()
+        .filter(|letter| letter.is_alphanumeric())
+        .flat_map(char::to_uppercase)
+        .collect()
+}
+
+/// The keys of all that may be an invoice number in a text. Payers change separators, and banks break lines anywhere.
+fn keys(text: &str) -> Vec<String> {
+    let letters: Vec<char> = text.chars().collect();
+    let runs = letters.chunk_by(|one, next| {
+        (one.is_numeric(), one.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
+    });
+    let runs = runs
+        .map(|run| key(&run.iter().collect::<String>()))
+        .filter(|run| !run.is_empty());
+    let runs: Vec<String> = runs.take(MAX_RUNS).collect();
+    let spans = (0..runs.len()).flat_map(|first| {
+        (first..runs.len().min(first + RUNS_OF_A_NUMBER)).map(move |last| first..=last)
+    });
+    spans
+        .map(|span| runs[span].concat())
+        .filter(|key| key.contains(char::is_numeric))
+        .collect()
+}
+
+/// The invoices that a line pays, or those that it may be for and the reason for the doubt.
+type Verdict = Result<Vec<Placed>, (Vec<Placed>, String)>;
+
+impl Desk<'_, '_> {
+    /// Takes in lines that are new. Returns their number.
+    pub(super) fn import(&mut self, lines: Vec<BankLine>) -> Applied<usize> {
+        let mut new = 0;
+        for mut line in lines {
+            if self.has(Mutant::StatementLineAgain) {
+                line.id += &self.now.to_string();
+            }
+            let sql = "INSERT INTO invoices_bank_lines (id, state, body) VALUES (?1, '', '') ON CONFLICT DO NOTHING";
+            if self.change.execute(sql, [&line.id])? == 0 {
+                continue;
+            }
+            new += 1;
+            let currency = *line
+                .currency
+                .get_or_insert(self.seller.currency.unwrap_or(Currency::EUR));
+            let verdict = match currency.exact(line.amount) {
+                Some(amount) => self
+                    .judge(&line, amount, currency)?
+                    .map(|invoices| (invoices, amount)),
+                None => Err((Vec::new(), format!("its amount is none in {currency}"))),
+            };
+            match verdict {
+                Ok((invoices, amount)) => self.pay_from(&mut line, amount, invoices)?,
+                Err((likely, reason)) => {
+                    line.invoices = likely
+                        .iter()
+                        .take(MAX_SUGGESTED)
+                        .map(|one| one.summary.name().to_owned())
+                        .collect();
+                    line.reason = Some(reason);
+                }
+            }
+            self.keep_line(&line)?;
+        }
+        Ok(new)
+    }
+
+    fn judge(&self, line: &BankLine, amount: i64, currency: Currency) -> Result<Verdict, SqlError> {
+        let named = self.named(&line.text, amount)?;
+        if named.is_empty() {
+            return self.judge_by_payer(line, amount, currency);
+        }
+        let owed: i64 = named
+            .iter()
+            .map(|one| unsettled(&one.summary))
+            .fold(0, i64::saturating_add);
+        let doubt = match &named[..] {
+            _ if named.iter().any(|one| one.summary.currency != currency) => {
+                format!("the invoice is not in {currency}")
+            }
+            [one] if owed == 0 => format!("the invoice is {} already", word(&one.summary.status)),
+            [one] if self.has_payment_by_hand(one, amount)? => {
+                "a payment of this amount was recorded by hand".to_owned()
+            }
+            [_] if amount <= owed => return Ok(Ok(named)),
+            _ if amount == owed => return Ok(Ok(named)),
+            _ => format!(
+                "the invoices that it names have {} open",
+                currency.show(owed)
+            ),
+        };
+        Ok(Err((named, doubt)))
+    }
+
+    /// Finds the invoices whose numbers stand in a text.
+    fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
+        let mut named: Vec<Placed> = Vec::new();
+        for key in keys(text) {
+            for found in self.tables().all(
+                "SELECT place, summary FROM invoices WHERE number_key = ?1",
+                [&key],
+                store::placed,
+            )? {
+                let is_meant = key.len() >= SURE_LENGTH || found.summary.open == amount;
+                if is_meant
+                    && found.summary.kind == Kind::Invoice
+                    && named.iter().all(|known| known.place != found.place)
+                {
+                    named.push(found);
+                }
+            }
+        }
+        Ok(named)
+    }
+
+    fn has_payment_by_hand(&self, invoice: &Placed, amount: i64) -> Result<bool, SqlError> {
+        let mut payments = store::payments(self.tables(), invoice.place)?.into_iter();
+        Ok(payments.any(|one| {
+            one.amount == amount && one.method == Method::Bank && !one.id.starts_with("bank:")
+        }))
+    }
+
+    /// Looks for the one open invoice with this amount whose customer has the payer's account or name.
+    fn judge_by_payer(
+        &self,
+        line: &BankLine,
+        amount: i64,
+        currency: Currency,
+    ) -> Result<Verdict, SqlError> {
+        let sql = "SELECT place, summary FROM invoices WHERE open = ?1 AND open > 0 ORDER BY customer, place LIMIT ?2";
+        let equal = self.tables().all(sql, [amount, MAX_EQUAL], store::placed)?;
+        let is_all = (equal.len() as i64) < MAX_EQUAL;
+        let (mut own, mut others) = (Vec::new(), Vec::new());
+        for invoice in equal
+            .into_iter()
+            .filter(|one| one.summary.currency == currency)
+        {
+            let account = store::record::<Customer>(self.tables(), &invoice.summary.customer)?
+                .and_then(|known| known.iban);
+            let has_account = account.is_some() && account == line.iban.as_deref().map(key);
+            let has_name =
+                line.payer.as_deref().map(key) == Some(key(&invoice.summary.customer_name));
+            if has_account || has_name {
+                &mut own
+            } else {
+                &mut others
+            }
+            .push(invoice);
+        }
+        Ok(match &own[..] {
+            [one] if is_all && !self.has_payment_by_hand(one, amount)? => Ok(own),
+            [] if others.is_empty() => Err((
+                others,
+                "it names no invoice, and none has this amount open".to_owned(),
+            )),
+            [] => Err((
+                others,
+                "it names no invoice, and the payer is not known".to_owned(),
+            )),
+            _ => Err((
+                own,
+                "it names no invoice, and may be for more than one".to_owned(),
+            )),
+        })
+    }
+
+    /// Pays invoices in their order. The last one gets all that is left.
+    fn pay_from(
+        &mut self,
+        line: &mut BankLine,
+        mut left: i64,
+        mut invoices: Vec<Placed>,
+    ) -> Result<(), SqlError> {
+        (line.state, line.reason, line.invoices) = (LineState::Matched, None, Vec::new());
+        let count = invoices.len();
+        for (at, invoice) in invoices.iter_mut().enumerate() {
+            let amount = if at + 1 == count {
+                left
+            } else {
+                left.min(unsettled(&invoice.summary))
+            };
+            if amount > 0 {
+                left -= amount;
+                let (id, note) = (format!("bank:{}", line.id), line.payer.clone());
+                self.take_payment(
+                    invoice,
+                    Payment {
+                        id,
+                        amount,
+                        date: line.date,
+                        method: Method::Bank,
+                        note,
+                    },
+                )?;
+                line.invoices.push(invoice.summary.name().to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Assigns a line to invoices by hand. Without any, it is dismissed.
+    pub(super) fn assign(&mut self, id: &str, names: &[String]) -> Applied {
+        self.change.concerns(format!("bank line {id}"));
+        let line = self.tables().first(
+            "SELECT body FROM invoices_bank_lines WHERE id = ?1",
+            [id],
+            store::body,
+        )?;
+        let mut line: BankLine =
+            line.ok_or_else(|| not_found(format!("there is no bank line `{id}`")))?;
+        if line.state == LineState::Matched {
+            return Err(conflict(format!(
+                "the line has paid {}. A refund takes a payment back",
+                line.invoices.join(", ")
+            )));
+        }
+        let currency = line
+            .currency
+            .expect("a line gets its currency when it is imported");
+        let mut invoices: Vec<Placed> = Vec::new();
+        for name in names {
+            let invoice = store::find(self.tables(), name)?;
+            only_standing(&invoice.summary)?;
+            if invoice.summary.currency != currency {
+                return Err(invalid(format!(
+                    "{name} is not in {currency}. Record the payment with `pay`, and dismiss the line"
+                )));
+            }
+            if invoices.iter().all(|known| known.place != invoice.place) {
+                invoices.push(invoice);
+            }
+        }
+        match currency.exact(line.amount) {
+            _ if invoices.is_empty() => {
+                (line.state, line.reason, line.invoices) = (LineState::Dismissed, None, Vec::new())
+            }
+            Some(amount) => self.pay_from(&mut line, amount, invoices)?,
+            None => {
+                return Err(invalid(format!(
+                    "{} is no amount in {currency}",
+                    line.amount
+                )));
+            }
+        }
+        Ok(self.keep_line(&line)?)
+    }
+
+    fn keep_line(&self, line: &BankLine) -> Result<(), SqlError> {
+        let sql = "UPDATE invoices_bank_lines SET state = ?2, body = ?3 WHERE id = ?1";
+        self.change
+            .execute(sql, params![line.id, word(&line.state), json(line)])
+            .map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_found_however_a_payer_has_written_it() {
+        let has = |text: &str| keys(text).contains(&key("INV-2027-0042"));
+        for text in [
+            "INV-2027-0042",
+            "Rg. inv 2027/0042 vom 3.1.",
+            "SVWZ+INV20270042Danke",
+            "INV-2027-00 42",
+        ] {
+            assert!(has(text), "{text}");
+        }
+        assert!(!has("INV-2027-00421") && !has("INV-2027-004"));
+    }
+}

@@ -1,0 +1,191 @@
+//! Commands: pure functions of the tables and the command.
+
+mod catalog;
+mod compose;
+mod conformity;
+mod credit;
+mod drafts;
+mod dunning;
+mod entries;
+mod events;
+mod matching;
+mod payments;
+mod subscriptions;
+mod tasks;
+
+pub(crate) use entries::{Account, account};
+
+use crate::{
+    Mutant,
+    command::{Applied, Command, Order, Outcome, Refusal, Report},
+    store::{self, Placed},
+    types::Seller,
+};
+use holdfast_invoice::Date;
+use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
+
+/// The most invoices, subscriptions or tasks that one command of the scheduler works on.
+const AT_ONCE: i64 = 100;
+
+/// The service of tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Invoices {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for Invoices {
+    type Command = Command;
+    type Outcome = Outcome;
+    type Refusal = Refusal;
+
+    const SCHEMA: Schema = Schema {
+        name: "invoices",
+        migrations: &[Migration {
+            number: 1,
+            name: "invoices",
+            sql: include_str!("../schema/001-invoices.sql"),
+        }],
+    };
+    const SINCE: u32 = 9;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
+        Desk::new(change, command.now, self.mutant)?.carry_out(command.order)
+    }
+
+    fn performed(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        result: &[u8],
+    ) -> Result<(), SqlError> {
+        let unread = || {
+            (
+                change.time().as_nanos(),
+                Report::Later("a newer node has done it".to_owned()),
+            )
+        };
+        let (now, report) = serde_json::from_slice(result).unwrap_or_else(|_| unread());
+        Desk::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+    }
+
+    fn buried(
+        &self,
+        change: &mut Change<'_>,
+        effect: Effect,
+        reason: &str,
+    ) -> Result<(), SqlError> {
+        let (now, report) = (change.time().as_nanos(), Report::Later(reason.to_owned()));
+        Desk::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+    }
+}
+
+/// One command at work: the tables, its time, and the seller.
+struct Desk<'a, 'b> {
+    change: &'a mut Change<'b>,
+    now: u64,
+    today: Date,
+    seller: Seller,
+    mutant: Option<Mutant>,
+}
+
+impl<'a, 'b> Desk<'a, 'b> {
+    fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
+        let seller = store::seller(**change)?;
+        Ok(Desk {
+            today: seller.day(now),
+            change,
+            now,
+            seller,
+            mutant,
+        })
+    }
+
+    fn tables(&self) -> Reader<'b> {
+        **self.change
+    }
+
+    fn has(&self, mutant: Mutant) -> bool {
+        mutant.is_in(self.mutant)
+    }
+
+    /// Makes a new id.
+    fn new_id(&mut self, prefix: &str) -> String {
+        format!("{prefix}_{:032x}", self.change.new_id())
+    }
+
+    /// Finds an invoice and changes it.
+    fn with(
+        &mut self,
+        name: &str,
+        act: impl FnOnce(&mut Self, &mut Placed) -> Applied,
+    ) -> Applied<Outcome> {
+        let mut invoice = store::find(self.tables(), name)?;
+        self.change.concerns(&invoice.summary.id);
+        act(self, &mut invoice)?;
+        Ok(Outcome {
+            place: invoice.place,
+            done: 1,
+        })
+    }
+
+    fn carry_out(&mut self, order: Order) -> Applied<Outcome> {
+        let counted = |done: usize| Outcome {
+            place: 0,
+            done: done as u32,
+        };
+        let one = |()| counted(1);
+        match order {
+            Order::Put {
+                kind,
+                id,
+                members,
+                defaults,
+            } => self.put(&kind, &id, members, defaults).map(one),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
+            Order::Logo(logo) => self.set_logo(logo).map(one),
+            Order::Create(draft) => self.create(draft),
+            Order::Replace { invoice, draft } => {
+                self.with(&invoice, |desk, it| desk.replace(it, draft))
+            }
+            Order::Delete { invoice } => self.with(&invoice, Self::delete),
+            Order::Finalize { invoice } => self.with(&invoice, Self::finalize),
+            Order::Send { invoice, to } => self.with(&invoice, |desk, it| desk.send(it, to)),
+            Order::MarkSent { invoice } => self.with(&invoice, Self::mark_sent),
+            Order::Remind { invoice } => self.with(&invoice, Self::remind),
+            Order::Pay(request) => self.with(&request.invoice, |desk, it| desk.pay(it, &request)),
+            Order::Refund(request) => {
+                self.with(&request.invoice, |desk, it| desk.refund(it, &request))
+            }
+            Order::Credit(request) => self.credit(&request),
+            Order::Void { invoice, reason } => {
+                self.with(&invoice, |desk, it| desk.void(it, reason))
+            }
+            Order::WriteOff { invoice, reason } => {
+                self.with(&invoice, |desk, it| desk.write_off(it, reason))
+            }
+            Order::Collect { invoice } => self.with(&invoice, Self::collect),
+            Order::Collected {
+                invoice,
+                intent,
+                amount,
+                currency,
+            } => self.with(&invoice, |desk, it| {
+                desk.reported(it, &intent, amount, currency)
+            }),
+            Order::Subscribe(request) => self.subscribe(request).map(one),
+            Order::Change(request) => self.change_lines(request).map(one),
+            Order::Cancel { id, from } => self.cancel(&id, from).map(one),
+            Order::Statement(lines) => self.import(lines).map(counted),
+            Order::Assign { line, invoices } => self.assign(&line, &invoices).map(one),
+            Order::Retry {
+                invoice: Some(invoice),
+            } => self.with(&invoice, Self::retry),
+            Order::Retry { invoice: None } => Ok(counted(self.retry_all()?)),
+            Order::Tick => Ok(counted(
+                self.wake_due()? + self.dun_due()? + self.bill_due()?,
+            )),
+            Order::Release => Ok(counted(self.release_held()?)),
+        }
+    }
+}

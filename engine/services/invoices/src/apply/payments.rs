@@ -1,0 +1,306 @@
+//! Money that comes in or goes back, and invoices for which none will come.
+
+use super::{Desk, compose::said, entries::Cause};
+use crate::{
+    Mutant,
+    command::{Applied, conflict, invalid},
+    store::{self, Placed, json, word},
+    types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
+};
+use holdfast_invoice::{Currency, MAX_AMOUNT};
+use holdfast_tables::{SqlError, params};
+
+/// The most payments and refunds that clients can record for one invoice.
+const MAX_PAYMENTS: usize = 1_000;
+
+/// Refuses a draft, a void invoice and a credit note.
+pub(super) fn only_standing(it: &Summary) -> Applied {
+    match it.status {
+        Status::Draft => Err(conflict(format!(
+            "{} is a draft: finalise it first",
+            it.name()
+        ))),
+        Status::Void => Err(conflict(format!("{} is void", it.name()))),
+        Status::Issued => Err(conflict(format!(
+            "{} is a credit note: name its invoice",
+            it.name()
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// The amount that a payment can settle.
+pub(super) fn unsettled(it: &Summary) -> i64 {
+    it.open + it.written_off
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn pay(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+        let it = &invoice.summary;
+        let Some(payment) = self.asked_payment(invoice, request, unsettled(it), 1)? else {
+            return Ok(());
+        };
+        only_standing(it)?;
+        let (name, owed) = (it.name(), it.currency.show(unsettled(it)));
+        if payment.amount == 0 {
+            return Err(conflict(format!("{name} has nothing open")));
+        }
+        if payment.amount > unsettled(it) && !request.allow_overpayment {
+            let paid = it.currency.show(payment.amount);
+            return Err(conflict(format!(
+                "{name} has {owed} open, not {paid}. `allow_overpayment` records more"
+            )));
+        }
+        if it.paid + payment.amount > MAX_AMOUNT {
+            return Err(invalid(
+                "`amount`: the payments would add up to more than 15 digits",
+            ));
+        }
+        Ok(self.take_payment(invoice, payment)?)
+    }
+
+    /// Records money that went back: what was overpaid, or a payment that was returned or recorded by mistake.
+    pub(super) fn refund(&mut self, invoice: &mut Placed, request: &PayRequest) -> Applied {
+        let it = &invoice.summary;
+        let Some(refund) = self.asked_payment(invoice, request, it.overpaid, -1)? else {
+            return Ok(());
+        };
+        let (name, most) = (it.name(), it.overpaid.max(it.paid - it.refunded));
+        if refund.amount == 0 {
+            return Err(conflict(format!(
+                "{name} is not overpaid. With an `amount`, a payment is taken back"
+            )));
+        }
+        if -refund.amount > most {
+            return Err(conflict(format!(
+                "at most {} can be refunded for {name}",
+                it.currency.show(most)
+            )));
+        }
+        Ok(self.take_payment(invoice, refund)?)
+    }
+
+    /// Reads the payment of a request, or with the sign -1 its refund. Returns `None` if it is recorded already.
+    fn asked_payment(
+        &mut self,
+        invoice: &Placed,
+        request: &PayRequest,
+        default: i64,
+        sign: i64,
+    ) -> Applied<Option<Payment>> {
+        let amount = request
+            .amount
+            .map(|amount| amount.minor(invoice.summary.currency, "amount"));
+        let amount = amount.transpose().map_err(invalid)?;
+        if amount == Some(0) {
+            return Err(invalid("`amount` must be above 0"));
+        }
+        let earlier = store::payments(self.tables(), invoice.place)?;
+        if let Some(known) = earlier
+            .iter()
+            .find(|known| Some(&known.id) == request.id.as_ref())
+        {
+            return match amount.map_or(known.amount.signum() == sign, |amount| {
+                known.amount == sign * amount
+            }) {
+                true => Ok(None),
+                false => Err(conflict(format!(
+                    "`id`: `{}` is a payment of {}",
+                    known.id,
+                    invoice.summary.currency.show(known.amount)
+                ))),
+            };
+        }
+        if earlier.len() >= MAX_PAYMENTS {
+            return Err(conflict(format!(
+                "an invoice has at most {MAX_PAYMENTS} payments"
+            )));
+        }
+        Ok(Some(Payment {
+            id: request.id.clone().unwrap_or_else(|| self.new_id("pay")),
+            amount: sign * amount.unwrap_or(default),
+            date: request.date.unwrap_or(self.today),
+            method: request.method.unwrap_or_default(),
+            note: said(&request.note),
+        }))
+    }
+
+    /// Records a payment or a refund, unless the invoice has one with its id.
+    pub(super) fn take_payment(
+        &mut self,
+        invoice: &mut Placed,
+        payment: Payment,
+    ) -> Result<(), SqlError> {
+        let sql = "INSERT INTO invoices_payments (place, id, body) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
+        if self
+            .change
+            .execute(sql, params![invoice.place, payment.id, json(&payment)])?
+            == 0
+        {
+            return Ok(());
+        }
+        let (it, amount) = (&invoice.summary, payment.amount);
+        let kind = match amount {
+            ..0 => EventKind::Refunded,
+            _ if amount < unsettled(it) => EventKind::PartlyPaid,
+            _ => EventKind::Paid,
+        };
+        let (detail, cause) = (it.currency.show(amount.abs()), Cause::money(it, &payment));
+        self.record(invoice, kind, Some(detail), Some(cause), |it| {
+            it.paid += amount.max(0);
+            it.refunded -= amount.min(0);
+        })
+    }
+
+    pub(super) fn void(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
+        let it = &invoice.summary;
+        if it.status == Status::Void {
+            return Ok(());
+        }
+        if it.status == Status::Draft {
+            return Err(conflict(format!("{} is a draft: delete it", it.name())));
+        }
+        only_standing(it)?;
+        if it.paid != it.refunded || it.credited != 0 {
+            return Err(conflict(format!(
+                "{} has payments or credit notes: issue a credit note for the rest",
+                it.name()
+            )));
+        }
+        if self.is_being_charged(invoice)? {
+            return Err(conflict(format!(
+                "{} is being charged: wait for the result",
+                it.name()
+            )));
+        }
+        let document = store::document(self.tables(), invoice.place)?;
+        let cause = Cause::sale(&document, -1, format!("Invoice {} is void", it.name()));
+        let cause = Cause {
+            date: self.today.max(it.issue_date),
+            ..cause
+        };
+        Ok(self.record(
+            invoice,
+            EventKind::Voided,
+            said(&reason),
+            Some(cause),
+            |it| (it.status, it.payable) = (Status::Void, 0),
+        )?)
+    }
+
+    pub(super) fn write_off(&mut self, invoice: &mut Placed, reason: Option<String>) -> Applied {
+        let it = &invoice.summary;
+        only_standing(it)?;
+        match it.status {
+            Status::Uncollectible => return Ok(()),
+            _ if it.open == 0 => return Err(conflict(format!("{} has nothing open", it.name()))),
+            _ => {}
+        }
+        let description = format!("Invoice {} is written off", it.name());
+        let cause = Cause {
+            date: self.today.max(it.issue_date),
+            description,
+            postings: Vec::new(),
+        };
+        Ok(self.record(
+            invoice,
+            EventKind::Uncollectible,
+            said(&reason),
+            Some(cause),
+            |it| it.written_off += it.open,
+        )?)
+    }
+
+    fn is_being_charged(&self, invoice: &Placed) -> Result<bool, SqlError> {
+        let mut tasks = store::tasks(self.tables(), invoice.place)?.into_iter();
+        Ok(
+            tasks
+                .any(|one| matches!(one.task.work, Work::Charge(_)) && !one.task.state.has_ended()),
+        )
+    }
+
+    /// Has the provider charge what is open, unless it is doing that. A draft is finalised first.
+    pub(super) fn collect(&mut self, invoice: &mut Placed) -> Applied {
+        self.finalize(invoice)?;
+        let it = &invoice.summary;
+        only_standing(it)?;
+        if it.open == 0 {
+            return Err(conflict(format!(
+                "{} is {}, and has nothing open",
+                it.name(),
+                word(&it.status)
+            )));
+        }
+        if self.is_being_charged(invoice)? {
+            return Ok(());
+        }
+        let charge = self.charge(&it.customer, it.open, it.currency)?;
+        let id = self.new_id("charge");
+        Ok(self.add_task(invoice.place, id, Work::Charge(charge))?)
+    }
+
+    pub(super) fn charge(
+        &self,
+        customer: &str,
+        amount: i64,
+        currency: Currency,
+    ) -> Applied<Charge> {
+        let known = self.customer(customer)?;
+        let unknown = || {
+            invalid(format!(
+                "`customer.stripe_customer`: customer `{customer}` has no id at Stripe"
+            ))
+        };
+        let customer = known.stripe_customer.ok_or_else(unknown)?;
+        Ok(Charge {
+            amount,
+            currency,
+            customer,
+            method: known.stripe_payment_method,
+            intent: None,
+        })
+    }
+
+    /// Takes in the provider's own report of a payment.
+    pub(super) fn reported(
+        &mut self,
+        invoice: &mut Placed,
+        intent: &str,
+        amount: i64,
+        currency: Currency,
+    ) -> Applied {
+        self.finalize(invoice)?;
+        let it = &invoice.summary;
+        if it.status == Status::Issued
+            || it.currency != currency
+            || !(1..=MAX_AMOUNT - it.paid).contains(&amount)
+        {
+            return Err(conflict(format!(
+                "{} cannot take a payment of {}",
+                it.name(),
+                currency.show(amount)
+            )));
+        }
+        match self.has(Mutant::ProviderEventAgain) {
+            true => Ok(self.charged(invoice, &format!("{intent}:{}", self.now), amount)?),
+            false => Ok(self.charged(invoice, intent, amount)?),
+        }
+    }
+
+    /// Records money that the provider has. It is there whatever the invoice's status, so nothing refuses it.
+    pub(super) fn charged(
+        &mut self,
+        invoice: &mut Placed,
+        intent: &str,
+        amount: i64,
+    ) -> Result<(), SqlError> {
+        let payment = Payment {
+            id: format!("stripe:{intent}"),
+            amount,
+            date: self.today,
+            method: Method::Stripe,
+            note: None,
+        };
+        self.take_payment(invoice, payment)
+    }
+}

@@ -1,0 +1,329 @@
+//! Subscriptions: an invoice for each period, and changes in the middle of one.
+
+use super::{AT_ONCE, Desk, compose::PIECES, drafts::draft_summary};
+use crate::{
+    Mutant,
+    command::{Applied, conflict, invalid, separated},
+    store::{self, fingerprint, json},
+    types::{
+        ChangeRequest, Draft, Mail, SubscribeRequest, Subscription, SubscriptionStatus as Status,
+        Summary, Work,
+    },
+};
+use holdfast_invoice::{Currency, Date, Document, Line, Number, Period};
+use holdfast_tables::{SqlError, params};
+
+/// The most periods that a new subscription may have behind it.
+const MAX_BACKLOG: u32 = 12;
+/// The most lines that changes may leave for the next invoice.
+const MAX_PENDING: usize = 1_000;
+
+fn draft(terms: &SubscribeRequest, period: Period) -> Draft {
+    Draft {
+        customer: terms.customer.clone(),
+        lines: terms.lines.clone(),
+        currency: terms.currency,
+        prices_include_tax: terms.prices_include_tax,
+        period: Some(period),
+        ..Draft::default()
+    }
+}
+
+/// Takes so many lines of a document, each with the whole of its VAT.
+fn first_lines(document: &Document, count: usize) -> Vec<Line> {
+    let with_reasons = |line: &Line| {
+        let rate = document
+            .taxes
+            .iter()
+            .find(|rate| rate.tax.key() == line.tax.key());
+        Line {
+            tax: rate.map_or(&line.tax, |rate| &rate.tax).clone(),
+            ..line.clone()
+        }
+    };
+    document
+        .lines
+        .iter()
+        .take(count)
+        .map(with_reasons)
+        .collect()
+}
+
+/// Makes lines for the rest of a period of so many days. With the sign -1 they credit it.
+fn prorated(
+    lines: &[Line],
+    rest: Period,
+    days: i64,
+    currency: Currency,
+    (words, sign): (&str, i64),
+) -> Vec<Line> {
+    let part = |line: &Line| {
+        let amount = currency.major(sign * line.gross.map_or(line.amount, |gross| gross.amount));
+        let price = amount.share(rest.days(), days, currency.exponent())?;
+        (price != Number::ZERO).then(|| Line {
+            name: format!("{words}: {} × {}", line.quantity.trimmed(), line.name),
+            product: line.product.clone(),
+            quantity: Number::ONE,
+            unit: PIECES.to_owned(),
+            price,
+            period: Some(rest),
+            tax: line.tax.clone(),
+            ..Line::default()
+        })
+    };
+    lines.iter().filter_map(part).collect()
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn subscribe(&mut self, mut terms: SubscribeRequest) -> Applied {
+        self.change.concerns(format!("subscription {}", terms.id));
+        let request = fingerprint(&terms);
+        let sql = "SELECT request FROM invoices_subscriptions WHERE id = ?1";
+        match self
+            .tables()
+            .first(sql, [&terms.id], |row| row.get::<_, i64>(0))?
+        {
+            Some(_) if self.has(Mutant::SubscribedAgain) => {}
+            Some(known) if known == request => return Ok(()),
+            Some(_) => {
+                return Err(conflict(format!(
+                    "there is another subscription `{}`. `change` gives it other lines",
+                    terms.id
+                )));
+            }
+            None => {}
+        }
+        let start = terms.start.unwrap_or(self.today);
+        if terms.interval.period(start, MAX_BACKLOG).start <= self.today {
+            return Err(invalid(format!(
+                "`start`: more than {MAX_BACKLOG} periods have begun since {start}, and each would be billed"
+            )));
+        }
+        terms.currency = Some(
+            self.preview(&terms, terms.interval.period(start, 0))?
+                .currency,
+        );
+        let sql = "INSERT INTO invoices_subscriptions (id, request, is_stuck, body) VALUES (?1, ?2, 0, '') ON CONFLICT DO NOTHING";
+        self.change.execute(sql, params![terms.id, request])?;
+        let mut subscription = Subscription {
+            terms,
+            status: Status::Active,
+            start,
+            periods: 0,
+            current: None,
+            last_invoice: None,
+            billed: Vec::new(),
+            pending: Vec::new(),
+            fault: None,
+        };
+        self.catch_up(&mut subscription)?;
+        Ok(self.keep(&subscription)?)
+    }
+
+    /// Makes the document of a period, and checks all that its invoice needs. Nothing is written.
+    fn preview(&self, terms: &SubscribeRequest, period: Period) -> Applied<Document> {
+        let document = self.compose(&draft(terms, period), &[])?;
+        self.check(&document, terms.series.as_deref())?;
+        if terms.send {
+            self.check_sender()?;
+            self.mail_address(&terms.customer)?;
+        }
+        if terms.collect {
+            self.charge(&terms.customer, 0, document.currency)?;
+        }
+        Ok(document)
+    }
+
+    /// Reads a subscription that has not ended, and bills what is due, so that its current period is today's.
+    fn running(&mut self, id: &str) -> Applied<Subscription> {
+        self.change.concerns(format!("subscription {id}"));
+        let mut subscription = store::subscription(self.tables(), id)?;
+        // One that cannot be billed can still be mended or cancelled.
+        separated(self.catch_up(&mut subscription))?.ok();
+        Ok(subscription)
+    }
+
+    pub(super) fn change_lines(&mut self, request: ChangeRequest) -> Applied {
+        let mut it = self.running(&request.id)?;
+        if it.status == Status::Ended {
+            return Err(conflict(format!("subscription `{}` has ended", request.id)));
+        }
+        if it.terms.lines != request.lines {
+            it.terms.lines = request.lines;
+            let document = self.preview(&it.terms, it.current.unwrap_or(it.next_period()))?;
+            if let Some(rest) = self
+                .rest(&it, request.from)?
+                .filter(|_| !request.no_proration)
+            {
+                let lines = first_lines(&document, document.lines.len());
+                self.prorate(&mut it, rest, lines)?;
+            }
+        }
+        it.fault = None;
+        Ok(self.keep(&it)?)
+    }
+
+    /// Ends a subscription before a day, and credits the unused time. Without a day, it ends with its period.
+    pub(super) fn cancel(&mut self, id: &str, from: Option<Date>) -> Applied {
+        let mut it = self.running(id)?;
+        if it.status != Status::Ended {
+            (it.status, it.fault) = (Status::Ending, None);
+            let rest = from
+                .map(|from| self.rest(&it, Some(from)))
+                .transpose()?
+                .flatten();
+            if let Some(rest) = rest {
+                self.prorate(&mut it, rest, Vec::new())?;
+            }
+            if rest.is_some() || it.current.is_none() {
+                self.bill(&mut it)?;
+            }
+        }
+        Ok(self.keep(&it)?)
+    }
+
+    /// The days of the current period from a day on, or from today, if there are any.
+    fn rest(&self, it: &Subscription, from: Option<Date>) -> Applied<Option<Period>> {
+        let Some(Period { start, end }) = it.current else {
+            return Ok(None);
+        };
+        match from {
+            Some(from) if from < start || from > end.plus(1) => Err(invalid(format!(
+                "`from` must be from {start} to {}: in the current period, and after its last change",
+                end.plus(1)
+            ))),
+            from => Ok(Some(Period {
+                start: from.unwrap_or(self.today.max(start)),
+                end,
+            })
+            .filter(|rest| rest.days() > 0)),
+        }
+    }
+
+    /// Credits the billed lines for the rest of the period, and charges others for it.
+    fn prorate(&self, it: &mut Subscription, rest: Period, lines: Vec<Line>) -> Applied {
+        let days = it.terms.interval.period(it.start, it.periods - 1).days();
+        let language = self
+            .customer(&it.terms.customer)?
+            .language
+            .or(self.seller.language);
+        let [unused, remaining] = holdfast_paper::proration_words(language.unwrap_or_default());
+        let currency = it
+            .terms
+            .currency
+            .expect("a subscription has its currency from the start");
+        it.pending
+            .extend(prorated(&it.billed, rest, days, currency, (unused, -1)));
+        it.pending
+            .extend(prorated(&lines, rest, days, currency, (remaining, 1)));
+        (it.billed, it.current) = (lines, Some(rest));
+        match it.pending.len() > MAX_PENDING {
+            true => Err(conflict(format!(
+                "changes have left more than {MAX_PENDING} lines for the next invoice"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    fn catch_up(&mut self, it: &mut Subscription) -> Applied {
+        for _ in 0..MAX_BACKLOG {
+            if it.status != Status::Ended && it.next_period().start <= self.today {
+                self.bill(it)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Bills the next period, or ends a cancelled subscription with what is pending. A refusal comes before anything is written.
+    fn bill(&mut self, it: &mut Subscription) -> Applied {
+        let (is_last, period) = (it.status == Status::Ending, it.next_period());
+        if is_last && it.pending.is_empty() {
+            it.status = Status::Ended;
+            return Ok(());
+        }
+        let mut draft = draft(&it.terms, period);
+        if is_last {
+            (draft.lines, draft.period) = (Vec::new(), it.current);
+        }
+        let document = self.compose(&draft, &it.pending)?;
+        let number = self.check(&document, it.terms.series.as_deref())?;
+        let (terms, payable) = (&it.terms, document.totals.payable);
+        let to = terms
+            .send
+            .then(|| self.mail_address(&terms.customer))
+            .transpose()?;
+        let charge = (terms.collect && payable > 0)
+            .then(|| self.charge(&terms.customer, payable, document.currency))
+            .transpose()?;
+
+        let id = match self.has(Mutant::SubscribedAgain) {
+            true => self.new_id("inv"),
+            false => format!("sub:{}:{}", terms.id, it.periods + 1),
+        };
+        let mut invoice = self.insert(
+            Summary {
+                subscription: Some(terms.id.clone()),
+                ..draft_summary(id, &document)
+            },
+            0,
+        )?;
+        (it.billed, it.pending) = (first_lines(&document, draft.lines.len()), Vec::new());
+        self.issue(&mut invoice, document, &number)?;
+        if let Some(to) = to {
+            self.mail(
+                &invoice,
+                Mail {
+                    to: vec![to],
+                    reminder: None,
+                },
+            )?;
+        }
+        if let Some(charge) = charge {
+            let id = self.new_id("charge");
+            self.add_task(invoice.place, id, Work::Charge(charge))?;
+        }
+        (it.last_invoice, it.fault) = (invoice.summary.number, None);
+        match is_last {
+            true => it.status = Status::Ended,
+            false => (it.periods, it.current) = (it.periods + 1, Some(period)),
+        }
+        Ok(())
+    }
+
+    /// Bills one period of some subscriptions whose day has come. Returns their number.
+    pub(super) fn bill_due(&mut self) -> Result<usize, SqlError> {
+        let sql = "SELECT body FROM invoices_subscriptions WHERE next_day <= ?1 ORDER BY next_day, rowid LIMIT ?2";
+        let mut due: Vec<Subscription> =
+            self.tables()
+                .all(sql, [self.today.number(), AT_ONCE], store::body)?;
+        for it in &mut due {
+            if it.next_period().start <= self.today {
+                it.fault = separated(self.bill(it))?
+                    .err()
+                    .map(|refusal| refusal.words());
+            }
+            self.keep(it)?;
+        }
+        Ok(due.len())
+    }
+
+    fn keep(&self, it: &Subscription) -> Result<(), SqlError> {
+        let next_day = match it.status {
+            Status::Ended => None,
+            _ if it.fault.is_some() => Some(self.today.plus(1)),
+            _ => Some(it.next_period().start),
+        };
+        let sql = "UPDATE invoices_subscriptions SET next_day = ?2, is_stuck = ?3, body = ?4 WHERE id = ?1";
+        self.change
+            .execute(
+                sql,
+                params![
+                    it.terms.id,
+                    next_day.map(Date::number),
+                    it.fault.is_some(),
+                    json(it)
+                ],
+            )
+            .map(drop)
+    }
+}

@@ -1,0 +1,180 @@
+//! The commands of the log, their refusals, and the results of tasks.
+
+use crate::types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest};
+use holdfast_invoice::{Currency, Date};
+use holdfast_tables::{Fault, SqlError};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::{Map, Value};
+
+/// An order with the time at the node that proposed it. The log's own time would stay ahead after one wrong clock.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command {
+    /// Nanoseconds since 1970.
+    pub now: u64,
+    #[serde(with = "as_json")]
+    pub order: Order,
+}
+
+/// Writes a member as a text of JSON, since postcard cannot leave members out.
+mod as_json {
+    use super::{Deserialize, Deserializer, Order, Serializer, de, ser};
+
+    pub fn serialize<S: Serializer>(order: &Order, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&serde_json::to_string(order).map_err(ser::Error::custom)?)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Order, D::Error> {
+        serde_json::from_str(&String::deserialize(from)?).map_err(de::Error::custom)
+    }
+}
+
+/// A change of the tables. Invoices are named by id or number.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Order {
+    /// Sets members of a record. `defaults` are set where it has none.
+    Put {
+        kind: String,
+        id: String,
+        members: Map<String, Value>,
+        defaults: Map<String, Value>,
+    },
+    /// Deletes a record.
+    Remove {
+        kind: String,
+        id: String,
+    },
+    /// Sets the logo, in Base64, or removes it.
+    Logo(Option<String>),
+    Create(Draft),
+    Replace {
+        invoice: String,
+        draft: Draft,
+    },
+    Delete {
+        invoice: String,
+    },
+    Finalize {
+        invoice: String,
+    },
+    Send {
+        invoice: String,
+        to: Vec<String>,
+    },
+    MarkSent {
+        invoice: String,
+    },
+    Remind {
+        invoice: String,
+    },
+    Pay(PayRequest),
+    Refund(PayRequest),
+    Credit(CreditRequest),
+    Void {
+        invoice: String,
+        reason: Option<String>,
+    },
+    WriteOff {
+        invoice: String,
+        reason: Option<String>,
+    },
+    Collect {
+        invoice: String,
+    },
+    /// The provider reports that it has received money.
+    Collected {
+        invoice: String,
+        intent: String,
+        amount: i64,
+        currency: Currency,
+    },
+    Subscribe(SubscribeRequest),
+    Change(ChangeRequest),
+    /// Ends a subscription before a day, or with its period.
+    Cancel {
+        id: String,
+        from: Option<Date>,
+    },
+    Statement(Vec<BankLine>),
+    /// Assigns a bank line to invoices, or to none.
+    Assign {
+        line: String,
+        invoices: Vec<String>,
+    },
+    /// Tries the tasks of an invoice again, or those of all that wait.
+    Retry {
+        invoice: Option<String>,
+    },
+    /// Does a bounded part of what has come due.
+    Tick,
+    /// Puts some held entries back into the outbox.
+    Release,
+}
+
+/// The result of a command.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The place of the invoice that it has made or changed.
+    pub place: i64,
+    /// The number of things that it did, or 0 if it was a repetition.
+    pub done: u32,
+}
+
+/// The reason why a command was refused, in words for the client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Refusal {
+    /// Something that it names is not there.
+    NotFound(String),
+    /// It is wrong in itself, or together with the records.
+    Invalid(String),
+    /// It does not go with the present state.
+    Conflict(String),
+}
+
+impl Refusal {
+    pub(crate) fn words(self) -> String {
+        let (Refusal::NotFound(words) | Refusal::Invalid(words) | Refusal::Conflict(words)) = self;
+        words
+    }
+}
+
+/// The result of a part of a command.
+pub(crate) type Applied<T = ()> = Result<T, Fault<Refusal>>;
+
+pub(crate) fn not_found(words: impl Into<String>) -> Fault<Refusal> {
+    Fault::Refused(Refusal::NotFound(words.into()))
+}
+
+pub(crate) fn invalid(words: impl Into<String>) -> Fault<Refusal> {
+    Fault::Refused(Refusal::Invalid(words.into()))
+}
+
+pub(crate) fn conflict(words: impl Into<String>) -> Fault<Refusal> {
+    Fault::Refused(Refusal::Conflict(words.into()))
+}
+
+/// Separates a refusal from a failure of the tables.
+pub(crate) fn separated<T>(applied: Applied<T>) -> Result<Result<T, Refusal>, SqlError> {
+    match applied {
+        Ok(value) => Ok(Ok(value)),
+        Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
+        Err(Fault::Sql(error)) => Err(error),
+    }
+}
+
+/// The result of a task's turn in the outbox.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Report {
+    Done,
+    /// It has not worked, or its result is unknown. It is to be tried again.
+    Later(String),
+    /// It cannot work.
+    Failed(String),
+    /// The node keeps no ledger.
+    NoLedger,
+    /// The provider has made a charge with this id, and not moved money yet.
+    Prepared(String),
+    /// The provider has moved the money of the charge with this id.
+    Charged(String),
+}

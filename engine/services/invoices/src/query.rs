@@ -1,0 +1,170 @@
+//! Reads that are more than one row, each with a bound on its work.
+
+use crate::{
+    store::{self, Placed, word},
+    types::{Status, Summary},
+};
+use holdfast_invoice::Date;
+use holdfast_tables::{Reader, SqlError, params};
+
+/// The most invoices whose words one page searches, and the most summaries that it decodes.
+const SEARCHED: i64 = 40_000;
+const DECODED: usize = 1_500;
+
+/// The conditions of a list of invoices. All must hold.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Filter {
+    pub status: Option<Status>,
+    pub customer: Option<String>,
+    pub is_unpaid: bool,
+    /// In small letters.
+    pub search: Option<String>,
+    pub since: Option<Date>,
+    pub until: Option<Date>,
+}
+
+impl Filter {
+    fn admits(&self, it: &Summary) -> bool {
+        self.status.is_none_or(|status| status == it.status)
+            && self
+                .customer
+                .as_ref()
+                .is_none_or(|customer| *customer == it.customer)
+            && (!self.is_unpaid || it.open > 0)
+            && self.since.is_none_or(|since| since <= it.issue_date)
+            && self.until.is_none_or(|until| it.issue_date <= until)
+    }
+
+    /// Finds places before one by the best index, the newest first. Returns them, and the place down to which it has looked.
+    fn candidates(
+        &self,
+        tables: Reader<'_>,
+        before: i64,
+        most: usize,
+    ) -> Result<(Vec<i64>, i64), SqlError> {
+        let (place, most) = (|row: &holdfast_tables::Row<'_>| row.get(0), most as i64);
+        let mut floor = 0;
+        let found: Vec<i64> = if let Some(search) = &self.search {
+            floor = (before - SEARCHED).max(0);
+            let sql = "SELECT place FROM invoices_words WHERE place < ?1 AND place >= ?4 AND instr(words, ?3) ORDER BY place DESC LIMIT ?2";
+            tables.all(sql, params![before, most, search, floor], place)?
+        } else if let Some(customer) = &self.customer {
+            let sql = "SELECT place FROM invoices WHERE customer = ?3 AND place < ?1 ORDER BY place DESC LIMIT ?2";
+            tables.all(sql, params![before, most, customer], place)?
+        } else if let Some(status) = &self.status {
+            let sql = "SELECT place FROM invoices WHERE status = ?3 AND place < ?1 ORDER BY place DESC LIMIT ?2";
+            tables.all(sql, params![before, most, word(status)], place)?
+        } else if self.is_unpaid {
+            let sql = "SELECT place FROM invoices INDEXED BY invoices_unpaid WHERE open > 0 AND place < ?1 ORDER BY place DESC LIMIT ?2";
+            tables.all(sql, [before, most], place)?
+        } else {
+            tables.all(
+                "SELECT place FROM invoices_words WHERE place < ?1 ORDER BY place DESC LIMIT ?2",
+                [before, most],
+                place,
+            )?
+        };
+        let reached = found.last().filter(|_| found.len() as i64 == most).copied();
+        Ok((found, reached.unwrap_or(floor)))
+    }
+}
+
+/// Reads a page of invoices, the newest first. Returns the place before which the next page begins, too. A page may be short.
+pub(crate) fn invoices(
+    tables: Reader<'_>,
+    filter: &Filter,
+    before: Option<i64>,
+    limit: usize,
+) -> Result<(Vec<Summary>, Option<i64>), SqlError> {
+    let end: i64 = tables.one(
+        "SELECT ifnull(max(place), 0) + 1 FROM invoices",
+        [],
+        |row| row.get(0),
+    )?;
+    let (places, reached) =
+        filter.candidates(tables, before.unwrap_or(end).clamp(0, end), DECODED)?;
+    let mut page = Vec::new();
+    for place in places {
+        let Some(Placed { summary, .. }) =
+            store::at(tables, place)?.filter(|found| filter.admits(&found.summary))
+        else {
+            continue;
+        };
+        if page.len() == limit {
+            return Ok((page, Some(place + 1)));
+        }
+        page.push(summary);
+    }
+    Ok((page, (reached > 1).then_some(reached)))
+}
+
+/// The work that the scheduler has before it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Due {
+    /// A task, an invoice or a subscription has come due.
+    pub is_due: bool,
+    pub has_waiting: bool,
+    pub has_held: bool,
+}
+
+pub(crate) fn due(tables: Reader<'_>, now: u64) -> Result<Due, SqlError> {
+    let sql = "SELECT EXISTS (SELECT 1 FROM invoices WHERE next_day <= ?1)
+                   OR EXISTS (SELECT 1 FROM invoices_subscriptions WHERE next_day <= ?1)
+                   OR EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at <= ?2),
+                  EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at IS NOT NULL),
+                  EXISTS (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = 'held')";
+    let today = store::seller(tables)?.day(now).number();
+    tables.one(sql, [today, now.cast_signed()], |row| {
+        Ok(Due {
+            is_due: row.get(0)?,
+            has_waiting: row.get(1)?,
+            has_held: row.get(2)?,
+        })
+    })
+}
+
+/// The work that is not done, for operators. Each count stops at 10,000.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// The number of tasks in each state but `done`.
+    pub tasks: Vec<(&'static str, u64)>,
+    /// A sentence about a task that waits, or a subscription that cannot be billed.
+    pub trouble: Option<String>,
+}
+
+/// Reads the work that is not done.
+///
+/// # Errors
+/// The error of the tables.
+pub fn backlog(tables: Reader<'_>) -> Result<Backlog, SqlError> {
+    let mut backlog = Backlog::default();
+    for state in ["queued", "running", "waiting", "held", "failed"] {
+        let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";
+        backlog.tasks.push((
+            state,
+            tables
+                .one(sql, [state], |row| row.get::<_, i64>(0))?
+                .cast_unsigned(),
+        ));
+    }
+    let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE retry_at IS NOT NULL ORDER BY retry_at DESC LIMIT 1";
+    if let Some(waiting) = tables.first(sql, [], store::task_row)? {
+        let (what, why) = (
+            waiting.task.work.name(),
+            waiting.task.reason.unwrap_or_default(),
+        );
+        let invoice = store::at(tables, waiting.place)?
+            .map(|found| found.summary.name().to_owned())
+            .unwrap_or_default();
+        backlog.trouble = Some(format!(
+            "the {what} of invoice {invoice} waits: {why}. `engine invoices tasks` lists all"
+        ));
+    }
+    let sql = "SELECT id, body ->> 'fault' FROM invoices_subscriptions WHERE is_stuck LIMIT 1";
+    if let Some((id, fault)) = tables.first(sql, [], |row| {
+        Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
+    })? {
+        backlog.trouble = Some(format!("subscription `{id}` cannot be billed: {fault}"));
+    }
+    Ok(backlog)
+}

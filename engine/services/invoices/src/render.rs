@@ -1,0 +1,233 @@
+//! Invoices as files: writing them in each format, and checking and reading those of others.
+
+use crate::{store, types::Status};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_invoice::{Document, cii, ubl};
+use holdfast_paper::{Extras, Logo};
+use holdfast_tables::{Reader, SqlError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{
+    borrow::Cow,
+    sync::{Arc, Mutex},
+};
+
+/// A format in which an invoice is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// PDF/A-3 with the CII attached: Factur-X, or ZUGFeRD.
+    Pdf,
+    /// UBL 2.1.
+    Ubl,
+    /// UN/CEFACT Cross Industry Invoice.
+    Cii,
+    /// A web page.
+    Html,
+    /// Plain text.
+    Text,
+}
+
+impl Format {
+    /// The names of all formats, in their order.
+    pub const NAMES: [&str; 5] = ["pdf", "ubl", "cii", "html", "text"];
+
+    /// Finds a format by its name.
+    pub fn named(name: &str) -> Option<Format> {
+        let all = [
+            Format::Pdf,
+            Format::Ubl,
+            Format::Cii,
+            Format::Html,
+            Format::Text,
+        ];
+        all.into_iter()
+            .find(|format| Format::NAMES[*format as usize] == name)
+    }
+
+    /// Its media type, and the ending of its files.
+    pub fn media(self) -> (&'static str, &'static str) {
+        match self {
+            Format::Pdf => ("application/pdf", "pdf"),
+            Format::Ubl | Format::Cii => ("application/xml", "xml"),
+            Format::Html => ("text/html; charset=utf-8", "html"),
+            Format::Text => ("text/plain; charset=utf-8", "txt"),
+        }
+    }
+}
+
+/// Reads invoices for writing them. It keeps the last logo decoded, and clones share that.
+#[derive(Clone, Default)]
+pub struct Printer(Arc<Mutex<Option<(String, Logo)>>>);
+
+impl Printer {
+    pub(crate) fn read(
+        &self,
+        tables: Reader<'_>,
+        invoice: &store::Placed,
+    ) -> Result<Printable, SqlError> {
+        let sql = "SELECT logo FROM invoices_documents WHERE place = ?1";
+        let logo: Option<String> = tables.one(sql, [invoice.place], |row| row.get(0))?;
+        Ok(Printable {
+            document: store::document(tables, invoice.place)?,
+            logo: logo.map(|id| self.logo(tables, id)).transpose()?.flatten(),
+            is_void: invoice.summary.status == Status::Void,
+        })
+    }
+
+    fn logo(&self, tables: Reader<'_>, id: String) -> Result<Option<Logo>, SqlError> {
+        let mut last = self.0.lock().expect("no panic under this lock");
+        if last.as_ref().is_none_or(|(known, _)| *known != id) {
+            let bytes = store::any_record::<String>(tables, store::LOGO, &id)?
+                .and_then(|text| BASE64.decode(text).ok());
+            *last = bytes
+                .and_then(|bytes| Logo::new(&bytes).ok())
+                .map(|logo| (id, logo));
+        }
+        Ok(last.as_ref().map(|(_, logo)| logo.clone()))
+    }
+}
+
+/// A document with all that its files show.
+pub(crate) struct Printable {
+    pub document: Document,
+    logo: Option<Logo>,
+    is_void: bool,
+}
+
+impl Printable {
+    pub(crate) fn file_name(&self, format: Format) -> String {
+        file_name(self.document.number.as_deref().unwrap_or("draft"), format)
+    }
+
+    /// Says why there is no e-invoice of it. Programs would book such a file, so a draft and a void invoice have none.
+    fn hindrance(&self) -> Option<String> {
+        let currency = self.document.currency;
+        Some(match () {
+            () if self.document.number.is_none() => {
+                "a draft is no e-invoice: finalise it first".to_owned()
+            }
+            () if self.is_void => "a void invoice is no e-invoice".to_owned(),
+            () if currency.exponent() > 2 => {
+                format!("BR-DEC-23: EN 16931 allows two decimals, and {currency} has more")
+            }
+            () if !holdfast_en16931::codes::is_currency(currency.code()) => {
+                format!("BR-CL-04: EN 16931 does not list {currency}")
+            }
+            () => return None,
+        })
+    }
+
+    /// Writes it. The same document gives the same bytes.
+    pub fn write(&self, format: Format) -> Result<Vec<u8>, String> {
+        let document = &self.document;
+        let text = match (format, self.hindrance()) {
+            (Format::Pdf, hindrance) => {
+                let cii = hindrance.is_none().then(|| cii::write(document));
+                let extras = Extras {
+                    logo: self.logo.as_ref(),
+                    cii: cii.as_deref(),
+                    is_void: self.is_void,
+                };
+                return holdfast_paper::pdf(document, &extras).map_err(|error| error.to_string());
+            }
+            (Format::Ubl | Format::Cii, Some(hindrance)) => return Err(hindrance),
+            (Format::Ubl, None) => ubl::write(document),
+            (Format::Cii, None) => cii::write(document),
+            (Format::Html, _) => holdfast_paper::html(document),
+            (Format::Text, _) => holdfast_paper::text(document),
+        };
+        Ok(text.into_bytes())
+    }
+}
+
+/// Makes a file's name in ASCII from an invoice's number.
+pub fn file_name(number: &str, format: Format) -> String {
+    let stem = number.replace(
+        |letter: char| !letter.is_ascii_alphanumeric() && letter != '_',
+        "-",
+    );
+    format!("{stem}.{}", format.media().1)
+}
+
+/// Writes the e-invoice of somebody else for people.
+///
+/// # Errors
+/// The reason why it cannot be read, or written so.
+pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
+    let document = read(file)?;
+    match format {
+        Format::Ubl | Format::Cii => Err("it is not written as another e-invoice, which would lose parts of it. Choose html or text".to_owned()),
+        Format::Pdf => holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string()),
+        Format::Html | Format::Text => Printable { document, logo: None, is_void: false }.write(format),
+    }
+}
+
+/// Returns the XML of a file: the file itself, or the attachment of a PDF.
+fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
+    match file[..file.len().min(1024)]
+        .windows(5)
+        .any(|bytes| bytes == b"%PDF-")
+    {
+        true => holdfast_paper::attachment(file)
+            .map(Cow::Owned)
+            .map_err(|error| error.to_string()),
+        false => Ok(Cow::Borrowed(file)),
+    }
+}
+
+/// Reads UBL, CII or Factur-X.
+///
+/// # Errors
+/// The cause and its place.
+pub fn read(file: &[u8]) -> Result<Document, String> {
+    holdfast_invoice::read(&xml_of(file)?).map_err(|error| error.to_string())
+}
+
+/// The result of checking a file against EN 16931.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceValidation")]
+pub struct Validation {
+    /// True if no fatal rule is broken.
+    pub is_valid: bool,
+    /// UBL or CII.
+    pub syntax: String,
+    /// The broken rules, fatal ones first.
+    pub findings: Vec<Finding>,
+}
+
+/// A broken rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceFinding")]
+pub struct Finding {
+    /// Its official id, such as BR-CO-10.
+    pub rule: String,
+    /// False for a warning.
+    pub is_fatal: bool,
+    /// The element.
+    pub path: String,
+    /// Its line in the XML.
+    pub line: u32,
+    /// The fault, and what would be right.
+    pub message: String,
+}
+
+/// Checks UBL, CII or Factur-X against the rules of EN 16931.
+///
+/// # Errors
+/// The reason why the file is none of these.
+pub fn validate(file: &[u8]) -> Result<Validation, String> {
+    let report = holdfast_en16931::validate(&xml_of(file)?).map_err(|error| error.to_string())?;
+    let (is_valid, syntax) = (report.is_valid(), report.syntax.to_string());
+    let findings = report.findings.into_iter().map(|one| Finding {
+        rule: one.rule.to_owned(),
+        is_fatal: one.is_fatal,
+        path: one.path,
+        line: one.line,
+        message: one.message,
+    });
+    Ok(Validation {
+        is_valid,
+        syntax,
+        findings: findings.collect(),
+    })
+}

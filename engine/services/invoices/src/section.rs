@@ -1,0 +1,83 @@
+//! The section `[invoices]` of a node's configuration.
+
+use serde::Deserialize;
+use std::fmt;
+use url::Url;
+
+/// `[invoices]`. All members of a cluster need the same, since whichever leads does the work.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct InvoicesSection {
+    /// Lets this node book, mail, charge, call webhooks and bill subscriptions when it leads. Invoices are kept either way.
+    pub enabled: bool,
+    /// The mail server: `smtp://host:587` with STARTTLS, or `smtps://host:465`.
+    pub smtp: Option<String>,
+    /// The name with which the node logs in there.
+    pub smtp_user: Option<String>,
+    /// Its password.
+    pub smtp_password: Option<Secret>,
+    /// Sends mail without TLS. A server on loopback never needs TLS.
+    pub smtp_plain: bool,
+    /// The secret key for Stripe's API.
+    pub stripe_key: Option<Secret>,
+    /// The secret with which Stripe signs its events.
+    pub stripe_webhook_secret: Option<Secret>,
+    /// The address of Stripe's API.
+    pub stripe_url: String,
+}
+
+impl Default for InvoicesSection {
+    fn default() -> Self {
+        InvoicesSection {
+            enabled: true,
+            smtp: None,
+            smtp_user: None,
+            smtp_password: None,
+            smtp_plain: false,
+            stripe_key: None,
+            stripe_webhook_secret: None,
+            stripe_url: "https://api.stripe.com".to_owned(),
+        }
+    }
+}
+
+/// A password or a key. It is never printed.
+#[derive(Clone, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret")
+    }
+}
+
+impl InvoicesSection {
+    /// Tells what cannot work, naming the key.
+    pub fn fault(&self) -> Option<String> {
+        let url = |text: &str, schemes: [&str; 2]| {
+            let url = Url::parse(text).ok();
+            url.filter(|url| schemes.contains(&url.scheme()) && url.has_host())
+        };
+        let smtp = self
+            .smtp
+            .as_deref()
+            .map(|text| url(text, ["smtp", "smtps"]));
+        let fault = match smtp {
+            Some(None) => {
+                "invoices.smtp must be like smtp://mail.example.org:587 or smtps://mail.example.org:465"
+            }
+            Some(Some(url)) if !url.username().is_empty() || url.password().is_some() => {
+                "invoices.smtp takes no name or password: they are invoices.smtp_user and invoices.smtp_password"
+            }
+            _ if self.smtp_user.is_some() != self.smtp_password.is_some() => {
+                "invoices.smtp_user and invoices.smtp_password are needed together"
+            }
+            _ if url(&self.stripe_url, ["http", "https"]).is_none() => {
+                "invoices.stripe_url must be like https://api.stripe.com"
+            }
+            _ => return None,
+        };
+        Some(fault.to_owned())
+    }
+}

@@ -1,0 +1,211 @@
+//! Rows of the tables as values, for commands and queries alike.
+
+use crate::{
+    command::{Applied, invalid, not_found},
+    types::{Draft, Payment, Record, SELLER, Seller, Subscription, Summary, Task},
+};
+use holdfast_invoice::Document;
+use holdfast_tables::{Reader, Row, SqlError, params};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::Value;
+
+/// The kind of the records that hold logos by their hash, and of the one that names the present logo.
+pub(crate) const LOGO: &str = "logo";
+
+pub(crate) fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("plain data encodes")
+}
+
+/// The name of a variant, as JSON has it.
+pub fn word(variant: &impl Serialize) -> String {
+    match serde_json::to_value(variant) {
+        Ok(Value::String(word)) => word,
+        _ => unreachable!("a variant without members is a text"),
+    }
+}
+
+/// A hash by which a request is recognised when it comes again.
+pub(crate) fn fingerprint(request: &impl Serialize) -> i64 {
+    xxhash_rust::xxh3::xxh3_64(json(request).as_bytes()).cast_signed()
+}
+
+/// Decodes a column of JSON.
+pub(crate) fn column<T: DeserializeOwned>(row: &Row<'_>, at: usize) -> Result<T, SqlError> {
+    let value = row.get_ref(at)?;
+    serde_json::from_str(value.as_str_or_null()?.unwrap_or("null"))
+        .map_err(|error| SqlError::FromSqlConversionFailure(at, value.data_type(), error.into()))
+}
+
+/// Decodes a row that is one column of JSON.
+pub(crate) fn body<T: DeserializeOwned>(row: &Row<'_>) -> Result<T, SqlError> {
+    column(row, 0)
+}
+
+pub(crate) fn any_record<T: DeserializeOwned>(
+    tables: Reader<'_>,
+    kind: &str,
+    id: &str,
+) -> Result<Option<T>, SqlError> {
+    tables.first(
+        "SELECT body FROM invoices_records WHERE kind = ?1 AND id = ?2",
+        [kind, id],
+        body,
+    )
+}
+
+pub(crate) fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R>, SqlError> {
+    any_record(tables, R::KIND, id)
+}
+
+/// Reads records in the order of their ids.
+pub(crate) fn records<R: Record>(
+    tables: Reader<'_>,
+    after: &str,
+    limit: usize,
+) -> Result<Vec<R>, SqlError> {
+    let sql = "SELECT body FROM invoices_records WHERE kind = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
+    tables.all(sql, params![R::KIND, after, limit as i64], body)
+}
+
+/// Reads the seller, which is empty until it is set.
+pub(crate) fn seller(tables: Reader<'_>) -> Result<Seller, SqlError> {
+    Ok(record(tables, SELLER)?.unwrap_or_default())
+}
+
+/// An invoice with its place in the tables.
+#[derive(Clone, Debug)]
+pub(crate) struct Placed {
+    pub place: i64,
+    pub summary: Summary,
+}
+
+/// Decodes a row of `place, summary`.
+pub(crate) fn placed(row: &Row<'_>) -> Result<Placed, SqlError> {
+    Ok(Placed {
+        place: row.get(0)?,
+        summary: column(row, 1)?,
+    })
+}
+
+pub(crate) fn at(tables: Reader<'_>, place: i64) -> Result<Option<Placed>, SqlError> {
+    tables.first(
+        "SELECT place, summary FROM invoices WHERE place = ?1",
+        [place],
+        placed,
+    )
+}
+
+pub(crate) fn by_id(tables: Reader<'_>, id: &str) -> Result<Option<Placed>, SqlError> {
+    tables.first(
+        "SELECT place, summary FROM invoices WHERE id = ?1",
+        [id],
+        placed,
+    )
+}
+
+pub(crate) fn by_number(tables: Reader<'_>, number: &str) -> Result<Option<Placed>, SqlError> {
+    tables.first(
+        "SELECT place, summary FROM invoices WHERE number = ?1",
+        [number],
+        placed,
+    )
+}
+
+/// Finds an invoice by its id or its number. `id:` or `number:` before the name decides between two.
+pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
+    let found = match name.split_once(':') {
+        Some(("id", id)) => by_id(tables, id)?,
+        Some(("number", number)) => by_number(tables, number)?,
+        _ => match (by_id(tables, name)?, by_number(tables, name)?) {
+            (Some(one), Some(other)) if one.place != other.place => {
+                return Err(invalid(format!(
+                    "`{name}` is the id of one invoice and the number of another: write id:{name} or number:{name}"
+                )));
+            }
+            (one, other) => one.or(other),
+        },
+    };
+    found.ok_or_else(|| not_found(format!("there is no invoice `{name}`")))
+}
+
+pub(crate) fn document(tables: Reader<'_>, place: i64) -> Result<Document, SqlError> {
+    tables.one(
+        "SELECT document FROM invoices_documents WHERE place = ?1",
+        [place],
+        body,
+    )
+}
+
+pub(crate) fn draft(tables: Reader<'_>, place: i64) -> Result<Option<Draft>, SqlError> {
+    tables.one(
+        "SELECT draft FROM invoices_documents WHERE place = ?1",
+        [place],
+        body,
+    )
+}
+
+pub(crate) fn payments(tables: Reader<'_>, place: i64) -> Result<Vec<Payment>, SqlError> {
+    tables.all(
+        "SELECT body FROM invoices_payments WHERE place = ?1 ORDER BY rowid",
+        [place],
+        body,
+    )
+}
+
+pub(crate) fn credit_notes(tables: Reader<'_>, id: &str) -> Result<Vec<Placed>, SqlError> {
+    tables.all(
+        "SELECT place, summary FROM invoices WHERE corrects = ?1 ORDER BY place",
+        [id],
+        placed,
+    )
+}
+
+pub(crate) fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription> {
+    let found = tables.first(
+        "SELECT body FROM invoices_subscriptions WHERE id = ?1",
+        [id],
+        body,
+    )?;
+    found.ok_or_else(|| not_found(format!("there is no subscription `{id}`")))
+}
+
+/// A task with its row.
+#[derive(Clone, Debug)]
+pub(crate) struct TaskRow {
+    pub row: i64,
+    /// The place of its invoice.
+    pub place: i64,
+    pub lane: String,
+    pub task: Task,
+}
+
+/// Decodes a row of `id, place, lane, body`.
+pub(crate) fn task_row(row: &Row<'_>) -> Result<TaskRow, SqlError> {
+    Ok(TaskRow {
+        row: row.get(0)?,
+        place: row.get(1)?,
+        lane: row.get(2)?,
+        task: column(row, 3)?,
+    })
+}
+
+pub(crate) fn task(tables: Reader<'_>, row: i64) -> Result<TaskRow, SqlError> {
+    tables.one(
+        "SELECT id, place, lane, body FROM invoices_tasks WHERE id = ?1",
+        [row],
+        task_row,
+    )
+}
+
+pub(crate) fn tasks(tables: Reader<'_>, place: i64) -> Result<Vec<TaskRow>, SqlError> {
+    tables.all(
+        "SELECT id, place, lane, body FROM invoices_tasks WHERE place = ?1 ORDER BY id",
+        [place],
+        task_row,
+    )
+}
+
+/// The row of the task that a row of the outbox stands for. The payload is eight bytes, which postcard leaves as they are.
+pub(crate) fn task_of(payload: &[u8]) -> i64 {
+    i64::from_le_bytes(payload.try_into().expect("the service has written it"))
+}

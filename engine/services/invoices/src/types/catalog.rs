@@ -1,0 +1,634 @@
+//! The records from which invoices are made: the seller, customers, products, rates and series, and the webhooks that hear of them.
+
+use super::{
+    EventKind, RateName,
+    input::{check_country, check_id, check_mail, check_unit, check_vat_id, tidy},
+};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_invoice::{Address, Category, Currency, Date, Language, Number, Party};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
+
+/// The id of the only seller, and of its logo.
+pub(crate) const SELLER: &str = "seller";
+/// The longest term of payment, and the latest reminder, in days.
+pub(super) const MAX_DAYS: u32 = 3_660;
+
+/// A record of the catalogue. A change has the members to set. The others stay, and an empty text removes one.
+pub trait Record:
+    Serialize + DeserializeOwned + JsonSchema + Default + Send + Sync + 'static
+{
+    /// The name of its kind, in the tables and in messages.
+    const KIND: &'static str;
+
+    /// Its id.
+    fn id(&self) -> &str;
+
+    /// Checks the members of a change, and writes them in their usual form.
+    ///
+    /// # Errors
+    /// A message that names the member.
+    fn tidy(&mut self) -> Result<(), String>;
+
+    /// Says what a whole record lacks.
+    fn lack(&self) -> Option<&'static str>;
+
+    /// Returns the members that a record with this id has until they are set. `random` may become a secret.
+    fn defaults(&self, _random: [u8; 32]) -> Self {
+        Self::default()
+    }
+
+    /// Removes what readers must not see.
+    fn hide(&mut self) {}
+}
+
+/// The company that issues the invoices, and its defaults.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceSeller")]
+pub struct Seller {
+    /// The legal name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The street and the number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub street: Option<String>,
+    /// The postcode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub postcode: Option<String>,
+    /// The city.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub city: Option<String>,
+    /// The state or province.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+    /// The country's two letters, such as DE.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub country: Option<String>,
+    /// The VAT id, with its country's letters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vat_id: Option<String>,
+    /// The number at the tax office.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tax_number: Option<String>,
+    /// The number in a register of companies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registration: Option<String>,
+    /// Further legal facts for the footer, such as directors or capital.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub legal: Option<String>,
+    /// A person or department to ask.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact: Option<String>,
+    /// The address from which mail is sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// The telephone number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phone: Option<String>,
+    /// The account into which customers pay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iban: Option<String>,
+    /// Its bank.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bic: Option<String>,
+    /// Its holder, if that is not the seller's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account_name: Option<String>,
+    /// The default currency; EUR without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub currency: Option<Currency>,
+    /// The default language; English without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub language: Option<Language>,
+    /// The default VAT: a percentage, the id of a rate, or a category.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tax: Option<RateName>,
+    /// The days until an invoice is due; 30 without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_days: Option<u32>,
+    /// The terms of payment in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub terms: Option<String>,
+    /// A text for every invoice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    /// The days after the due date on which reminders are mailed, such as `7,21`. Without it there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reminders: Option<String>,
+    /// The time zone in which days begin, such as Europe/Berlin; UTC without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+}
+
+impl Seller {
+    /// The day at a time, in the seller's zone.
+    pub(crate) fn day(&self, nanos: u64) -> Date {
+        let own = self
+            .time_zone
+            .as_deref()
+            .and_then(|zone| Date::at(nanos, zone));
+        own.or_else(|| Date::at(nanos, "UTC"))
+            .expect("every time has a day in UTC")
+    }
+
+    /// The days of the reminders.
+    pub(crate) fn reminder_days(&self) -> Vec<u32> {
+        self.reminders
+            .as_deref()
+            .and_then(rising_days)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn party(&self) -> Party {
+        let own = self.clone();
+        // BR-CO-26 wants an identifier, and a number at the tax office counts only in this place.
+        let is_unknown = own.vat_id.is_none() && own.registration.is_none();
+        Party {
+            name: own.name.unwrap_or_default(),
+            id: own.tax_number.clone().filter(|_| is_unknown),
+            address: Address {
+                street: own.street,
+                postcode: own.postcode,
+                city: own.city,
+                region: own.region,
+                country: own.country.unwrap_or_default(),
+            },
+            vat_id: own.vat_id,
+            tax_number: own.tax_number,
+            registration: own.registration,
+            legal: own.legal,
+            contact: own.contact,
+            email: own.email,
+            phone: own.phone,
+        }
+    }
+}
+
+fn rising_days(text: &str) -> Option<Vec<u32>> {
+    let words = text.split([',', ' ']).filter(|word| !word.is_empty());
+    let days: Vec<u32> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
+    let is_within = days.iter().all(|day| (1..=MAX_DAYS).contains(day));
+    (is_within && days.is_sorted_by(|one, next| one < next)).then_some(days)
+}
+
+fn check_iban(member: &str, text: &str) -> Result<String, String> {
+    holdfast_invoice::iban(text).map_err(|why| format!("`{member}`: {why}"))
+}
+
+pub(super) fn check_days(days: Option<u32>) -> Result<(), String> {
+    match days.is_some_and(|days| days > MAX_DAYS) {
+        true => Err(format!("`due_days` must be at most {MAX_DAYS}")),
+        false => Ok(()),
+    }
+}
+
+impl Record for Seller {
+    const KIND: &'static str = "seller";
+
+    fn id(&self) -> &str {
+        SELLER
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        tidy("country", &mut self.country, check_country)?;
+        tidy("vat_id", &mut self.vat_id, check_vat_id)?;
+        tidy("email", &mut self.email, check_mail)?;
+        tidy("iban", &mut self.iban, check_iban)?;
+        tidy("bic", &mut self.bic, |member, text| {
+            let bic = text.replace(' ', "").to_ascii_uppercase();
+            let is_good =
+                matches!(bic.len(), 8 | 11) && bic.bytes().all(|byte| byte.is_ascii_alphanumeric());
+            is_good
+                .then_some(bic)
+                .ok_or(format!("`{member}` must have 8 or 11 letters and digits"))
+        })?;
+        tidy("reminders", &mut self.reminders, |member, text| {
+            let fault = format!(
+                "`{member}` must be rising numbers of days from 1 to {MAX_DAYS}, such as 7,21"
+            );
+            rising_days(text).map(|_| text.to_owned()).ok_or(fault)
+        })?;
+        tidy("time_zone", &mut self.time_zone, |member, zone| {
+            let fault = format!("`{member}`: `{zone}` is no time zone such as Europe/Berlin");
+            Date::at(0, zone).map(|_| zone.to_owned()).ok_or(fault)
+        })?;
+        check_days(self.due_days)
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        let name = self
+            .name
+            .is_none()
+            .then_some("`name`: BR-06: the seller needs a name");
+        name.or(self
+            .country
+            .is_none()
+            .then_some("`country`: BR-09: the seller needs a country, such as DE"))
+    }
+}
+
+/// A customer. Invoices that are final keep what it said at their time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceCustomer")]
+pub struct Customer {
+    /// Its id, which invoices show as the customer number.
+    pub id: String,
+    /// The legal name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The street and the number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub street: Option<String>,
+    /// The postcode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub postcode: Option<String>,
+    /// The city.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub city: Option<String>,
+    /// The state or province.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+    /// The country's two letters, such as FR.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub country: Option<String>,
+    /// The VAT id, with its country's letters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vat_id: Option<String>,
+    /// The number in a register of companies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registration: Option<String>,
+    /// A person or department.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact: Option<String>,
+    /// The address to which invoices are mailed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// The account from which it pays, by which its transfers are recognised.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iban: Option<String>,
+    /// Its own reference for all invoices, such as a Leitweg-ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub buyer_reference: Option<String>,
+    /// Its currency, in place of the seller's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub currency: Option<Currency>,
+    /// Its language, in place of the seller's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub language: Option<Language>,
+    /// Its VAT in place of the products', such as reverse-charge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tax: Option<RateName>,
+    /// The days until its invoices are due, in place of the seller's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_days: Option<u32>,
+    /// Its id at Stripe, cus_….
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stripe_customer: Option<String>,
+    /// The payment method to charge there, pm_…; its default one without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stripe_payment_method: Option<String>,
+}
+
+impl Customer {
+    pub(crate) fn party(&self) -> Party {
+        let own = self.clone();
+        Party {
+            name: own.name.unwrap_or_default(),
+            id: Some(own.id),
+            address: Address {
+                street: own.street,
+                postcode: own.postcode,
+                city: own.city,
+                region: own.region,
+                country: own.country.unwrap_or_default(),
+            },
+            vat_id: own.vat_id,
+            registration: own.registration,
+            contact: own.contact,
+            email: own.email,
+            ..Party::default()
+        }
+    }
+}
+
+impl Record for Customer {
+    const KIND: &'static str = "customer";
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        check_id(&self.id)?;
+        tidy("country", &mut self.country, check_country)?;
+        tidy("vat_id", &mut self.vat_id, check_vat_id)?;
+        tidy("email", &mut self.email, check_mail)?;
+        tidy("iban", &mut self.iban, check_iban)?;
+        check_days(self.due_days)
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        let name = self
+            .name
+            .is_none()
+            .then_some("`name`: BR-07: a customer needs a name");
+        name.or(self
+            .country
+            .is_none()
+            .then_some("`country`: BR-11: a customer needs a country, such as FR"))
+    }
+}
+
+/// A product with its prices.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceProduct")]
+pub struct Product {
+    /// Its id.
+    pub id: String,
+    /// Its name on invoices.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// A longer text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    /// Its unit, such as hour or kg; pieces without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<String>,
+    /// The price of one unit in each currency, such as EUR=19.90.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prices: Option<BTreeMap<String, Number>>,
+    /// Its VAT: a percentage, the id of a rate, or a category.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tax: Option<RateName>,
+}
+
+impl Record for Product {
+    const KIND: &'static str = "product";
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        check_id(&self.id)?;
+        tidy("unit", &mut self.unit, check_unit)?;
+        if let Some(prices) = &mut self.prices {
+            for (code, price) in std::mem::take(prices) {
+                let currency: Currency = code.parse().map_err(|why| format!("`prices`: {why}"))?;
+                prices.insert(currency.to_string(), price);
+            }
+        }
+        Ok(())
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        self.name
+            .is_none()
+            .then_some("`name`: BR-25: a product needs a name")
+    }
+}
+
+/// A rate of VAT with a name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TaxRate {
+    /// Its id, such as `reduced`.
+    pub id: String,
+    /// Its category; `standard` without one, which reduced rates have, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<Category>,
+    /// The rate in percent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent: Option<Number>,
+    /// Later rates by their first day, such as 2027-01-01=21. The day of the delivery decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<BTreeMap<String, Number>>,
+    /// The reason why no VAT is charged, as invoices are to say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The same as a code, such as VATEX-EU-132.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason_code: Option<String>,
+}
+
+impl TaxRate {
+    /// The rate on a day.
+    pub(crate) fn percent_on(&self, day: Date) -> Number {
+        let changes = self.changes.iter();
+        let last = changes
+            .flat_map(|changes| changes.range(..=day.to_string()))
+            .next_back();
+        last.map(|(_, percent)| *percent)
+            .or(self.percent)
+            .unwrap_or_default()
+            .trimmed()
+    }
+}
+
+/// Finds a category by its name, in any case and with any separator, or by its code.
+pub(crate) fn category_named(name: &str) -> Option<Category> {
+    let word = name.to_ascii_lowercase().replace([' ', '_'], "-");
+    let by_code = Category::ALL.into_iter().find(|one| one.code() == name);
+    by_code.or_else(|| serde_json::from_value(word.into()).ok())
+}
+
+impl Record for TaxRate {
+    const KIND: &'static str = "rate";
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        check_id(&self.id)?;
+        if let Some(changes) = &mut self.changes {
+            for (day, percent) in std::mem::take(changes) {
+                let day: Date = day.parse().map_err(|why| format!("`changes`: {why}"))?;
+                changes.insert(day.to_string(), percent);
+            }
+        }
+        tidy("reason_code", &mut self.reason_code, |member, text| {
+            let code = text.to_ascii_uppercase();
+            let fault = format!(
+                "`{member}`: BR-CL-22: `{text}` is no code of the list VATEX, such as VATEX-EU-132"
+            );
+            holdfast_en16931::codes::is_exemption_reason(&code)
+                .then_some(code)
+                .ok_or(fault)
+        })
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        let category = self.category.unwrap_or_default();
+        let later = self.changes.iter().flat_map(BTreeMap::values).copied();
+        let all: Vec<Number> = later.chain([self.percent.unwrap_or_default()]).collect();
+        let has_reason = self.reason.is_some() || self.reason_code.is_some();
+        Some(match category {
+            _ if all
+                .iter()
+                .any(|one| !(Number::ZERO..=100.into()).contains(one)) =>
+            {
+                "`percent` must be from 0 to 100"
+            }
+            Category::Standard if all.contains(&Number::ZERO) => {
+                "`percent`: BR-S-05: a standard rate is above 0. For no VAT, choose another `category`"
+            }
+            _ if !category.has_rate() && all.iter().any(|one| *one != Number::ZERO) => {
+                "`percent` must be 0 in this `category`"
+            }
+            _ if has_reason && (category.has_rate() || category == Category::Zero) => {
+                "`reason`: BR-S-10, BR-Z-10: this `category` has no reason for an exemption"
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// A series of numbers. `invoice` and `credit-note` are used unless a request names another.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceSeries")]
+pub struct Series {
+    /// Its id.
+    pub id: String,
+    /// The form of its numbers, such as `RE-{year}-{0000}`: the zeros are the counter and its least width. The counter begins anew when
+    /// `{year}`, `{yy}` or `{month}` changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pattern: Option<String>,
+    /// The first number of its first counter, to go on from another system; 1 without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first: Option<u32>,
+}
+
+impl Series {
+    /// The series that is there before anybody has set one.
+    pub(crate) fn built_in(id: &str) -> Option<Series> {
+        let pattern = match id {
+            "invoice" => "INV-{year}-{0000}",
+            "credit-note" => "CN-{year}-{0000}",
+            _ => return None,
+        };
+        Some(Series {
+            id: id.to_owned(),
+            pattern: Some(pattern.to_owned()),
+            first: None,
+        })
+    }
+
+    /// The text before the counter on a day, its width, and the text behind it.
+    pub(crate) fn form(&self, day: Date) -> Option<(String, usize, String)> {
+        let (year, month, _) = day.parts();
+        let pattern = self
+            .pattern
+            .as_deref()?
+            .replace("{year}", &year.to_string());
+        let pattern = pattern.replace("{yy}", &format!("{:02}", year % 100));
+        let pattern = pattern.replace("{month}", &format!("{month:02}"));
+        let (before, rest) = pattern.split_once('{')?;
+        let (zeros, behind) = rest.split_once('}')?;
+        let is_counter = !zeros.is_empty() && zeros.bytes().all(|byte| byte == b'0');
+        let is_plain = |text: &str| {
+            !text.contains(|letter: char| "{}".contains(letter) || letter.is_control())
+        };
+        let is_good = is_counter && is_plain(before) && is_plain(behind) && pattern.len() <= 60;
+        is_good.then(|| (before.to_owned(), zeros.len(), behind.to_owned()))
+    }
+}
+
+impl Record for Series {
+    const KIND: &'static str = "series";
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        check_id(&self.id)
+    }
+
+    fn defaults(&self, _: [u8; 32]) -> Self {
+        Series::built_in(&self.id).unwrap_or_default()
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        let fault = "`pattern` must be like RE-{year}-{0000}: at most 60 letters with one counter of zeros, and {year}, {yy} or {month}";
+        self.form(Date::new(2000, 1, 1)?).is_none().then_some(fault)
+    }
+}
+
+/// An address that is told of events, as Standard Webhooks describes it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "InvoiceWebhook")]
+pub struct Webhook {
+    /// Its id.
+    pub id: String,
+    /// The URL to which events are posted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// The events that it is told; all without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<Vec<EventKind>>,
+    /// The key of the signatures, whsec_ and Base64. Without it, one is made. Only the reply to a change shows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+}
+
+impl Webhook {
+    /// The key of the signatures.
+    pub(crate) fn key(&self) -> Option<Vec<u8>> {
+        let key = BASE64
+            .decode(self.secret.as_deref()?.strip_prefix("whsec_")?)
+            .ok();
+        key.filter(|key| key.len() >= 24)
+    }
+
+    /// Returns true if it is told of such an event.
+    pub(crate) fn hears(&self, kind: EventKind) -> bool {
+        self.events
+            .as_ref()
+            .is_none_or(|all| all.is_empty() || all.contains(&kind))
+    }
+}
+
+impl Record for Webhook {
+    const KIND: &'static str = "webhook";
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn tidy(&mut self) -> Result<(), String> {
+        check_id(&self.id)?;
+        tidy("url", &mut self.url, |member, text| {
+            let url = url::Url::parse(text)
+                .ok()
+                .filter(|url| matches!(url.scheme(), "http" | "https"));
+            url.map(String::from)
+                .ok_or(format!("`{member}` must be like https://example.org/hooks"))
+        })
+    }
+
+    fn lack(&self) -> Option<&'static str> {
+        let url = self.url.is_none().then_some("a webhook needs a `url`");
+        url.or(self
+            .key()
+            .is_none()
+            .then_some("`secret` must be whsec_ and at least 24 bytes in Base64"))
+    }
+
+    fn defaults(&self, random: [u8; 32]) -> Self {
+        Webhook {
+            secret: Some(format!("whsec_{}", BASE64.encode(random))),
+            ..Webhook::default()
+        }
+    }
+
+    fn hide(&mut self) {
+        self.secret = None;
+    }
+}

@@ -1,0 +1,200 @@
+//! Values as people write them in requests, and checks of single members.
+
+use holdfast_invoice::{Currency, MAX_AMOUNT, Number};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
+use serde_json::Value;
+use std::borrow::Cow;
+
+/// The longest id, in bytes.
+const MAX_ID: usize = 100;
+/// The paths below `/v1/invoices` that are no invoices.
+const TAKEN: [&str; 14] = [
+    "bank-lines",
+    "customers",
+    "events",
+    "logo",
+    "products",
+    "rates",
+    "seller",
+    "series",
+    "sheets",
+    "statements",
+    "subscriptions",
+    "tasks",
+    "validation",
+    "webhooks",
+];
+
+/// An amount in a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
+pub enum Money {
+    /// A JSON number: minor units, as in replies.
+    Minor(i64),
+    /// A JSON text: as it stands on an invoice, such as `"19.90"`.
+    Major(Number),
+}
+
+impl Money {
+    /// Returns the amount in minor units, which must not be negative. The error names the member.
+    pub(crate) fn minor(self, currency: Currency, member: &str) -> Result<i64, String> {
+        let amount = match self {
+            Money::Minor(amount) => Some(amount),
+            Money::Major(number) => currency.exact(number),
+        };
+        let decimals = currency.exponent();
+        amount.filter(|amount| (0..=MAX_AMOUNT).contains(amount)).ok_or_else(|| {
+            format!("`{member}` must not be negative, and has at most 15 digits and {decimals} decimals in {currency}")
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for Money {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Money, D::Error> {
+        match Value::deserialize(from)? {
+            Value::String(text) => text.parse().map(Money::Major).map_err(D::Error::custom),
+            other => other.as_i64().map(Money::Minor).ok_or_else(|| {
+                D::Error::custom("an amount is a whole number of minor units, such as 1990, or a text such as \"19.90\"")
+            }),
+        }
+    }
+}
+
+impl JsonSchema for Money {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Money".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": ["string", "integer"]})
+    }
+}
+
+/// The VAT of a line: the id of a rate, a percentage such as `19`, or a category such as `reverse-charge`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct RateName(pub String);
+
+impl<'de> Deserialize<'de> for RateName {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<RateName, D::Error> {
+        match Value::deserialize(from)? {
+            Value::String(text) => Ok(RateName(text.trim().to_owned())),
+            Value::Number(number) => Ok(RateName(number.to_string())),
+            _ => Err(D::Error::custom(
+                "VAT is a percentage such as 19, the id of a rate, or a category such as reverse-charge",
+            )),
+        }
+    }
+}
+
+impl JsonSchema for RateName {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "RateName".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": ["string", "number"]})
+    }
+}
+
+/// Checks an id that a client has chosen.
+pub(crate) fn check_id(id: &str) -> Result<(), String> {
+    let is_plain = id.trim() == id && !id.contains(char::is_control) && !matches!(id, "." | "..");
+    match is_plain && (1..=MAX_ID).contains(&id.len()) {
+        true => Ok(()),
+        false => Err(format!(
+            "`id` must be one line of 1 to {MAX_ID} bytes, without spaces at its ends"
+        )),
+    }
+}
+
+/// Checks the id of an invoice, a subscription or a payment. Ids with a colon are the service's own.
+pub(crate) fn check_own_id(id: &str) -> Result<(), String> {
+    check_id(id)?;
+    match id.contains(':') || TAKEN.contains(&id) {
+        true => Err(format!(
+            "`id` cannot be `{id}`: it must have no colon, and not be a word of the interface's paths"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Checks a mail address, and returns it with its domain in ASCII.
+pub(crate) fn check_mail(member: &str, address: &str) -> Result<String, String> {
+    let is_allowed =
+        |letter: char| letter.is_ascii_alphanumeric() || ".!#$%&'*+-/=?^_`{|}~".contains(letter);
+    let read = || {
+        let (name, domain) = address.trim().split_once('@')?;
+        let domain = url::Host::parse(domain).ok()?.to_string();
+        let is_good = !name.is_empty()
+            && name.chars().chain(domain.chars()).all(is_allowed)
+            && address.len() <= 254;
+        is_good.then(|| format!("{name}@{domain}"))
+    };
+    read().ok_or_else(|| {
+        format!("`{member}`: `{address}` is not one mail address such as billing@example.org")
+    })
+}
+
+/// Checks a country, and returns it in capitals.
+pub(super) fn check_country(member: &str, country: &str) -> Result<String, String> {
+    let code = country.trim().to_ascii_uppercase();
+    let hint = match code.as_str() {
+        _ if holdfast_en16931::codes::is_country(&code) => return Ok(code),
+        "UK" => "GB",
+        "EL" => "GR",
+        _ => "DE or FR",
+    };
+    Err(format!(
+        "`{member}`: BR-CL-14: `{country}` is no country of ISO 3166. Write its two letters, such as {hint}"
+    ))
+}
+
+/// Checks a unit, given as a word or a code, and returns its code.
+pub(super) fn check_unit(member: &str, unit: &str) -> Result<String, String> {
+    let code = holdfast_invoice::unit_code(unit).unwrap_or(unit.trim());
+    match holdfast_en16931::codes::is_unit(code) {
+        true => Ok(code.to_owned()),
+        false => Err(format!(
+            "`{member}`: BR-CL-23: `{unit}` is no unit. Write a word such as piece, hour, day or kg, or a code of UN/ECE recommendation 20"
+        )),
+    }
+}
+
+/// Checks a VAT id, and returns it without spaces and points.
+pub(super) fn check_vat_id(member: &str, id: &str) -> Result<String, String> {
+    let compact = id.to_ascii_uppercase().replace([' ', '.', '\u{a0}'], "");
+    let has_country = compact
+        .get(..2)
+        .is_some_and(holdfast_en16931::codes::is_vat_prefix);
+    match has_country && compact.len() > 3 {
+        true => Ok(compact),
+        false => Err(format!(
+            "`{member}`: BR-CO-09: `{id}` must begin with its country's two letters, as DE123456789 does"
+        )),
+    }
+}
+
+/// Trims a member, and replaces it by what `check` makes of it. An empty text stays, since it removes the member from a record.
+pub(super) fn tidy(
+    member: &str,
+    value: &mut Option<String>,
+    check: impl FnOnce(&str, &str) -> Result<String, String>,
+) -> Result<(), String> {
+    if let Some(text) = value {
+        *text = match text.trim() {
+            "" => String::new(),
+            given => check(member, given)?,
+        };
+    }
+    Ok(())
+}

@@ -1,0 +1,20 @@
+//! Requests, replies and stored records. The tables and the log hold them as JSON, so members can be added behind defaults.
+
+mod catalog;
+mod draft;
+mod input;
+mod invoice;
+mod statement;
+mod subscription;
+mod task;
+
+pub use catalog::{Customer, Product, Record, Seller, Series, TaxRate, Webhook};
+pub use draft::{CreditRequest, Draft, DraftAdjustment, DraftLine, MAX_LINES};
+pub use input::{Money, RateName};
+pub use invoice::{Event, EventKind, Invoice, Method, PayRequest, Payment, Status, Summary};
+pub use statement::{BankLine, LineState};
+pub use subscription::{ChangeRequest, SubscribeRequest, Subscription, SubscriptionStatus};
+pub use task::{Charge, Entry, Mail, Task, TaskState, Work};
+
+pub(crate) use catalog::{SELLER, category_named};
+pub(crate) use input::{check_mail, check_own_id};

@@ -1,0 +1,134 @@
+//! Writes a mail with a text, its HTML and one file (RFC 5322, 2045, 2047). All of it is ASCII, in short lines.
+
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_host::UnixTime;
+use holdfast_paper::Letter;
+
+/// The bytes of a line of Base64, and the most of a word in a header.
+const LINE_BYTES: usize = 57;
+const WORD_BYTES: usize = 39;
+
+/// A mail to write.
+pub(super) struct Message<'a> {
+    /// The same in every attempt, so that mail programs show a repeated mail once.
+    pub id: &'a str,
+    pub time: UnixTime,
+    /// The sender's name and address.
+    pub from: (&'a str, &'a str),
+    pub to: &'a [String],
+    pub letter: &'a Letter,
+    /// The name, the media type and the bytes of the attachment.
+    pub file: (&'a str, &'a str, &'a [u8]),
+}
+
+/// Encodes a text for a header, unless it is plain and short.
+fn header_text(text: &str) -> String {
+    let text = text.replace(char::is_control, " ");
+    if text.len() < 60
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b" -/".contains(&byte))
+    {
+        return text;
+    }
+    let (mut rest, mut words) = (text.as_str(), Vec::new());
+    while !rest.is_empty() {
+        let (word, more) = rest.split_at(rest.floor_char_boundary(WORD_BYTES));
+        words.push(format!("=?utf-8?B?{}?=", BASE64.encode(word)));
+        rest = more;
+    }
+    words.join("\r\n ")
+}
+
+fn part(headers: &str, bytes: &[u8]) -> String {
+    let lines: String = bytes
+        .chunks(LINE_BYTES)
+        .map(|line| BASE64.encode(line) + "\r\n")
+        .collect();
+    format!("Content-Type: {headers}\r\nContent-Transfer-Encoding: base64\r\n\r\n{lines}")
+}
+
+/// Joins two parts. Base64 has no `_`, so no part holds the boundary.
+fn multipart(kind: &str, [first, second]: [String; 2]) -> String {
+    format!(
+        "Content-Type: multipart/{kind}; boundary=\"=_{kind}\"\r\n\r\n--=_{kind}\r\n{first}--=_{kind}\r\n{second}--=_{kind}--\r\n"
+    )
+}
+
+impl Message<'_> {
+    /// Writes it. No line begins with a point, so SMTP needs no stuffing.
+    pub fn write(&self) -> String {
+        let ((name, from), (file, media, bytes)) = (self.from, self.file);
+        let text = part(
+            "text/plain; charset=utf-8",
+            self.letter.text.replace('\n', "\r\n").as_bytes(),
+        );
+        let html = part("text/html; charset=utf-8", self.letter.html.as_bytes());
+        let file = part(
+            &format!(
+                "{media}; name=\"{file}\"\r\nContent-Disposition: attachment; filename=\"{file}\""
+            ),
+            bytes,
+        );
+        let to: Vec<String> = self
+            .to
+            .iter()
+            .map(|address| format!("<{address}>"))
+            .collect();
+        let headers = [
+            (
+                "Date",
+                holdfast_api::http_date(self.time).replace("GMT", "+0000"),
+            ),
+            ("From", format!("{} <{from}>", header_text(name))),
+            ("To", to.join(",\r\n ")),
+            ("Subject", header_text(&self.letter.subject)),
+            (
+                "Message-ID",
+                format!(
+                    "<{}@{}>",
+                    self.id,
+                    from.rsplit('@').next().unwrap_or_default()
+                ),
+            ),
+            ("Auto-Submitted", "auto-generated".to_owned()),
+            ("MIME-Version", "1.0".to_owned()),
+        ];
+        let headers: String = headers
+            .iter()
+            .map(|(name, value)| format!("{name}: {value}\r\n"))
+            .collect();
+        headers + &multipart("mixed", [multipart("alternative", [text, html]), file])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_text_can_add_a_header_or_end_the_mail() {
+        let hostile = format!("{}\r\nBcc: x@example.org\r\n.\r\n", "ü".repeat(300));
+        let letter = Letter {
+            subject: hostile.clone(),
+            text: hostile.clone(),
+            html: hostile.clone(),
+        };
+        let message = Message {
+            id: "mail_1",
+            time: UnixTime::from_nanos(0),
+            from: (&hostile, "a@example.org"),
+            to: &["b@example.org".to_owned()],
+            letter: &letter,
+            file: ("a.pdf", "application/pdf", hostile.as_bytes()),
+        };
+        let written = message.write();
+        let is_harmless = |line: &str| {
+            line.is_ascii()
+                && line.len() <= 90
+                && !line.starts_with('.')
+                && !line.starts_with("Bcc")
+        };
+        assert!(written.split("\r\n").all(is_harmless), "{written}");
+    }
+}

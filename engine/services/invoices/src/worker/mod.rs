@@ -1,0 +1,336 @@
+//! The part of the service that acts on the leader: it performs tasks, and proposes what has come due.
+
+mod mime;
+mod provider;
+mod smtp;
+mod stripe;
+mod webhook;
+
+pub use stripe::signature as stripe_signature;
+pub(crate) use stripe::{is_signed_by_stripe, reported_payment};
+
+use crate::{
+    Invoices, InvoicesSection, Mutant,
+    command::{Command, Order, Report},
+    query,
+    render::{Format, Printer},
+    store::{self, TaskRow},
+    types::{Entry, Mail, Status, Webhook, Work},
+};
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
+use holdfast_paper::Occasion;
+use holdfast_replica::Consistency;
+use holdfast_tables::{
+    CallError, Effect, End, Performer, Pool, PoolSettings, Reader, Service, SqlError, TablesHandle,
+};
+use provider::Provider;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// The time between two looks of the leader at what has come due.
+const LOOK: Duration = Duration::from_secs(1);
+/// The pause between two commands of the scheduler, in which those of clients have their turn.
+const BREATH: Duration = Duration::from_millis(10);
+/// The pauses before the outbox tries a task again. After the last one, the task waits in the service's tables.
+const QUICK_RETRIES: [Duration; 3] = [
+    Duration::from_millis(250),
+    Duration::from_secs(1),
+    Duration::from_secs(3),
+];
+/// The longest time that a web server may take to answer.
+const HTTP_PATIENCE: Duration = Duration::from_secs(20);
+
+/// The ledger, as this service needs it.
+pub trait Books: Send + Sync + 'static {
+    /// Books an entry, and opens the accounts that it needs. An id that was booked before has no second effect.
+    fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>>;
+
+    /// Reads the postings that were booked under an id, debits as positive amounts. There are none if it was not booked.
+    fn postings<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, i64>, NotBooked>>;
+}
+
+/// The reason why the ledger has not confirmed something. An entry may have been booked all the same.
+#[derive(Clone, Debug)]
+pub struct NotBooked(pub String);
+
+/// Everything beyond the tables that the service uses at one node.
+#[derive(Clone)]
+pub struct Outside {
+    /// The configuration.
+    pub section: InvoicesSection,
+    /// The ledger, if the node keeps one.
+    pub books: Option<Arc<dyn Books>>,
+    /// The addresses that webhooks may have.
+    pub addresses: Addresses,
+    /// The certificates that are trusted.
+    pub roots: Roots,
+    /// The reader of invoices that are to be written.
+    pub printer: Printer,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// The worker of one node. It acts while the node leads, and stops when it is dropped.
+pub struct Worker {
+    _pool: Pool,
+    scheduler: TaskHandle,
+}
+
+impl Worker {
+    /// Starts it.
+    ///
+    /// # Errors
+    /// The reason why the certificates cannot be used.
+    pub fn start(host: &Host, tables: TablesHandle, outside: &Outside) -> Result<Worker, String> {
+        let client = |addresses| {
+            let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
+            let mut config = ClientConfig {
+                addresses,
+                user_agent,
+                ..ClientConfig::default()
+            };
+            config.timeouts.total = HTTP_PATIENCE;
+            Client::new(host, config, &outside.roots).map_err(|error| error.to_string())
+        };
+        let hands = Hands {
+            host: host.clone(),
+            tables: tables.clone(),
+            books: outside.books.clone(),
+            mailer: smtp::Mailer::new(host, &outside.section, &outside.roots)?,
+            provider: stripe::Stripe::new(client(Addresses::Any)?, &outside.section)
+                .map(|stripe| Box::new(stripe) as _),
+            webhooks: client(outside.addresses)?,
+            printer: outside.printer.clone(),
+            mutant: outside.mutant,
+        };
+        let scheduler = Scheduler {
+            host: host.clone(),
+            tables: tables.clone(),
+            has_ledger: outside.books.is_some(),
+        };
+        Ok(Worker {
+            _pool: Pool::start(
+                host,
+                tables,
+                Arc::new(Performing(Arc::new(hands))),
+                PoolSettings::default(),
+            ),
+            scheduler: host.spawn("invoices-scheduler", scheduler.run()),
+        })
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.scheduler.abort();
+    }
+}
+
+struct Scheduler {
+    host: Host,
+    tables: TablesHandle,
+    has_ledger: bool,
+}
+
+impl Scheduler {
+    async fn run(self) {
+        let mut standing = self.tables.standing();
+        while standing.wait_for(|standing| standing.leads).await.is_ok() {
+            // A new leader may have another configuration, or another clock, than the one for which tasks wait.
+            let mut is_new = true;
+            let mut pause = LOOK;
+            while standing.borrow().leads {
+                self.host.sleep(pause).await;
+                let has_worked = self.look(&mut is_new).await.unwrap_or(false);
+                pause = if has_worked { BREATH } else { LOOK };
+            }
+        }
+    }
+
+    /// Proposes one command if there is work. Returns true if it has done any.
+    async fn look(&self, is_new: &mut bool) -> Result<bool, CallError> {
+        let now = self.host.unix_time().as_nanos();
+        let due = self
+            .tables
+            .read(Consistency::Stale, move |tables| query::due(tables, now))
+            .await?;
+        let order = match due {
+            _ if *is_new && due.has_waiting => Some(Order::Retry { invoice: None }),
+            _ if due.is_due => Some(Order::Tick),
+            _ if due.has_held && self.has_ledger => Some(Order::Release),
+            _ => None,
+        };
+        let mut done = 0;
+        if let Some(order) = order {
+            let proposed = self
+                .tables
+                .propose::<Invoices>(None, &Command { now, order })
+                .await?;
+            done = proposed.outcome.map_or(0, |outcome| outcome.done);
+        }
+        *is_new = false;
+        Ok(done > 0)
+    }
+}
+
+/// The means with which tasks are performed.
+struct Hands {
+    host: Host,
+    tables: TablesHandle,
+    books: Option<Arc<dyn Books>>,
+    mailer: Option<smtp::Mailer>,
+    provider: Option<Box<dyn Provider>>,
+    webhooks: Client,
+    printer: Printer,
+    mutant: Option<Mutant>,
+}
+
+struct Performing(Arc<Hands>);
+
+impl Performer for Performing {
+    fn service(&self) -> &'static str {
+        Invoices::SCHEMA.name
+    }
+
+    fn perform(&self, effect: Effect) -> BoxFuture<'static, End> {
+        let hands = self.0.clone();
+        Box::pin(async move {
+            let report = hands
+                .perform(&effect)
+                .await
+                .unwrap_or_else(|error| Report::Later(error.to_string()));
+            match (report, QUICK_RETRIES.get(effect.attempts as usize)) {
+                (Report::Later(reason), Some(&after)) => End::Retry { after, reason },
+                (report, _) => {
+                    End::Done(store::json(&(hands.host.unix_time().as_nanos(), report)).into())
+                }
+            }
+        })
+    }
+}
+
+impl Hands {
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Send + 'static,
+    ) -> Result<T, CallError> {
+        self.tables.read(Consistency::Stale, read).await
+    }
+
+    async fn perform(&self, effect: &Effect) -> Result<Report, CallError> {
+        let row = store::task_of(&effect.payload);
+        let TaskRow { place, task, .. } = self.read(move |tables| store::task(tables, row)).await?;
+        let report = match &task.work {
+            Work::Entry(entry) => self.book(&task.id, entry).await,
+            Work::Mail(mail) => self.mail(&task.id, place, mail).await?,
+            Work::Webhook { webhook, body } => {
+                let id = webhook.clone();
+                match self
+                    .read(move |tables| store::record::<Webhook>(tables, &id))
+                    .await?
+                {
+                    Some(webhook) => webhook::call(&self.webhooks, &webhook, &task.id, body).await,
+                    None => Report::Done,
+                }
+            }
+            Work::Charge(charge) => match (
+                &self.provider,
+                self.read(move |tables| store::at(tables, place)).await?,
+            ) {
+                (Some(provider), Some(it)) => {
+                    provider::charge(&**provider, &task.id, &it.summary, charge, self.mutant).await
+                }
+                _ => {
+                    Report::Later("this node's configuration has no invoices.stripe_key".to_owned())
+                }
+            },
+        };
+        if let Report::Later(why) | Report::Failed(why) = &report
+            && (effect.attempts as usize >= QUICK_RETRIES.len()
+                || matches!(report, Report::Failed(_)))
+        {
+            tracing::warn!(
+                task = task.id,
+                work = task.work.name(),
+                why,
+                "a task of an invoice has not worked"
+            );
+        }
+        Ok(match (report, task.work) {
+            (Report::Later(_), Work::Webhook { .. })
+                if Mutant::HookNotRetried.is_in(self.mutant) =>
+            {
+                Report::Done
+            }
+            (report, _) => report,
+        })
+    }
+
+    async fn book(&self, id: &str, entry: &Entry) -> Report {
+        let Some(books) = &self.books else {
+            return Report::NoLedger;
+        };
+        let id = match Mutant::EntryIdByAttempt.is_in(self.mutant) {
+            true => &format!("{id}:{}", self.host.now().as_nanos()),
+            false => id,
+        };
+        match books.book(id, entry).await {
+            Ok(()) => Report::Done,
+            Err(_) if Mutant::SilenceIsBooked.is_in(self.mutant) => Report::Done,
+            Err(NotBooked(why)) => Report::Later(why),
+        }
+    }
+
+    async fn mail(&self, id: &str, place: i64, mail: &Mail) -> Result<Report, CallError> {
+        let printer = self.printer.clone();
+        let read = self.read(move |tables| {
+            let invoice = store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows)?;
+            Ok((
+                printer.read(tables, &invoice)?,
+                invoice.summary,
+                store::seller(tables)?.email,
+            ))
+        });
+        let (printable, invoice, from) = read.await?;
+        let occasion = match mail.reminder {
+            // It was paid or cancelled while the mail waited.
+            Some(_) if invoice.open == 0 => return Ok(Report::Done),
+            None if invoice.status == Status::Void => {
+                return Ok(Report::Failed("the invoice is void".to_owned()));
+            }
+            Some(level) => Occasion::Reminder {
+                level,
+                open: invoice.open,
+            },
+            None => Occasion::Issued,
+        };
+        let (Some(mailer), Some(from)) = (&self.mailer, from) else {
+            return Ok(Report::Later(
+                "this node's configuration has no invoices.smtp, or the seller no mail address"
+                    .to_owned(),
+            ));
+        };
+        // A build without PDF attaches the e-invoice alone.
+        let format = if cfg!(feature = "pdf") {
+            Format::Pdf
+        } else {
+            Format::Cii
+        };
+        let file = match printable.write(format) {
+            Ok(file) => file,
+            Err(why) => return Ok(Report::Failed(why)),
+        };
+        let message = mime::Message {
+            id,
+            time: self.host.unix_time(),
+            from: (&printable.document.seller.name, &from),
+            to: &mail.to,
+            letter: &holdfast_paper::letter(&printable.document, occasion),
+            file: (&printable.file_name(format), format.media().0, &file),
+        };
+        Ok(mailer.send(&from, &mail.to, &message.write()).await)
+    }
+}

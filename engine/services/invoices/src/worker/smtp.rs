@@ -1,0 +1,246 @@
+//! Hands mail to a server (RFC 5321), with STARTTLS or TLS from the start, and a password.
+//!
+//! The libraries for this open sockets and read clocks of their own, which the simulator cannot steer.
+
+use crate::{InvoicesSection, command::Report};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_host::Host;
+use holdfast_http::tls::{self, Roots};
+use rustls::pki_types::ServerName;
+use std::{io, sync::Arc, time::Duration};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio_rustls::TlsConnector;
+use url::Url;
+
+/// The longest time for one mail, for a connection, and for the answer to the farewell.
+const PATIENCE: Duration = Duration::from_secs(60);
+const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const QUIT_PATIENCE: Duration = Duration::from_secs(1);
+/// The most bytes of a reply.
+const REPLY_BYTES: u64 = 16 << 10;
+
+trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Wire for T {}
+
+/// The reason why a mail was not taken.
+enum Failure {
+    /// The server refuses this mail for good.
+    Refused(String),
+    /// Anything else, a wrong password included: an operator can mend it.
+    Other(String),
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Failure {
+        Failure::Other(error.to_string())
+    }
+}
+
+impl Failure {
+    fn mendable(self) -> Failure {
+        let (Failure::Refused(why) | Failure::Other(why)) = self;
+        Failure::Other(why)
+    }
+}
+
+struct Talk(BufReader<Box<dyn Wire>>);
+
+impl Talk {
+    /// Reads a reply, whose code must begin with this digit. Returns its lines without the codes.
+    async fn reply(&mut self, class: char) -> Result<Vec<String>, Failure> {
+        let (mut reader, mut lines) = ((&mut self.0).take(REPLY_BYTES), Vec::new());
+        loop {
+            let mut line = Vec::new();
+            reader.read_until(b'\n', &mut line).await?;
+            let line = String::from_utf8_lossy(&line);
+            let Some(code) = line
+                .get(..3)
+                .filter(|code| code.parse::<u16>().is_ok() && line.ends_with('\n'))
+            else {
+                return Err(Failure::Other(
+                    "it has closed the connection, or does not speak SMTP".to_owned(),
+                ));
+            };
+            lines.push(line.get(4..).unwrap_or_default().trim().to_owned());
+            if line.as_bytes()[3] != b'-' {
+                let said = format!(
+                    "it says {code} {}",
+                    lines.join(" ").chars().take(300).collect::<String>()
+                );
+                return match code {
+                    _ if code.starts_with(class) => Ok(lines),
+                    // 530 asks for a password or for TLS.
+                    _ if code.starts_with('5') && code != "530" => Err(Failure::Refused(said)),
+                    _ => Err(Failure::Other(said)),
+                };
+            }
+        }
+    }
+
+    async fn ask(&mut self, command: &str, class: char) -> Result<Vec<String>, Failure> {
+        self.0
+            .write_all(format!("{command}\r\n").as_bytes())
+            .await?;
+        self.0.flush().await?;
+        self.reply(class).await
+    }
+}
+
+/// A mail server, and the way to it.
+pub(super) struct Mailer {
+    host: Host,
+    name: String,
+    port: u16,
+    starts_with_tls: bool,
+    is_plain: bool,
+    login: Option<(String, String)>,
+    tls: TlsConnector,
+}
+
+impl Mailer {
+    /// Returns the server of the configuration, if it has one.
+    pub fn new(
+        host: &Host,
+        section: &InvoicesSection,
+        roots: &Roots,
+    ) -> Result<Option<Mailer>, String> {
+        let Some(url) = section.smtp.as_deref().and_then(|url| Url::parse(url).ok()) else {
+            return Ok(None);
+        };
+        let mut tls =
+            Arc::unwrap_or_clone(tls::client(host, roots).map_err(|error| error.to_string())?);
+        tls.alpn_protocols.clear();
+        let starts_with_tls = url.scheme() == "smtps";
+        let password = section.smtp_password.clone().map(|secret| secret.0);
+        Ok(Some(Mailer {
+            host: host.clone(),
+            name: url
+                .host_str()
+                .unwrap_or_default()
+                .trim_matches(['[', ']'])
+                .to_owned(),
+            port: url
+                .port()
+                .unwrap_or(if starts_with_tls { 465 } else { 587 }),
+            starts_with_tls,
+            is_plain: section.smtp_plain,
+            login: section.smtp_user.clone().zip(password),
+            tls: Arc::new(tls).into(),
+        }))
+    }
+
+    /// Sends a message to all addresses, or to none.
+    pub async fn send(&self, from: &str, to: &[String], message: &str) -> Report {
+        let server = format!("the mail server {}:{}", self.name, self.port);
+        match self
+            .host
+            .timeout(PATIENCE, self.deliver(from, to, message))
+            .await
+        {
+            Ok(Ok(())) => Report::Done,
+            Ok(Err(Failure::Refused(why))) => Report::Failed(format!("{server}: {why}")),
+            Ok(Err(Failure::Other(why))) => Report::Later(format!("{server}: {why}")),
+            Err(_) => Report::Later(format!("{server} does not answer in time")),
+        }
+    }
+
+    async fn deliver(&self, from: &str, to: &[String], message: &str) -> Result<(), Failure> {
+        let mut talk = self.open().await.map_err(Failure::mendable)?;
+        talk.ask(&format!("MAIL FROM:<{from}>"), '2')
+            .await
+            .map_err(Failure::mendable)?;
+        for address in to {
+            talk.ask(&format!("RCPT TO:<{address}>"), '2').await?;
+        }
+        talk.ask("DATA", '3').await?;
+        talk.ask(&format!("{message}."), '2').await?;
+        let _ = self
+            .host
+            .timeout(QUIT_PATIENCE, talk.ask("QUIT", '2'))
+            .await;
+        Ok(())
+    }
+
+    async fn connect(&self) -> io::Result<holdfast_host::Stream> {
+        let mut failure = io::ErrorKind::NotFound.into();
+        for address in self.host.network.resolve(&self.name, self.port).await? {
+            match self
+                .host
+                .timeout(CONNECT_PATIENCE, self.host.network.connect(address))
+                .await
+            {
+                Ok(Ok(stream)) => return Ok(stream),
+                Ok(Err(error)) => failure = error,
+                Err(_) => failure = io::ErrorKind::TimedOut.into(),
+            }
+        }
+        Err(failure)
+    }
+
+    /// Begins TLS. Bytes that were read ahead are dropped, since they came in the clear.
+    async fn secure(&self, talk: Talk) -> Result<Talk, Failure> {
+        let name = ServerName::try_from(self.name.clone()).map_err(io::Error::other)?;
+        Ok(Talk(BufReader::new(Box::new(
+            self.tls.connect(name, talk.0.into_inner()).await?,
+        ))))
+    }
+
+    /// Connects, greets, and logs in.
+    async fn open(&self) -> Result<Talk, Failure> {
+        let stream = self.connect().await?;
+        let is_plain = self.is_plain || stream.peer_addr().ip().is_loopback();
+        let hello = match stream.local_addr().ip() {
+            std::net::IpAddr::V4(ip) => format!("EHLO [{ip}]"),
+            std::net::IpAddr::V6(ip) => format!("EHLO [IPv6:{ip}]"),
+        };
+        let mut talk = Talk(BufReader::new(Box::new(stream)));
+        if self.starts_with_tls {
+            talk = self.secure(talk).await?;
+        }
+        let silent = |_| {
+            Failure::Other(
+                "it does not greet. If it expects TLS from the start, write smtps://".to_owned(),
+            )
+        };
+        self.host
+            .timeout(2 * CONNECT_PATIENCE, talk.reply('2'))
+            .await
+            .map_err(silent)??;
+        let mut offers = talk.ask(&hello, '2').await?;
+        let has_tls = offers
+            .iter()
+            .any(|offer| offer.eq_ignore_ascii_case("STARTTLS"));
+        // On loopback, TLS is begun only for a password, which servers refuse without it.
+        let wants_tls = !is_plain || (has_tls && !self.is_plain && self.login.is_some());
+        if wants_tls && !self.starts_with_tls {
+            if !has_tls {
+                return Err(Failure::Other(
+                    "it offers no STARTTLS. invoices.smtp_plain = true sends mail without TLS"
+                        .to_owned(),
+                ));
+            }
+            talk.ask("STARTTLS", '2').await?;
+            talk = self.secure(talk).await?;
+            offers = talk.ask(&hello, '2').await?;
+        }
+        if let Some((user, password)) = &self.login {
+            let mut offers = offers.iter().map(|offer| offer.to_ascii_uppercase());
+            if offers.any(|offer| offer.starts_with("AUTH") && offer.contains("PLAIN")) {
+                talk.ask(
+                    &format!(
+                        "AUTH PLAIN {}",
+                        BASE64.encode(format!("\0{user}\0{password}"))
+                    ),
+                    '2',
+                )
+                .await?;
+            } else {
+                talk.ask("AUTH LOGIN", '3').await?;
+                talk.ask(&BASE64.encode(user), '3').await?;
+                talk.ask(&BASE64.encode(password), '2').await?;
+            }
+        }
+        Ok(talk)
+    }
+}

@@ -1,0 +1,308 @@
+//! Stripe: charges as payment intents, and the events by which it reports them.
+
+use super::provider::{Provider, Setback};
+use crate::{
+    InvoicesSection,
+    command::Order,
+    types::{Charge, Summary},
+};
+use data_encoding::HEXLOWER;
+use holdfast_host::BoxFuture;
+use holdfast_http::{BodyPolicy, Client, Request};
+use holdfast_invoice::Currency;
+use http::{Method, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::hmac;
+use serde_json::Value;
+use url::{Url, form_urlencoded};
+
+/// The name in a payment intent's metadata that has the id or the number of its invoice.
+const INVOICE: &str = "holdfast_invoice";
+/// The most bytes of an answer.
+const ANSWER_BYTES: u64 = 1 << 20;
+/// The most seconds between the signing of an event and its arrival.
+const TOLERANCE: u64 = 300;
+const IN_A_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
+
+/// Stripe's API.
+pub(super) struct Stripe {
+    client: Client,
+    url: String,
+    authorization: String,
+}
+
+/// The number of decimals with which Stripe counts a currency. For these it is not that of ISO 4217.
+fn exponent(currency: Currency) -> u32 {
+    match currency.code() {
+        "ISK" | "UGX" => 2,
+        "MGA" => 0,
+        _ => currency.exponent(),
+    }
+}
+
+/// Turns an amount with so many decimals into one with another number of them, if that is exact.
+fn rescaled(amount: i64, from: u32, to: u32) -> Option<i64> {
+    let (product, divisor) = (amount.checked_mul(10_i64.pow(to))?, 10_i64.pow(from));
+    (product % divisor == 0).then_some(product / divisor)
+}
+
+impl Stripe {
+    /// Returns the API of the configuration, if it has a key.
+    pub fn new(client: Client, section: &InvoicesSection) -> Option<Stripe> {
+        let authorization = format!("Bearer {}", section.stripe_key.as_ref()?.0.trim());
+        Some(Stripe {
+            client,
+            url: section.stripe_url.trim_end_matches('/').to_owned(),
+            authorization,
+        })
+    }
+
+    /// Asks for a path below `/v1`. With a key and a form it is a POST.
+    async fn ask(
+        &self,
+        path: &[&str],
+        post: Option<(&str, &[(&str, &str)])>,
+    ) -> Result<Value, Setback> {
+        let unknown = |error: &dyn std::fmt::Display| Setback::Unknown(format!("Stripe: {error}"));
+        let path: String = path
+            .iter()
+            .map(|part| format!("/{}", utf8_percent_encode(part, IN_A_PATH)))
+            .collect();
+        let url = Url::parse(&format!("{}/v1{path}", self.url)).map_err(|error| unknown(&error))?;
+        let request = match post {
+            None => Ok(Request::get(url)),
+            Some((key, form)) => Request::new(Method::POST, url)
+                .body(
+                    form_urlencoded::Serializer::new(String::new())
+                        .extend_pairs(form)
+                        .finish(),
+                )
+                .header("content-type", "application/x-www-form-urlencoded")
+                .and_then(|request| request.header("idempotency-key", key)),
+        };
+        let request =
+            request.and_then(|request| request.header("authorization", &self.authorization));
+        let request = request.map_err(|error| unknown(&error))?;
+        let answer = self
+            .client
+            .send(&request, &|_| BodyPolicy::Collect { max: ANSWER_BYTES })
+            .await;
+        let answer = answer.map_err(|error| unknown(&error))?;
+        let (status, body) = (
+            answer.head.status,
+            serde_json::from_slice::<Value>(&answer.body).unwrap_or_default(),
+        );
+        let said = format!(
+            "Stripe answers {status}: {}",
+            body["error"]["message"]
+                .as_str()
+                .unwrap_or("it gives no reason")
+        );
+        match status {
+            StatusCode::OK if body.is_object() => Ok(body),
+            StatusCode::BAD_REQUEST | StatusCode::PAYMENT_REQUIRED | StatusCode::NOT_FOUND
+                if body["error"].is_object() =>
+            {
+                Err(Setback::Declined(said))
+            }
+            // The answer may quote a part of the key.
+            StatusCode::UNAUTHORIZED => Err(Setback::Unknown(
+                "Stripe does not take invoices.stripe_key".to_owned(),
+            )),
+            _ => Err(Setback::Unknown(said)),
+        }
+    }
+
+    /// Finds the payment method that a customer has chosen at Stripe.
+    async fn default_method(&self, customer: &str) -> Result<String, Setback> {
+        let known = self.ask(&["customers", customer], None).await?;
+        let method = known["invoice_settings"]["default_payment_method"]
+            .as_str()
+            .or(known["default_source"].as_str());
+        method.map(str::to_owned).ok_or_else(|| {
+            Setback::Declined(format!(
+                "{customer} has no default payment method at Stripe"
+            ))
+        })
+    }
+
+    /// Confirms a payment intent, and tells the bank that the customer is not there. Imitations of Stripe for tests refuse the latter.
+    async fn confirm_off_session(&self, id: &str) -> Result<Value, Setback> {
+        let path = ["payment_intents", id, "confirm"];
+        match self
+            .ask(
+                &path,
+                Some((&format!("{id}-off-session"), &[("off_session", "true")])),
+            )
+            .await
+        {
+            Err(Setback::Declined(why)) if why.ends_with("Unexpected off_session") => {
+                self.ask(&path, Some((id, &[]))).await
+            }
+            answer => answer,
+        }
+    }
+
+    /// Reads a payment intent. A refusal says nothing about its money.
+    async fn intent(&self, intent: &str) -> Result<Value, Setback> {
+        let read = self.ask(&["payment_intents", intent], None).await;
+        read.map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
+    }
+}
+
+impl Provider for Stripe {
+    fn prepare<'a>(
+        &'a self,
+        key: &'a str,
+        invoice: &'a Summary,
+        charge: &'a Charge,
+    ) -> BoxFuture<'a, Result<String, Setback>> {
+        Box::pin(async move {
+            let currency = charge.currency;
+            let amount = rescaled(charge.amount, currency.exponent(), exponent(currency));
+            let amount = amount.ok_or_else(|| {
+                Setback::Declined(format!(
+                    "Stripe cannot charge {}",
+                    currency.show(charge.amount)
+                ))
+            })?;
+            let method = match &charge.method {
+                Some(method) => method.clone(),
+                None => self.default_method(&charge.customer).await?,
+            };
+            let form = [
+                ("amount", &*amount.to_string()),
+                ("currency", &currency.code().to_ascii_lowercase()),
+                ("customer", &charge.customer),
+                ("payment_method", &method),
+                (
+                    &format!("metadata[{INVOICE}]"),
+                    &format!("id:{}", invoice.id),
+                ),
+            ];
+            let intent = self.ask(&["payment_intents"], Some((key, &form))).await?;
+            intent["id"]
+                .as_str()
+                .map(str::to_owned)
+                .ok_or_else(|| Setback::Unknown("Stripe names no payment intent".to_owned()))
+        })
+    }
+
+    fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+        Box::pin(async move {
+            let (mut intent, mut refusal) = (self.intent(id).await?, None);
+            if intent["status"] == "requires_confirmation" {
+                match self.confirm_off_session(id).await {
+                    Ok(confirmed) => intent = confirmed,
+                    // Another attempt may have confirmed it meanwhile.
+                    Err(Setback::Declined(why)) => {
+                        (intent, refusal) = (self.intent(id).await?, Some(why))
+                    }
+                    Err(unknown) => return Err(unknown),
+                }
+            }
+            let why = intent["last_payment_error"]["message"]
+                .as_str()
+                .map(|why| format!("Stripe declines it: {why}"));
+            match (
+                intent["status"].as_str().unwrap_or_default(),
+                refusal.or(why),
+            ) {
+                ("succeeded", _) => Ok(()),
+                ("requires_confirmation", Some(why)) => Err(Setback::Declined(why)),
+                (status @ ("requires_payment_method" | "requires_action" | "canceled"), why) => {
+                    Err(Setback::Declined(why.unwrap_or_else(|| {
+                        format!("Stripe has not charged it: {status}")
+                    })))
+                }
+                (status, _) => Err(Setback::Unknown(format!("Stripe is still at it: {status}"))),
+            }
+        })
+    }
+}
+
+fn signed(secret: &str, seconds: u64, body: &[u8]) -> (hmac::Key, Vec<u8>) {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.trim().as_bytes());
+    (key, [format!("{seconds}.").as_bytes(), body].concat())
+}
+
+/// Makes the header `Stripe-Signature` of an event, as Stripe does.
+pub fn signature(secret: &str, seconds: u64, body: &[u8]) -> String {
+    let (key, text) = signed(secret, seconds, body);
+    format!(
+        "t={seconds},v1={}",
+        HEXLOWER.encode(hmac::sign(&key, &text).as_ref())
+    )
+}
+
+/// Checks that header. `now` is in seconds.
+pub(crate) fn is_signed_by_stripe(secret: &str, header: &str, body: &[u8], now: u64) -> bool {
+    let values = |name: &'static str| {
+        header
+            .split(',')
+            .filter_map(move |pair| pair.trim().strip_prefix(name))
+    };
+    let seconds = values("t=")
+        .next()
+        .and_then(|seconds| seconds.parse::<u64>().ok());
+    seconds
+        .filter(|seconds| seconds.abs_diff(now) <= TOLERANCE)
+        .is_some_and(|seconds| {
+            let (key, text) = signed(secret, seconds, body);
+            let mut tags = values("v1=").filter_map(|tag| HEXLOWER.decode(tag.as_bytes()).ok());
+            tags.any(|tag| hmac::verify(&key, &text, &tag).is_ok())
+        })
+}
+
+/// Reads an event that reports a payment for one of our invoices.
+pub(crate) fn reported_payment(event: &Value) -> Option<Order> {
+    let intent =
+        Some(&event["data"]["object"]).filter(|_| event["type"] == "payment_intent.succeeded")?;
+    let currency: Currency = intent["currency"].as_str()?.parse().ok()?;
+    let amount = intent["amount_received"]
+        .as_i64()
+        .or(intent["amount"].as_i64())?;
+    Some(Order::Collected {
+        invoice: intent["metadata"][INVOICE].as_str()?.to_owned(),
+        intent: intent["id"].as_str()?.to_owned(),
+        amount: rescaled(amount, exponent(currency), currency.exponent())?,
+        currency,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_fresh_signature_of_the_same_bytes_counts() {
+        let header = signature("whsec_a", 1_000, b"{}");
+        assert!(is_signed_by_stripe(
+            "whsec_a",
+            &format!("{header},v1=00"),
+            b"{}",
+            1_200
+        ));
+        assert!(!is_signed_by_stripe("whsec_b", &header, b"{}", 1_000));
+        assert!(!is_signed_by_stripe("whsec_a", &header, b"{ }", 1_000));
+        assert!(!is_signed_by_stripe("whsec_a", &header, b"{}", 1_301));
+        assert!(!is_signed_by_stripe("whsec_a", "t=1000", b"{}", 1_000));
+    }
+
+    #[test]
+    fn amounts_are_counted_as_stripe_does() {
+        let told = |code: &str, amount| {
+            let currency: Currency = code.parse().expect("a currency");
+            rescaled(amount, currency.exponent(), exponent(currency))
+        };
+        assert_eq!(
+            [
+                told("EUR", 1990),
+                told("JPY", 500),
+                told("ISK", 5),
+                told("MGA", 150)
+            ],
+            [Some(1990), Some(500), Some(500), None]
+        );
+    }
+}
