@@ -42,8 +42,8 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.insecure = true;
     // So that a seed is the same run in builds with and without the heavy services.
     (config.search.enabled, config.columns.enabled) = (false, false);
-    // Only its own scenario needs it.
-    config.crawl.enabled = false;
+    // Only their own scenarios need them.
+    (config.crawl.enabled, config.invoices.enabled) = (false, false);
     config.cluster.peers = (0..nodes)
         .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
         .collect();

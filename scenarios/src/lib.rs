@@ -13,6 +13,7 @@ pub mod documents;
 pub mod flags;
 pub mod groups;
 mod info;
+pub mod invoices;
 pub mod kademlia;
 pub mod ledger;
 pub mod links;
@@ -44,6 +45,7 @@ pub const BLACK_BOX: &[&str] = &[
     "blob-list",
     "blob-lost",
     "blob-quota",
+    "books-agree",
     "bounded",
     "busy-loop",
     "cluster-serves",
@@ -79,6 +81,7 @@ pub const BLACK_BOX: &[&str] = &[
     "model",
     "never-put",
     "no-panic",
+    "numbering",
     "one-cas-wins",
     "own-id",
     "peers-told",
@@ -105,6 +108,7 @@ pub const BLACK_BOX: &[&str] = &[
     "unanswered",
     "unasked-answer",
     "watch",
+    "webhooks",
     "well-formed",
     "witness",
 ];
@@ -186,6 +190,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &groups::Groups,
     &operations::Operations,
     &ledger::Ledger,
+    &invoices::Invoices,
     #[cfg(feature = "search")]
     &search::FullText,
     #[cfg(feature = "columns")]

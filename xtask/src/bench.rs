@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 19] = [
+pub const BENCHES: [(&str, &str); 20] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -83,6 +83,10 @@ pub const BENCHES: [(&str, &str); 19] = [
         "the crawler beside Scrapy on 20,000 pages; ten million URLs as sitemaps, and in the frontier",
     ),
     (
+        "invoices",
+        "invoices: our validator beside the official rules in Saxon; a thousand PDFs; lists of a million invoices",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -91,7 +95,7 @@ pub const BENCHES: [(&str, &str); 19] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -128,7 +132,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" => vec![script.to_str().expect("the workspace's path is UTF-8")],
+        "columns" | "crawl" | "invoices" => {
+            vec![script.to_str().expect("the workspace's path is UTF-8")]
+        }
         _ => vec![name.as_str(), "--json"],
     };
     if let Some(home) = &libtorrent {
@@ -172,19 +178,16 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
         return Ok(vec![Worker::new(echo)]);
     }
-    if name == "columns" {
-        let home = declared_client(root, "sql", output)?;
-        let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for DuckDB".into()))?;
-        // As it ships: polars is hardly optimised in other builds.
-        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-        return Ok(vec![
-            Worker::new(home.join("bin/python3")).with_engine(engine),
-        ]);
-    }
-    if name == "crawl" {
-        let home = clients::ensure(root, &clients::SCRAPY, output)?;
-        let home = home.ok_or_else(|| XtaskError::Usage("this needs Python, for Scrapy".into()))?;
-        // As it ships: SQLite and gzip are hardly optimised in other builds.
+    let python = match name {
+        "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),
+        "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
+        "invoices" => Some((declared_client(root, "saxonche", output)?, "Saxon")),
+        _ => None,
+    };
+    if let Some((home, rival)) = python {
+        let home =
+            home.ok_or_else(|| XtaskError::Usage(format!("this needs Python, for {rival}")))?;
+        // As it ships: polars, SQLite, gzip and krilla are hardly optimised in other builds.
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),

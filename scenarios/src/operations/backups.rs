@@ -153,7 +153,7 @@ pub(super) async fn judge(
             SocketAddr::new(World::ip(machine), PEER_PORT + 2 * number as u16);
         (config.node.insecure, config.node.id) = (true, 7);
         (config.search.enabled, config.columns.enabled) = (false, false);
-        config.crawl.enabled = false;
+        (config.crawl.enabled, config.invoices.enabled) = (false, false);
         let target = Target {
             folder: config.node.data.clone(),
             node: config.node.id,

@@ -1,0 +1,424 @@
+//! Compares invoices, the ledger, the clerks' notes and the outside world once nothing is under way.
+
+use super::{
+    clerk::{self, Notes},
+    outside::{Outside, Seen},
+};
+use holdfast_host::Host;
+use holdfast_invoice::{Document, Kind};
+use holdfast_invoices::{
+    api::{
+        GetInvoice, InvoiceName, InvoiceRequest, List, ListInvoices, Proof, Prove, Retry, Tasks,
+        TasksRequest,
+    },
+    types::{EventKind, Method, Status, Summary, TaskState, Work},
+};
+use holdfast_ledger_service::api::{Accounts, AccountsRequest};
+use holdfast_node::client::{Client, ClientError};
+use holdfast_sim::full::World;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A broken property, and how it broke.
+type Broken = (&'static str, String);
+
+/// The time that the cluster has to finish its tasks after the last fault.
+const PATIENCE: Duration = Duration::from_secs(240);
+/// Longer than the scheduler's pause, and than the provider takes to repeat an event.
+const QUIET: Duration = Duration::from_secs(3);
+
+fn unanswered(error: ClientError) -> Broken {
+    (
+        "liveness",
+        format!("no answer long after the last fault: {error}"),
+    )
+}
+
+fn holds(
+    is_true: bool,
+    property: &'static str,
+    message: impl FnOnce() -> String,
+) -> Result<(), Broken> {
+    is_true.then_some(()).ok_or_else(|| (property, message()))
+}
+
+/// Everything that the cluster has.
+#[derive(PartialEq)]
+struct Books {
+    summaries: Vec<Summary>,
+    /// The documents of invoices and credit notes by their ids.
+    documents: BTreeMap<String, Document>,
+    /// The proofs of invoices by their ids.
+    proofs: BTreeMap<String, Proof>,
+    /// Debits less credits, by account.
+    balances: BTreeMap<String, i64>,
+}
+
+pub(super) async fn judge(
+    world: &World,
+    host: &Host,
+    notes: &[Notes],
+    outside: &Outside,
+) -> Result<(), Broken> {
+    let client = clerk::client(world, host, Duration::from_secs(60));
+    let books = loop {
+        holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
+            "tasks are under way long after the last fault".to_owned()
+        })?;
+        host.sleep(QUIET).await;
+        if is_idle(&client).await.map_err(unanswered)? {
+            let books = read(&client).await.map_err(unanswered)?;
+            // A new leader's clock may make something due at any time.
+            if is_idle(&client).await.map_err(unanswered)?
+                && summaries(&client).await.map_err(unanswered)? == books.summaries
+            {
+                break books;
+            }
+        }
+    };
+    numbers(&books, notes)?;
+    ledger(&books)?;
+    payments(world, &books, notes)?;
+    periods(world, &books)?;
+    let seen = outside.seen();
+    charges(&books, &seen)?;
+    messages(world, &books, &seen)
+}
+
+/// Returns true if no task is under way. Those that wait are tried at once, as an operator would have it.
+async fn is_idle(client: &Client) -> Result<bool, ClientError> {
+    let mut is_idle = true;
+    for state in [
+        TaskState::Queued,
+        TaskState::Running,
+        TaskState::Held,
+        TaskState::Waiting,
+    ] {
+        for one in client
+            .ask::<Tasks>(&TasksRequest {
+                state: Some(state),
+                ..TasksRequest::default()
+            })
+            .await?
+            .items
+        {
+            is_idle = false;
+            if state == TaskState::Waiting && !one.invoice.is_empty() {
+                client
+                    .ask::<Retry>(&InvoiceName {
+                        invoice: one.invoice,
+                    })
+                    .await?;
+            }
+        }
+    }
+    Ok(is_idle)
+}
+
+async fn summaries(client: &Client) -> Result<Vec<Summary>, ClientError> {
+    let (mut all, mut request) = (
+        Vec::new(),
+        ListInvoices {
+            limit: 25,
+            ..ListInvoices::default()
+        },
+    );
+    loop {
+        let page = client.ask::<List>(&request).await?;
+        all.extend(page.items);
+        request.cursor = page.next;
+        if request.cursor.is_none() {
+            return Ok(all);
+        }
+    }
+}
+
+async fn read(client: &Client) -> Result<Books, ClientError> {
+    let (summaries, mut documents, mut proofs) =
+        (summaries(client).await?, BTreeMap::new(), BTreeMap::new());
+    for it in &summaries {
+        let request = InvoiceRequest {
+            invoice: it.id.clone(),
+            ..InvoiceRequest::default()
+        };
+        documents.insert(
+            it.id.clone(),
+            client.ask::<GetInvoice>(&request).await?.document,
+        );
+        if it.kind == Kind::Invoice {
+            proofs.insert(it.id.clone(), client.ask::<Prove>(&request).await?);
+        }
+    }
+    let accounts = client
+        .ask::<Accounts>(&AccountsRequest::default())
+        .await?
+        .accounts
+        .into_iter();
+    let balances = accounts.map(|one| {
+        (
+            one.name.unwrap_or_default(),
+            one.debits_posted.0 as i64 - one.credits_posted.0 as i64,
+        )
+    });
+    Ok(Books {
+        summaries,
+        documents,
+        proofs,
+        balances: balances.collect(),
+    })
+}
+
+/// Numbers have no gaps and no doubles, and what was told to be final has not changed.
+fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
+    let mut series: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
+    for (form, count) in books
+        .summaries
+        .iter()
+        .filter_map(|it| it.number.as_deref()?.rsplit_once('-'))
+    {
+        series
+            .entry(form)
+            .or_default()
+            .push(count.parse().expect("a counter"));
+    }
+    for (form, counts) in &mut series {
+        counts.sort_unstable();
+        holds(
+            counts.iter().copied().eq(1..=counts.len() as u32),
+            "numbering",
+            || format!("{form} has the numbers {counts:?}"),
+        )?;
+    }
+    for told in notes.iter().flat_map(|notes| notes.issued.values()) {
+        let now = books
+            .documents
+            .get(&told.id)
+            .map(|it| (&it.number, it.totals.total));
+        holds(now == Some((&told.number, told.total)), "numbering", || {
+            format!("{} of {} has become {now:?}", told.name(), told.total)
+        })?;
+    }
+    Ok(())
+}
+
+/// The ledger's balances are those that follow from documents and payments, without a look at the entries.
+fn ledger(books: &Books) -> Result<(), Broken> {
+    let mut expected: BTreeMap<String, i64> = BTreeMap::new();
+    for it in &books.summaries {
+        let mut add = |name: &str, rate: String, amount| {
+            *expected
+                .entry(format!("{name}:{}{rate}", it.currency))
+                .or_default() += amount
+        };
+        let sign = match it.status {
+            Status::Draft | Status::Void => 0,
+            Status::Issued => 1,
+            _ => -1,
+        };
+        add(
+            "income:sales",
+            String::new(),
+            sign * books.documents[&it.id].totals.net,
+        );
+        for one in &books.documents[&it.id].taxes {
+            add(
+                "liabilities:vat",
+                format!(":{}", one.tax.percent),
+                sign * one.amount,
+            );
+        }
+        add("assets:receivable", String::new(), it.open);
+        add("liabilities:customer-credit", String::new(), -it.overpaid);
+        add("expenses:bad-debts", String::new(), it.written_off);
+        for payment in books
+            .proofs
+            .get(&it.id)
+            .iter()
+            .flat_map(|proof| &proof.payments)
+        {
+            add(
+                &format!("assets:{:?}", payment.method).to_lowercase(),
+                String::new(),
+                payment.amount,
+            );
+        }
+    }
+    for name in expected.keys().chain(books.balances.keys()) {
+        let [booked, right] =
+            [&books.balances, &expected].map(|all| all.get(name).copied().unwrap_or(0));
+        holds(booked == right, "books-agree", || {
+            format!("{name} has {booked}, and the invoices say {right}")
+        })?;
+    }
+    for proof in books.proofs.values() {
+        let (it, credited) = (
+            &proof.invoice,
+            proof
+                .credit_notes
+                .iter()
+                .map(|note| note.total)
+                .sum::<i64>(),
+        );
+        holds(proof.books_agree, "books-agree", || {
+            format!("the proof of {} fails: {:?}", it.name(), proof.faults)
+        })?;
+        holds(
+            credited == it.credited && credited <= it.total.max(0),
+            "books-agree",
+            || {
+                format!(
+                    "{} of {} has credit notes of {credited}",
+                    it.name(),
+                    it.total
+                )
+            },
+        )?;
+    }
+    Ok(())
+}
+
+/// Each payment by hand is there, and no transfer counts twice.
+fn payments(world: &World, books: &Books, notes: &[Notes]) -> Result<(), Broken> {
+    let of = |invoice: &str| {
+        books
+            .proofs
+            .get(invoice)
+            .map_or(&[][..], |proof| &proof.payments)
+    };
+    for (invoice, id, amount) in notes.iter().flat_map(|notes| &notes.payments) {
+        let found: Vec<i64> = of(invoice)
+            .iter()
+            .filter(|one| one.id == *id)
+            .map(|one| one.amount)
+            .collect();
+        holds(found == [*amount], "exactly-once", || {
+            format!("payment {id} of {amount} is there as {found:?}")
+        })?;
+    }
+    for (invoice, transferred) in notes.iter().flat_map(|notes| &notes.transferred) {
+        let recorded: i64 = of(invoice)
+            .iter()
+            .filter(|one| one.id.starts_with("bank:"))
+            .map(|one| one.amount)
+            .sum();
+        holds(recorded <= *transferred, "exactly-once", || {
+            format!("{transferred} were transferred for {invoice}, and {recorded} recorded")
+        })?;
+        if recorded > 0 {
+            world.mark("bank-line-matched");
+        }
+    }
+    Ok(())
+}
+
+/// The periods of a subscription follow each other without a gap or an overlap.
+fn periods(world: &World, books: &Books) -> Result<(), Broken> {
+    let mut last = BTreeMap::new();
+    for it in books.summaries.iter().rev() {
+        let document = &books.documents[&it.id];
+        if document.lines.iter().any(|line| line.period.is_some()) {
+            world.mark("proration-billed");
+        }
+        let is_regular = document.lines.iter().any(|line| line.period.is_none());
+        if let (Some(subscription), Some(period), true) =
+            (&it.subscription, document.period, is_regular)
+            && let Some(before) = last.insert(subscription, period)
+        {
+            world.mark("subscription-renewed");
+            holds(before.end.plus(1) == period.start, "exactly-once", || {
+                format!(
+                    "{subscription} is billed until {}, and then from {}",
+                    before.end, period.start
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// The provider has charged each invoice at most once, and exactly its charges are recorded.
+fn charges(books: &Books, seen: &Seen) -> Result<(), Broken> {
+    for (id, proof) in &books.proofs {
+        let own = seen.intents.iter().filter(|one| {
+            one["status"] == "succeeded"
+                && one["metadata"]["holdfast_invoice"] == format!("id:{id}")
+        });
+        let charged: Vec<_> = own
+            .map(|one| {
+                (
+                    format!("stripe:{}", one["id"].as_str().expect("an id")),
+                    one["amount"].as_i64(),
+                )
+            })
+            .collect();
+        let recorded = proof
+            .payments
+            .iter()
+            .filter(|one| one.method == Method::Stripe);
+        let recorded: Vec<_> = recorded
+            .map(|one| (one.id.clone(), Some(one.amount)))
+            .collect();
+        holds(
+            charged.len() <= 1 && charged == recorded,
+            "exactly-once",
+            || format!("{id} was charged {charged:?}, and has {recorded:?}"),
+        )?;
+    }
+    Ok(())
+}
+
+/// Each event has reached the webhook, in order and with the state behind it. Each mail that counts as sent has reached the server.
+fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
+    let (mut ids, mut heard) = (BTreeSet::new(), BTreeMap::<String, Vec<u32>>::new());
+    for (id, event) in &seen.hooks {
+        if !ids.insert(id) {
+            world.mark("webhook-repeated");
+            continue;
+        }
+        let it: Summary = serde_json::from_value(event["data"].clone()).expect("an invoice");
+        let is_right = match serde_json::from_value(event["type"].clone()).expect("a kind of event")
+        {
+            EventKind::Finalized => it.status != Status::Draft,
+            EventKind::Paid => it.open == 0,
+            EventKind::Voided => it.status == Status::Void,
+            _ => true,
+        };
+        holds(is_right, "webhooks", || {
+            format!("an event has an older state: {event}")
+        })?;
+        heard.entry(it.id).or_default().push(it.version);
+    }
+    for it in &books.summaries {
+        let heard = heard
+            .remove(&it.id)
+            .unwrap_or_default()
+            .into_iter()
+            .enumerate();
+        // A late copy of a request may have made a deleted draft again, which then has a first event twice.
+        let heard: Vec<u32> = heard
+            .filter(|(at, version)| *at == 0 || *version != 1)
+            .map(|(_, version)| version)
+            .collect();
+        holds(heard.iter().copied().eq(1..=it.version), "webhooks", || {
+            format!(
+                "of {} events of {}, these came: {heard:?}",
+                it.version, it.id
+            )
+        })?;
+    }
+    for task in books.proofs.values().flat_map(|proof| &proof.tasks) {
+        if let Work::Mail(mail) = &task.work {
+            let has_arrived = seen.mail.contains(&task.id);
+            let is_owed = mail.reminder.is_none() && task.state == TaskState::Done;
+            holds(has_arrived || !is_owed, "recall", || {
+                format!("{} counts as sent, and the server has not got it", task.id)
+            })?;
+            if has_arrived && mail.reminder.is_some() {
+                world.mark("reminder-mailed");
+            }
+        }
+    }
+    Ok(())
+}

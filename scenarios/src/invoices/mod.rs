@@ -1,0 +1,189 @@
+//! `invoices`: clerks make, send, credit and cancel invoices while nodes fail, and money comes by hand, from the bank and from a
+//! payment provider.
+//!
+//! Clerks repeat their requests, the bank repeats its statements, and the provider its events. The provider, the mail server and the
+//! receiver of webhooks fail before and after they act. In some runs the clocks jump weeks ahead, so that invoices become overdue and
+//! subscriptions renew.
+
+mod clerk;
+mod judge;
+mod outside;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster,
+    info::lane,
+    record::{full_plan, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use holdfast_invoices::{Mutant, Secret};
+use holdfast_node::Rig;
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{Settings, World},
+    plan::{Fault, FaultKind, FaultPlan, Target},
+};
+use outside::{Outside, SECRET};
+use std::time::Duration;
+
+/// The scenario.
+pub struct Invoices;
+
+const NAME: &str = "invoices";
+const SECOND: u64 = 1_000_000_000;
+const DAY: u64 = 86_400 * SECOND;
+const CLERKS: u32 = 4;
+/// The entities of [`Domain::Workload`] that draw the clocks' jumps, the failures outside, and what clerks do.
+const CLOCK: u64 = 1 << 49;
+const OUTSIDE: u64 = 1 << 50;
+const CLERK: u64 = 1 << 51;
+
+/// The last four are the world's own.
+const MARKS: &[&str] = &[
+    "bank-line-matched",
+    "charge-answer-lost",
+    "charge-declined",
+    "credit-refused",
+    "entry-under-way",
+    "proration-billed",
+    "provider-event-repeated",
+    "reminder-mailed",
+    "subscription-renewed",
+    "webhook-repeated",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const BUGS: &[Planted] = zoo! {
+    "invoices" Full {
+        "I1" "number-at-draft" "holdfast-invoices" OfScenario(Mutant::NumberAtDraft as u8),
+            "a classic of numbering: the number comes from a sequence when the row is made",
+            "drafts leave gaps in the numbers";
+        "I2" "finalized-again" "holdfast-invoices" OfScenario(Mutant::FinalizedAgain as u8),
+            "a classic of retries: the answer was lost, and the number is drawn once more",
+            "an invoice changes its number";
+        "I3" "entry-id-by-attempt" "holdfast-invoices" OfScenario(Mutant::EntryIdByAttempt as u8),
+            "a classic of idempotency keys: one is made for each attempt",
+            "the ledger has entries that the invoice does not know";
+        "I4" "silence-is-booked" "holdfast-invoices" OfScenario(Mutant::SilenceIsBooked as u8),
+            "a classic of writing to two systems: the second write's error is dropped",
+            "the ledger lacks an invoice";
+        "I5" "provider-event-again" "holdfast-invoices" OfScenario(Mutant::ProviderEventAgain as u8),
+            "sokosumi#3120: a webhook that is delivered again has its effect again",
+            "one charge is recorded as two payments";
+        "I6" "silence-is-declined" "holdfast-invoices" OfScenario(Mutant::SilenceIsDeclined as u8),
+            "hyperswitch#2380: a payment without an answer is set to failed, and the provider is not asked",
+            "a customer has paid, and the invoice stays open";
+        "I7" "charged-in-one-step" "holdfast-invoices" OfScenario(Mutant::ChargedInOneStep as u8),
+            "commcare-hq#33509: the provider has forgotten the idempotency key when the retry comes",
+            "a customer is charged twice";
+        "I8" "subscribed-again" "holdfast-invoices" OfScenario(Mutant::SubscribedAgain as u8),
+            "storj#6501: a billing job that runs again makes its invoices again",
+            "a period is billed twice";
+        "I9" "statement-line-again" "holdfast-invoices" OfScenario(Mutant::StatementLineAgain as u8),
+            "a classic of bank imports: two statements overlap",
+            "one transfer is recorded as two payments";
+        "I10" "hook-not-retried" "holdfast-invoices" OfScenario(Mutant::HookNotRetried as u8),
+            "hyperswitch#3408: a webhook is noted as sent before it has arrived",
+            "the customer's system misses an event";
+        "I11" "hook-before-change" "holdfast-invoices" OfScenario(Mutant::HookBeforeChange as u8),
+            "hyperswitch#9278: a webhook has the status from before the change",
+            "an event says `paid` of an invoice that is open";
+        "I12" "tasks-overtake" "holdfast-invoices" OfScenario(Mutant::TasksOvertake as u8),
+            "a classic of queues: a retry comes behind later work",
+            "the customer's system hears of a payment before the invoice";
+        "I13" "credits-forgotten" "holdfast-invoices" OfScenario(Mutant::CreditsForgotten as u8),
+            "a classic of refunds: each is compared with the whole amount",
+            "credit notes add up to more than their invoice";
+    }
+};
+
+impl Scenario for Invoices {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "invoices on a cluster: numbers without gaps, books that agree, every payment counted once".to_owned(),
+            finds: ["gaps in invoice numbers", "customers who are charged twice"].map(str::to_owned).to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 12, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+        // Beside the clerks, the outside world and the judge.
+        let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
+    cluster::spare_clients(&mut plan);
+    let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
+    let jumps = if draws.chance(0.5) { 2 } else { 0 };
+    for _ in 0..jumps {
+        plan.faults.push(Fault {
+            id: plan
+                .faults
+                .iter()
+                .map(|fault| fault.id + 1)
+                .max()
+                .unwrap_or(0),
+            at_ns: draws.range(8 * SECOND, plan.horizon_ns - 1),
+            until_ns: None,
+            kind: FaultKind::ClockStep {
+                targets: vec![Target::All],
+                delta_ns: draws.range(5 * DAY, 25 * DAY) as i64,
+            },
+        });
+    }
+    plan.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
+    plan
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let rig = Rig {
+        planted: holdfast_node::http::Planted::default().with(mutant),
+        ..Rig::default()
+    };
+    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
+        config.ledger.enabled = true;
+        let invoices = &mut config.invoices;
+        (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
+            (true, Some(outside::MAIL.to_owned()), true);
+        invoices.stripe_url = outside::WEB.to_owned();
+        invoices.stripe_key = Some(Secret(SECRET.to_owned()));
+        invoices.stripe_webhook_secret = invoices.stripe_key.clone();
+    });
+    let outside = Outside::serve(&world);
+    let clerks = (0..CLERKS).map(|number| {
+        let own = world.clone();
+        world.client(&format!("clerk-{}", number + 1), move |host| {
+            clerk::work(own, host, number)
+        })
+    });
+    let mut notes = Vec::new();
+    for clerk in clerks.collect::<Vec<_>>() {
+        notes.extend(clerk.await);
+    }
+    let (own, requests) = (
+        world.clone(),
+        notes.iter().map(|notes| notes.requests).sum(),
+    );
+    let judged = world.client("judge", move |host| async move {
+        let verdict = judge::judge(&own, &host, &notes, &outside).await;
+        verdict.unwrap_or_else(|(property, message)| own.fail(property, message, None));
+    });
+    judged.await;
+    requests
+}
