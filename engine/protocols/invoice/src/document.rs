@@ -59,6 +59,42 @@ pub struct Document {
     pub taxes: Vec<TaxTotal>,
     /// The totals (BG-22).
     pub totals: Totals,
+    /// The facts that only documents of other programs have. They are read and shown, and never written as XML.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foreign: Option<Foreign>,
+}
+
+/// The facts of another program's document that decide whether to pay it, and to whom.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceForeign")]
+pub struct Foreign {
+    /// Its type in UNTDID 1001 unless that is 380 or 381, such as 389 for a self-billed invoice (BT-3).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub type_code: Option<String>,
+    /// The name of the payee, if that is not the seller (BT-59).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payee: Option<String>,
+    /// The direct debit that collects the amount (BG-19).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct_debit: Option<DirectDebit>,
+    /// True if the amount is paid by card (BG-18).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_paid_by_card: bool,
+}
+
+/// A direct debit from the buyer's account.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "InvoiceDirectDebit")]
+pub struct DirectDebit {
+    /// The reference of the mandate (BT-89).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mandate: Option<String>,
+    /// The creditor's id (BT-90).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creditor: Option<String>,
+    /// The account that is debited (BT-91).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<String>,
 }
 
 /// The kind of a document.

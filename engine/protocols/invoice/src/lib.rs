@@ -26,8 +26,8 @@ mod xml;
 pub use compute::{Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute};
 pub use date::{Date, Interval, Period};
 pub use document::{
-    Address, Adjustment, Category, Document, Gross, Kind, Language, Line, Party, Payment,
-    Preceding, Tax, TaxTotal, Totals,
+    Address, Adjustment, Category, DirectDebit, Document, Foreign, Gross, Kind, Language, Line,
+    Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
 pub use iban::iban;
 pub use money::{Currency, MAX_AMOUNT, Number, allocate};

@@ -2,6 +2,9 @@
 
 mod columns;
 mod layout;
+mod quantities;
+mod rates;
+mod totals;
 
 pub use crate::table::SheetError;
 
@@ -9,9 +12,9 @@ use crate::{
     Currency, Number, Prices,
     money::rounded,
     table::{Currencies, Figure, Mark, Marks, Record, Shape, Table},
-    unit_code,
 };
 use columns::{Column, Columns, cell};
+use layout::Layout;
 use rust_decimal::Decimal;
 
 /// The most lines that a sheet may have.
@@ -23,6 +26,7 @@ const MAX_PRICE_DECIMALS: u32 = 10;
 
 const SHAPE: Shape = Shape {
     score: Columns::score,
+    missing: Columns::missing,
     header: "a row that names the columns, such as `Name,Quantity,Price,VAT`",
     max_lines: MAX_ROWS,
 };
@@ -40,7 +44,7 @@ pub struct Row {
     pub product: Option<String>,
     /// The quantity, which is 1 if none is given.
     pub quantity: Number,
-    /// The unit as it is written. [`unit_code`] finds its code.
+    /// The unit as it is written. [`unit_code`](crate::unit_code) finds its code.
     pub unit: Option<String>,
     /// The price of one unit.
     pub price: Option<Number>,
@@ -68,7 +72,7 @@ pub struct Sheet {
 /// Reads the lines of an invoice from CSV. The crate's README lists the headers and spellings.
 ///
 /// # Errors
-/// The file is no table of lines, or a cell is wrong or has more than one reading.
+/// The file is no table of lines, a cell is wrong or has more than one reading, or a total does not follow from the lines.
 pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
     let table = Table::read(bytes, &SHAPE)?;
     let columns = Columns::of(&table)?;
@@ -84,10 +88,10 @@ pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
             reader.note_currency(&table.header, column, named)?;
         }
     }
-    let rows = layout::lines(&table, &columns)
-        .into_iter()
-        .map(|record| reader.row(record));
-    let rows = rows.collect::<Result<Vec<Row>, _>>()?;
+    let layout = Layout::of(&table, &columns)?;
+    reader.refuse_unknown_quantities(&layout.lines)?;
+    let rows = layout.lines.iter().map(|record| reader.row(record));
+    let mut rows = rows.collect::<Result<Vec<Row>, _>>()?;
     if rows.is_empty() {
         let cause = "no lines follow this header: add a row for each item";
         return Err(SheetError::of_row(table.header.number, cause));
@@ -95,13 +99,16 @@ pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
     if rows.len() > MAX_ROWS {
         return Err(SHAPE.too_long());
     }
+    reader.refuse_tax_amounts(&layout.lines, &rows)?;
     let (of_price, of_total) = reader.stated_prices();
     let proven = reader.totals_add_tax.then_some(Prices::Net);
+    let prices = of_price.or(proven).or(of_total);
+    let prices = reader.check_totals(&layout.closings, &mut rows, prices)?;
     let unused = (0..table.header.cells.len())
         .filter(|index| columns.all().all(|used| used.index != *index));
     Ok(Sheet {
         rows,
-        prices: of_price.or(proven).or(of_total),
+        prices,
         currency: reader.currency(),
         ignored: unused
             .filter_map(|index| table.header.get(index))
@@ -129,7 +136,8 @@ impl Reader<'_> {
             both => both,
         };
         if let (Some(column), Some(sign)) = (&columns.currency, cell(record, &columns.currency)) {
-            self.note_sign(record, column, sign)?;
+            // Some programs write `Euro - EUR`.
+            self.note_sign(record, column, sign.rsplit(" - ").next().unwrap_or(sign))?;
         }
         let (quantity, unit) = self.quantity(record)?;
         let mut row = Row {
@@ -150,14 +158,19 @@ impl Reader<'_> {
                 "the line has no name: write one, or the id of a product",
             ));
         }
+        self.divide_price(record, &mut row)?;
         let total = self.money(record, &columns.total)?;
         if let Some(column) = &columns.discount {
             row = self.with_discount(record, column, row, total)?;
+        }
+        if row.price.is_some() {
+            self.derive_rate(record, &mut row)?;
         }
         if let (Some(column), Some(total)) = (&columns.total, total) {
             self.apply_total(&mut row, total)
                 .map_err(|cause| self.table.error(record, column.index, cause))?;
         }
+        self.derive_rate(record, &mut row)?;
         match columns.price.as_ref().or(columns.total.as_ref()) {
             Some(column) if row.price.is_none() && row.product.is_none() => Err(self.table.error(
                 record,
@@ -165,23 +178,6 @@ impl Reader<'_> {
                 "is no price: write one, or 0 for a free item",
             )),
             _ => Ok(row),
-        }
-    }
-
-    /// Reads the quantity, and the unit that its cell or its header names.
-    fn quantity(&self, record: &Record) -> Result<(Number, Option<String>), SheetError> {
-        let Some(column) = &self.columns.quantity else {
-            return Ok((Number::ONE, None));
-        };
-        match self.marks.read(self.table, record, column.index)? {
-            None => Ok((Number::ONE, None)),
-            Some((number, label)) if label.is_empty() => Ok((number, column.unit.clone())),
-            Some((number, label)) if unit_code(&label).is_some() => Ok((number, Some(label))),
-            Some(_) => Err(self.table.error(
-                record,
-                column.index,
-                "is no quantity such as 2, 1.5 or 3 hours",
-            )),
         }
     }
 

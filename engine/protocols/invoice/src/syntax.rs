@@ -1,8 +1,8 @@
 //! The decisions that UBL and CII share, for writing and for reading.
 
 use crate::{
-    Adjustment, Category, Currency, Date, Document, Kind, Language, Line, Number, Party, Period,
-    ReadError, Tax, cii, ubl,
+    Adjustment, Category, Currency, Date, DirectDebit, Document, Foreign, Kind, Language, Line,
+    Number, Party, Period, ReadError, Tax, cii, ubl,
     xml::{self, Element},
 };
 
@@ -16,6 +16,10 @@ const ONE: &str = "C62";
 const CREDIT_NOTES: [&str; 13] = [
     "81", "83", "261", "262", "296", "308", "381", "396", "420", "458", "502", "503", "532",
 ];
+/// The codes of UNTDID 4461 for a direct debit.
+const DIRECT_DEBITS: [&str; 2] = ["49", "59"];
+/// The codes of UNTDID 4461 for a payment by card.
+const CARDS: [&str; 3] = ["48", "54", "55"];
 
 /// Reads an invoice or a credit note in UBL or CII, with its amounts as they are stated. It checks no business rules.
 ///
@@ -57,6 +61,32 @@ pub(crate) fn read_kind(type_code: Option<String>) -> Kind {
     match type_code {
         Some(code) if CREDIT_NOTES.contains(&code.as_str()) => Kind::CreditNote,
         _ => Kind::Invoice,
+    }
+}
+
+/// The values of a document from which its [`Foreign`] facts follow.
+pub(crate) struct Stated {
+    pub type_code: Option<String>,
+    pub seller: Option<String>,
+    pub payee: Option<String>,
+    /// The codes of all its means of payment.
+    pub means: Vec<String>,
+    pub debit: DirectDebit,
+}
+
+impl Stated {
+    /// Returns the facts that are not those of a plain document paid by transfer, if there are any.
+    pub fn foreign(self) -> Option<Foreign> {
+        let has = |codes: &[&str]| self.means.iter().any(|one| codes.contains(&one.as_str()));
+        let is_debit =
+            has(&DIRECT_DEBITS) || (self.means.is_empty() && self.debit.mandate.is_some());
+        let foreign = Foreign {
+            is_paid_by_card: has(&CARDS),
+            type_code: self.type_code.filter(|code| code != "380" && code != "381"),
+            payee: self.payee.filter(|name| Some(name) != self.seller.as_ref()),
+            direct_debit: is_debit.then_some(self.debit),
+        };
+        (foreign != Foreign::default()).then_some(foreign)
     }
 }
 

@@ -81,6 +81,8 @@ impl Record {
 pub(crate) struct Shape {
     /// Counts the known columns of a row. It returns 0 unless the row has those that a header needs.
     pub score: fn(&[String]) -> usize,
+    /// Names the column that a row lacks to be a header, if the row has other known ones.
+    pub missing: fn(&[String]) -> Option<&'static str>,
     /// The header that it needs, in words.
     pub header: &'static str,
     pub max_lines: usize,
@@ -225,6 +227,7 @@ fn find_header(
     shape: &Shape,
 ) -> Result<(char, usize), SheetError> {
     let (mut best, mut best_score) = (None, 0);
+    let (mut nearest, mut widest) = (None, 0);
     for &separator in separators {
         let records = Records::new(text, separator).map_while(Result::ok);
         for (position, record) in records.take(MAX_TITLE_ROWS).enumerate() {
@@ -232,9 +235,19 @@ fn find_header(
             if score > best_score {
                 (best, best_score) = (Some((separator, position)), score);
             }
+            if record.cells.len() > widest
+                && let Some(missing) = (shape.missing)(&record.cells)
+            {
+                (nearest, widest) = (Some((record.number, missing)), record.cells.len());
+            }
         }
     }
     best.ok_or_else(|| {
+        if let Some((row, missing)) = nearest {
+            return SheetError::of_file(format!(
+                "no row is a header: row {row} has no column for {missing}"
+            ));
+        }
         let found = match text.lines().map(str::trim).find(|line| !line.is_empty()) {
             Some(first) => format!("no row is a header (the file begins with {})", quote(first)),
             None => "the file is empty".to_owned(),

@@ -8,7 +8,7 @@ static UNITS: LazyLock<Vocabulary<&str>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
             "C62",
-            "c62|1|x|one|unit|each|ea|item|piece|pc|pce|stück|stk|st|stck|einheit|einheiten|unité|u|user|seat|licence|license|lizenz|lizenzen",
+            "c62|1|x|one|unit|each|ea|item|piece|pc|pce|stück|stk|st|stck|einheit|einheiten|unité|u|user|seat|licence|license|lizenz|lizenzen|night|nacht|nächte|übernachtung|übernachtungen|nuit|nuitée",
         ),
         ("H87", "h87"),
         (

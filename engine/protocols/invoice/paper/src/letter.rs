@@ -14,6 +14,11 @@ use holdfast_invoice::{Document, Kind};
 pub enum Occasion {
     /// The document was issued.
     Issued,
+    /// The invoice is sent after it was paid or credited, in part or in full.
+    Copy {
+        /// The amount that is still to pay, in minor units. It is 0 if nothing is.
+        open: i64,
+    },
     /// The invoice is not paid in full.
     Reminder {
         /// The number of the reminder, from 1. The first one is the friendliest.
@@ -37,7 +42,7 @@ pub struct Letter {
 /// Writes the mail for a document, in its language.
 pub fn letter(document: &Document, occasion: Occasion) -> Letter {
     // The message names the amount to pay, which in a reminder may be less than the invoice's.
-    let sheet = Sheet {
+    let mut sheet = Sheet {
         summary: None,
         ..Sheet::new(document)
     };
@@ -47,7 +52,13 @@ pub fn letter(document: &Document, occasion: Occasion) -> Letter {
         &[("document", &sheet.heading()), ("seller", &seller)],
     );
     let (subject, message) = match occasion {
-        Occasion::Issued => (subject, announcement(document)),
+        Occasion::Issued => (subject, announcement(document, document.totals.payable)),
+        Occasion::Copy { open } => {
+            if open <= 0 {
+                sheet.account.clear();
+            }
+            (subject, announcement(document, open))
+        }
         Occasion::Reminder { level, open } => {
             let label = match level {
                 ..=1 => words.first_reminder.to_owned(),
@@ -72,8 +83,8 @@ pub fn letter(document: &Document, occasion: Occasion) -> Letter {
     }
 }
 
-/// Returns the sentences that present a new document.
-fn announcement(document: &Document) -> Vec<String> {
+/// Returns the sentences that present a document and ask for its open amount.
+fn announcement(document: &Document, open: i64) -> Vec<String> {
     let (words, format) = (Words::of(document.language), Author::new(document).format);
     let Some(number) = &document.number else {
         return vec![words.here_is_draft.to_owned()];
@@ -83,13 +94,19 @@ fn announcement(document: &Document) -> Vec<String> {
     if document.kind == Kind::CreditNote {
         return vec![here_is(words.here_is_credit_note)];
     }
-    let amount = format.amount(document.totals.payable);
+    let amount = format.amount(open);
     let request = match document.due_date.map(|date| format.date(date)) {
-        _ if document.totals.payable <= 0 => words.nothing_to_pay.to_owned(),
+        _ if open <= 0 => words.nothing_to_pay.to_owned(),
         Some(date) => fill(words.please_pay_by, &[("amount", &amount), ("date", &date)]),
         None => fill(words.please_pay, &[("amount", &amount)]),
     };
-    vec![here_is(words.here_is_invoice), request]
+    let mut sentences = vec![here_is(words.here_is_invoice)];
+    let settled = document.totals.payable.saturating_sub(open.max(0));
+    if settled > 0 {
+        sentences.push(fill(words.settled, &[("amount", &format.amount(settled))]));
+    }
+    sentences.push(request);
+    sentences
 }
 
 /// Returns the sentences that ask for the open amount.

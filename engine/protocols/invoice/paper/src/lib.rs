@@ -51,6 +51,8 @@ pub struct Extras<'a> {
     pub cii: Option<&'a str>,
     /// True if the invoice was voided.
     pub is_void: bool,
+    /// The amount that is still due, in minor units. If it is set, the QR code asks for it, and there is no code for 0.
+    pub open: Option<i64>,
 }
 
 /// A reason why a PDF cannot be written or read.

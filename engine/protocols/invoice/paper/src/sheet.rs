@@ -5,7 +5,9 @@ use crate::{
     words::{self, Words, fill},
     wrap::{hard_lines, one_line},
 };
-use holdfast_invoice::{Address, Adjustment, Category, Date, Document, Kind, Line, Tax, TaxTotal};
+use holdfast_invoice::{
+    Address, Adjustment, Category, Date, Document, Foreign, Kind, Line, Tax, TaxTotal,
+};
 
 /// Countries whose addresses have the postcode after the city and the region.
 const POSTCODE_LAST: [&str; 8] = ["AU", "CA", "GB", "IE", "IN", "JP", "NZ", "US"];
@@ -14,7 +16,7 @@ const SUPERSCRIPTS: [&str; 9] = ["¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "
 /// The texts of an invoice, in the order of reading. They are not cleaned or escaped yet.
 pub(crate) struct Sheet {
     pub words: &'static Words,
-    /// "Invoice" or "Credit note".
+    /// The kind of the document, such as "Invoice" or "Credit note".
     pub title: &'static str,
     pub number: Option<String>,
     /// A word that warns against taking the document for a valid one.
@@ -93,17 +95,21 @@ impl Sheet {
         let buyer = buyer.into_iter().flatten().cloned();
         Sheet {
             words,
-            title: match document.kind {
+            title: author.special_title().unwrap_or(match document.kind {
                 Kind::Invoice => words.invoice,
                 Kind::CreditNote => words.credit_note,
-            },
+            }),
             number: document.number.clone(),
             stamp: document.number.is_none().then_some(words.draft),
             seller: [vec![seller.name.clone()], author.address(&seller.address)].concat(),
             buyer: buyer
                 .chain(author.address(&document.buyer.address))
                 .collect(),
-            facts: author.facts(),
+            facts: author
+                .facts()
+                .into_iter()
+                .chain(author.foreign_facts())
+                .collect(),
             summary: author.summary(),
             correction: document.preceding.as_ref().map(|preceding| {
                 let invoice = author.dated(&preceding.number, preceding.issue_date);
@@ -176,11 +182,9 @@ pub(crate) fn payment_reference(document: &Document) -> Option<&String> {
 
 /// Returns the holder of the account to pay into.
 pub(crate) fn account_name(document: &Document) -> &String {
-    document
-        .payment
-        .account_name
-        .as_ref()
-        .unwrap_or(&document.seller.name)
+    let payee = document.foreign.as_ref().and_then(|it| it.payee.as_ref());
+    let holder = document.payment.account_name.as_ref();
+    holder.or(payee).unwrap_or(&document.seller.name)
 }
 
 /// Puts the parts of one document into words.
@@ -280,13 +284,58 @@ impl<'a> Author<'a> {
         ])
     }
 
+    fn foreign(&self) -> Option<&'a Foreign> {
+        self.document.foreign.as_ref()
+    }
+
+    fn is_direct_debit(&self) -> bool {
+        self.foreign().is_some_and(|it| it.direct_debit.is_some())
+    }
+
+    /// Returns the title for a code of UNTDID 1001 that has its own.
+    fn special_title(&self) -> Option<&'static str> {
+        let words = self.words;
+        Some(match self.foreign()?.type_code.as_deref()? {
+            "389" | "471" | "473" | "500" | "501" | "527" => words.self_billed,
+            "261" | "502" => words.self_billed_credit_note,
+            "384" | "472" => words.corrected,
+            "386" => words.prepayment,
+            "326" | "875" | "876" => words.partial,
+            "325" => words.pro_forma,
+            _ => return None,
+        })
+    }
+
+    fn foreign_facts(&self) -> Vec<Fact> {
+        let (words, foreign) = (self.words, self.foreign().cloned().unwrap_or_default());
+        let debit = foreign.direct_debit.unwrap_or_default();
+        facts([
+            (words.type_code, foreign.type_code),
+            (words.payee, foreign.payee),
+            (words.mandate, debit.mandate),
+            (words.creditor, debit.creditor),
+            (words.debited_account, debit.account),
+        ])
+    }
+
     fn summary(&self) -> Option<String> {
         if self.document.number.is_none() {
             return Some(self.words.draft_summary.to_owned());
         }
-        let date = self.document.due_date.filter(|_| self.asks_for_payment())?;
-        let date = self.format.date(date);
+        if !self.asks_for_payment() {
+            return None;
+        }
         let amount = self.format.amount(self.document.totals.payable);
+        if self.is_direct_debit() {
+            return Some(fill(self.words.debit_summary, &[("amount", &amount)]));
+        }
+        // Beside an account, a card is only one of the ways to pay.
+        if self.foreign().is_some_and(|it| it.is_paid_by_card)
+            && self.document.payment.iban.is_none()
+        {
+            return Some(fill(self.words.card_summary, &[("amount", &amount)]));
+        }
+        let date = self.format.date(self.document.due_date?);
         Some(fill(
             self.words.due_summary,
             &[("amount", &amount), ("date", &date)],
@@ -440,13 +489,17 @@ impl<'a> Author<'a> {
         } else {
             sums.push(self.sum(words.net, totals.net, Emphasis::Step));
             sums.extend(taxes);
+            // The profile MINIMUM of Factur-X states the VAT without its rates.
+            if document.taxes.is_empty() && totals.tax != 0 {
+                sums.push(self.sum(words.vat, totals.tax, Emphasis::Step));
+            }
             sums.push(total);
         }
         let changes = [
             (words.prepaid, totals.prepaid.saturating_neg()),
             (words.rounding, totals.rounding),
         ];
-        if changes.iter().any(|(_, amount)| *amount != 0) {
+        if totals.payable != totals.total || changes.iter().any(|(_, amount)| *amount != 0) {
             let changes = changes.into_iter().filter(|(_, amount)| *amount != 0);
             sums.extend(changes.map(|(label, amount)| self.sum(label, amount, Emphasis::Step)));
             let label = match document.kind {
@@ -460,7 +513,8 @@ impl<'a> Author<'a> {
 
     fn account(&self) -> Vec<Fact> {
         let (document, payment) = (self.document, &self.document.payment);
-        let Some(iban) = payment.iban.as_ref().filter(|_| self.asks_for_payment()) else {
+        let asks_for_transfer = self.asks_for_payment() && !self.is_direct_debit();
+        let Some(iban) = payment.iban.as_ref().filter(|_| asks_for_transfer) else {
             return Vec::new();
         };
         facts([

@@ -1,8 +1,8 @@
 //! Reads CII, in every profile of Factur-X.
 
 use crate::{
-    Address, Adjustment, Currency, Date, Document, Language, Line, Party, Payment, Period,
-    Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
+    Address, Adjustment, Currency, Date, DirectDebit, Document, Foreign, Language, Line, Party,
+    Payment, Period, Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
 };
 
 const ADJUSTMENT: &str = "SpecifiedTradeAllowanceCharge";
@@ -41,7 +41,26 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
         adjustments: settlement.each(ADJUSTMENT, |one| adjustment(one, currency))?,
         taxes: settlement.each("ApplicableTradeTax", |one| tax_total(one, currency))?,
         totals: totals(sums, currency)?,
+        foreign: foreign(header, agreement, settlement),
     })
+}
+
+fn foreign(header: Element, agreement: Element, settlement: Element) -> Option<Foreign> {
+    let debited = "SpecifiedTradeSettlementPaymentMeans/PayerPartyDebtorFinancialAccount/IBANID";
+    let stated = syntax::Stated {
+        type_code: header.text("TypeCode"),
+        seller: agreement.text("SellerTradeParty/Name"),
+        payee: settlement.text("PayeeTradeParty/Name"),
+        means: settlement
+            .texts("SpecifiedTradeSettlementPaymentMeans/TypeCode")
+            .collect(),
+        debit: DirectDebit {
+            mandate: settlement.text("SpecifiedTradePaymentTerms/DirectDebitMandateID"),
+            creditor: settlement.text("CreditorReferenceID"),
+            account: settlement.text(debited),
+        },
+    };
+    stated.foreign()
 }
 
 fn date(parent: Element) -> Result<Date, ReadError> {

@@ -18,12 +18,16 @@ enum Role {
     Quantity,
     Unit,
     Price,
+    /// The number of units that a price is for.
+    PriceBase,
     Total,
     Tax,
     TaxAmount,
     Discount,
     DiscountAmount,
     Currency,
+    /// Numbers that do not change the amount, such as positions.
+    Other,
 }
 
 /// Headers without their currency, their `%`, and their words for net and gross. Of two columns, the earlier word wins.
@@ -47,7 +51,7 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Role::Quantity,
-            "quantity|qty|quantities|menge|anzahl|anz|stückzahl|quantité|qté|nombre|count|units|hours|hrs|days|pieces|pcs|stunden|std|tage|stück|stk|heures|jours",
+            "quantity|qty|quantities|qty invoiced|quantity invoiced|billed quantity|qty delivered|quantity delivered|qty shipped|quantity shipped|qty ordered|quantity ordered|order qty|order quantity|menge|liefermenge|bestellmenge|anzahl|anz|stückzahl|quantité|qté|nombre|count|units|hours|hrs|days|pieces|pcs|stunden|std|tage|stück|stk|heures|jours|quantité livrée|qté livrée|quantité commandée|qté commandée|nb|nbre|billable hours|hours worked|arbeitsstunden|anzahl stunden|anzahl tage|nb heures|nb d'heures|nombre d'heures|nb jours|nb de jours|nombre de jours|duration (h)|duration (decimal)|time (h)|time (decimal)|duration|dauer|durée|seats|users|licences|licenses|lizenzen|nights|nächte|übernachtungen|nuits|nuitées|weeks|wochen|semaines|months|monate|km|miles",
         ),
         (
             Role::Unit,
@@ -55,11 +59,11 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Role::Price,
-            "unit price|price per unit|price/unit|price each|unit cost|unit amount|einzelpreis|e-preis|ep|stückpreis|preis pro einheit|preis je einheit|preis/einheit|preis pro stück|preis/stück|prix unitaire|prix unit|pu|hourly rate|daily rate|day rate|stundensatz|tagessatz|taux horaire|selling price|sales price|item price|verkaufspreis|vk|prix de vente|price|preis|prix|list price|listenpreis|rate|tarif|cost|fee",
+            "unit price|price per unit|price/unit|price each|unit cost|unit amount|einzelpreis|e-preis|ep|stückpreis|preis pro einheit|preis je einheit|preis/einheit|preis pro stück|preis/stück|prix unitaire|prix unit|pu|billable rate|hourly rate|daily rate|day rate|stundensatz|tagessatz|taux horaire|tjm|taux journalier|tarif journalier|tarif horaire|selling price|sales price|item price|verkaufspreis|vk|prix de vente|price|preis|prix|list price|listenpreis|rate|tarif|cost|fee",
         ),
         (
             Role::Total,
-            "line total|line amount|total price|total amount|extended price|gesamtpreis|gesamtbetrag|g-preis|gp|zeilensumme|positionssumme|montant total|prix total|total ligne|total|subtotal|gesamt|summe|amount|betrag|montant|sum",
+            "line total|line amount|total price|total amount|extended price|billable amount|gesamtpreis|gesamtbetrag|g-preis|gp|zeilensumme|positionssumme|montant total|prix total|total ligne|total|subtotal|gesamt|summe|amount|betrag|montant|sum",
         ),
         (
             Role::Tax,
@@ -78,6 +82,14 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
             "discount amount|rabattbetrag|montant remise|montant de la remise",
         ),
         (Role::Currency, "currency|ccy|währung|devise|monnaie"),
+        (
+            Role::PriceBase,
+            "pe|per|pro|je|price per|preis pro|preis je|preis per|preisbasis|preismenge|price base|price basis|price quantity|base quantity|pricing unit|unité de prix|quantité de base",
+        ),
+        (
+            Role::Other,
+            "#|pos|position|pos nr|no|nr|n°|nummer|numéro|lfd nr|line|line no|ligne|id|date|datum|year|jahr|année|ean|gtin|isbn|account|konto|compte|kostenstelle|cost center|cost centre|order no|order number|bestellnummer|invoice no|invoice number|rechnungsnummer|customer no|kundennummer|project code|postcode|zip|plz",
+        ),
     ])
 });
 
@@ -87,6 +99,10 @@ pub(super) struct Column {
     pub index: usize,
     role: Role,
     rank: usize,
+    /// True if the header is known only without the words in its brackets.
+    is_loose: bool,
+    /// The number of units in a header such as `Price per 100`.
+    pub per: Option<i64>,
     pub prices: Option<Prices>,
     pub currencies: Option<Currencies>,
     pub is_percent: bool,
@@ -102,8 +118,13 @@ impl Column {
         let alone = (bare.key.is_empty() && all.prices.is_some()).then_some("amount");
         let keys = [Some(all.key.as_str()), Some(bare.key.as_str()), alone];
         let known = keys.into_iter().find_map(|key| ROLES.ranked(key?));
-        let (role, rank) = known.or_else(|| price_per_unit(name))?;
+        let several = price_per_several(&header);
+        let per_unit = several.as_ref().map(|_| (Role::Price, 0));
+        let (role, rank) = per_unit.or(known).or_else(|| price_per_unit(name))?;
+        let is_base = ["preiseinheit", "priceunit"].contains(&bare.key.as_str());
         let role = match role {
+            // `Preis/Einheit` is a price, and `Preiseinheit` is not.
+            Role::Price if is_base && !name.contains('/') => Role::PriceBase,
             Role::Tax if currencies.is_some() => Role::TaxAmount,
             Role::Discount if currencies.is_some() => Role::DiscountAmount,
             Role::Price if all.is_percent => Role::Tax,
@@ -112,19 +133,73 @@ impl Column {
         };
         let units = [brackets.trim_end_matches([')', ']', ' ']), name.trim()];
         let unit = units.into_iter().find(|unit| unit_code(unit).is_some());
+        let last_word = words(&header)
+            .pop()
+            .filter(|word| unit_code(word).is_some());
+        let is_loose = ROLES.get(&all.key).is_none()
+            && !brackets.is_empty()
+            && last_word.is_none()
+            && several.is_none();
+        let is_time = [
+            "durationdecimal",
+            "timedecimal",
+            "hoursworked",
+            "arbeitsstunden",
+        ]
+        .contains(&all.key.as_str());
+        let unit = match &several {
+            Some((_, unit)) => unit.clone(),
+            None => unit
+                .or(is_time.then_some("hours"))
+                .map(str::to_owned)
+                .or(last_word),
+        };
         Some(Column {
             index,
             role,
             rank,
+            is_loose,
+            per: several.map(|(count, _)| count),
             prices: all.prices,
             currencies,
             is_percent: all.is_percent
-                || ["rate", "satz", "taux"]
-                    .iter()
-                    .any(|word| all.key.contains(word)),
-            unit: unit.map(str::to_owned),
+                || (role != Role::Price
+                    && ["rate", "satz", "taux"]
+                        .iter()
+                        .any(|word| all.key.contains(word))),
+            unit,
         })
     }
+}
+
+/// Returns true for a known header of a column without quantities.
+pub(super) fn holds_no_quantity(header: &str) -> bool {
+    Column::parse(0, header).is_some_and(|column| column.role != Role::Quantity)
+}
+
+/// Reads the number and the unit of a header such as `Price per 100` or `Preis/1.000 Stk`.
+fn price_per_several(header: &str) -> Option<(i64, Option<String>)> {
+    let digits = |word: &String| match word.as_str() {
+        "hundred" | "hundert" => Some("100".to_owned()),
+        "thousand" | "tausend" | "mille" => Some("1000".to_owned()),
+        word => word
+            .bytes()
+            .all(|b| b.is_ascii_digit())
+            .then(|| word.to_owned()),
+    };
+    let words = words(header);
+    let (name, rest) = words.split_at(words.iter().position(|word| digits(word).is_some())?);
+    let groups: Vec<String> = rest.iter().map_while(digits).collect();
+    let count: i64 = groups.concat().parse().ok()?;
+    let after = Qualified::parse(&rest[groups.len()..].join(" "));
+    let (last, before) = name.split_last()?;
+    let has_per = ["per", "pro", "je", "par", "pour", "les"].contains(&last.as_str());
+    let name = Qualified::parse(&if has_per { before } else { name }.join(" "));
+    let is_count = has_per || header.contains('/') || [100, 1000].contains(&count);
+    let is_price = ROLES.get(&name.key) == Some(Role::Price) && !after.is_percent;
+    let is_year = (1900..2200).contains(&count) || count > 100_000;
+    (is_price && is_count && !is_year && count > 0)
+        .then(|| (count, Some(after.key).filter(|unit| !unit.is_empty())))
 }
 
 /// Looks up a header such as `Price per hour` or `Preis/kg`.
@@ -133,11 +208,11 @@ fn price_per_unit(header: &str) -> Option<(Role, usize)> {
     let (name, unit) = ["/", " per ", " pro ", " je ", " par "]
         .iter()
         .find_map(|word| header.split_once(word))?;
-    // A price per 100 pieces is not that of one.
     unit_code(&Qualified::parse(unit).key)?;
     ROLES
         .ranked(&Qualified::parse(name).key)
         .filter(|(role, _)| *role == Role::Price)
+        .map(|(role, _)| (role, 0))
 }
 
 /// A header, divided into its key and the words that qualify it.
@@ -195,7 +270,11 @@ pub(super) struct Columns {
     pub description: Option<Column>,
     pub product: Option<Column>,
     pub quantity: Option<Column>,
+    /// The further columns whose headers name a quantity.
+    pub other_quantities: Vec<Column>,
     pub unit: Option<Column>,
+    pub price_base: Option<Column>,
+    pub tax_amount: Option<Column>,
     pub price: Option<Column>,
     pub total: Option<Column>,
     pub tax: Option<Column>,
@@ -216,11 +295,27 @@ impl Columns {
         if is_header { columns.all().count() } else { 0 }
     }
 
+    /// Names the column that a row lacks to be a header, if it has a known one.
+    pub fn missing(header: &[String]) -> Option<&'static str> {
+        let columns = Columns::of_header(header);
+        columns.all().next()?;
+        Some(
+            match [&columns.name, &columns.description, &columns.product] {
+                [None, None, None] => "the items, such as `Name` or `Description`",
+                _ => "numbers, such as `Quantity`, `Price` or `Total`",
+            },
+        )
+    }
+
     pub fn of(table: &Table) -> Result<Columns, SheetError> {
         let columns = Columns::of_header(&table.header.cells);
         columns
             .all()
             .try_for_each(|column| table.refuse_twin(column.index))?;
+        if let (Some(base), None, None) = (&columns.price_base, &columns.price, &columns.total) {
+            let cause = "is the number of units that a price is for: add a column `Price`";
+            return Err(table.error(&table.header, base.index, cause));
+        }
         Ok(columns)
     }
 
@@ -229,7 +324,14 @@ impl Columns {
         let mut known: Vec<Column> = known
             .filter_map(|(index, cell)| Column::parse(index, cell))
             .collect();
-        known.sort_by_key(|one| (one.prices == Some(Prices::Gross), !one.is_percent, one.rank));
+        known.sort_by_key(|one| {
+            (
+                one.prices == Some(Prices::Gross),
+                !one.is_percent,
+                one.is_loose,
+                one.rank,
+            )
+        });
         let all = |role| known.iter().filter(move |one| one.role == role).cloned();
         let best = |role| all(role).next();
         let price = best(Role::Price);
@@ -250,7 +352,10 @@ impl Columns {
             description: best(Role::Description),
             product,
             quantity: best(Role::Quantity),
+            other_quantities: all(Role::Quantity).skip(1).collect(),
             unit: best(Role::Unit),
+            price_base: best(Role::PriceBase),
+            tax_amount: best(Role::TaxAmount),
             price,
             total,
             tax: best(Role::Tax),
@@ -266,6 +371,7 @@ impl Columns {
             &self.description,
             &self.product,
             &self.unit,
+            &self.price_base,
             &self.currency,
         ];
         texts.into_iter().flatten().chain(self.numeric())
@@ -277,6 +383,7 @@ impl Columns {
             &self.price,
             &self.total,
             &self.tax,
+            &self.tax_amount,
             &self.discount,
             &self.discount_amount,
         ];

@@ -2,89 +2,257 @@
 
 use super::columns::{Columns, cell};
 use crate::{
-    table::{Currencies, Figure, Record, Table},
+    table::{Currencies, Figure, Mark, Record, SheetError, Table},
     text::{Vocabulary, words},
 };
-use std::sync::LazyLock;
+use std::{cmp::Ordering, sync::LazyLock};
 
-/// Returns the rows that are lines.
-pub(super) fn lines<'a>(table: &'a Table, columns: &Columns) -> Vec<&'a Record> {
-    // With a single column of numbers, a row of only text may be a line whose number was forgotten.
-    let allows_headings =
-        columns.quantity.is_some() && (columns.price.is_some() || columns.total.is_some());
-    let mut lines: Vec<&Record> = Vec::new();
-    for record in &table.rows {
-        let is_apart = lines
-            .last()
-            .is_some_and(|last| last.number + 1 < record.number);
-        let has_number = columns
-            .numeric()
-            .any(|column| record.get(column.index).is_some());
-        let is_text = !has_number && record.filled().count() <= 1;
-        let is_note = is_text && (allows_headings || is_apart);
-        if !is_note && !is_labelled_total(record, columns) {
-            lines.push(record);
-        }
-    }
-    let is_bare_total = |record: &mut &Record| {
-        let has = |column| cell(record, column).is_some();
-        name(record, columns).is_none() && has(&columns.total) && !has(&columns.price)
-    };
-    while lines.pop_if(is_bare_total).is_some() {}
-    lines
+/// The rows of a sheet that have a meaning.
+pub(super) struct Layout<'a> {
+    pub lines: Vec<&'a Record>,
+    /// The rows of totals and of VAT, in the order of the sheet.
+    pub closings: Vec<(&'a Record, Sum)>,
 }
+
+/// The amount that a closing row states.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sum {
+    Net,
+    Gross,
+    /// A total with or without VAT.
+    Either,
+    Tax,
+}
+
+impl<'a> Layout<'a> {
+    pub fn of(table: &'a Table, columns: &Columns) -> Result<Layout<'a>, SheetError> {
+        // With a single column of numbers, a row of only text may be a line whose number was forgotten.
+        let allows_headings =
+            columns.quantity.is_some() && (columns.price.is_some() || columns.total.is_some());
+        let (mut lines, mut closings) = (Vec::<&Record>::new(), Vec::new());
+        for record in &table.rows {
+            let is_apart = lines
+                .last()
+                .is_some_and(|last| last.number + 1 < record.number);
+            let has_number = columns
+                .numeric()
+                .any(|column| record.get(column.index).is_some());
+            let is_text = !has_number && record.filled().count() <= 1;
+            if let Some(sum) = closing(record, columns, &lines) {
+                closings.push((record, sum));
+            } else if !(is_text && (allows_headings || is_apart)) {
+                lines.push(record);
+            }
+        }
+        let is_bare_total = |record: &mut &Record| {
+            let has = |column| cell(record, column).is_some();
+            name(record, columns).is_none() && has(&columns.total) && !has(&columns.price)
+        };
+        while let Some(record) = lines.pop_if(is_bare_total) {
+            closings.push((record, Sum::Either));
+        }
+        closings.sort_by_key(|(record, _)| record.number);
+        let mut layout = Layout { lines, closings };
+        layout.refuse_changes(table, columns)?;
+        Ok(layout)
+    }
+
+    /// Refuses the rows that change what is owed and are no items, and drops such rows whose amount is 0.
+    fn refuse_changes(&mut self, table: &Table, columns: &Columns) -> Result<(), SheetError> {
+        let first = self.lines.first().map_or(0, |line| line.number);
+        let closings = self.closings.iter().map(|(record, _)| record.number);
+        let below: Vec<usize> = closings.filter(|number| *number > first).collect();
+        let mut items = Vec::new();
+        for &record in &self.lines {
+            let has_quantity = cell(record, &columns.quantity).is_some();
+            let change = name(record, columns).and_then(change);
+            let amount = [&columns.total, &columns.price]
+                .into_iter()
+                .flatten()
+                .find_map(|column| {
+                    let number =
+                        Figure::parse(record.get(column.index)?)?.value(Some(Mark::Point))?;
+                    Some((column.index, number.cmp(&0.into())))
+                });
+            let sign = amount.map(|(_, sign)| sign);
+            let is_below = below.first().is_some_and(|total| *total < record.number);
+            let is_summed = below.last().is_some_and(|total| *total > record.number);
+            let is_in_totals = is_below && !(has_quantity && is_summed && change.is_none());
+            if is_in_totals && !has_quantity && sign == Some(Ordering::Equal) {
+                continue;
+            }
+            let is_positive = sign == Some(Ordering::Greater);
+            let is_later = record.number > first;
+            let cause = match change {
+                Some(Change::Paid) => PAID,
+                Some(Change::Deposit)
+                    if is_in_totals || (is_positive && is_later && !has_quantity) =>
+                {
+                    PAID
+                }
+                Some(Change::Discount) if is_in_totals || is_positive => {
+                    "is a discount: write it as a line with a negative price above the totals, and correct them"
+                }
+                _ if is_in_totals => {
+                    "stands among the totals: move it above them if it is an item, or else remove the row"
+                }
+                _ => {
+                    items.push(record);
+                    continue;
+                }
+            };
+            return Err(match amount {
+                Some((column, _)) => table.error(record, column, cause),
+                None => SheetError::of_row(record.number, format!("the row {cause}")),
+            });
+        }
+        self.lines = items;
+        Ok(())
+    }
+}
+
+const PAID: &str = "may be an amount that was paid before: remove this row and the amount due, and record the payment on the invoice";
 
 fn name<'a>(record: &'a Record, columns: &Columns) -> Option<&'a str> {
     let names = [&columns.name, &columns.description, &columns.product];
     names.into_iter().find_map(|column| cell(record, column))
 }
 
-fn is_labelled_total(record: &Record, columns: &Columns) -> bool {
-    let kind = match name(record, columns) {
-        Some(name) => closing(name),
-        None => record.filled().filter_map(closing).max(),
-    };
-    let has_number = |column| cell(record, column).and_then(Figure::parse).is_some();
-    match kind {
-        Some(Closing::Certain) => true,
-        Some(Closing::Likely) => !(has_number(&columns.quantity) && has_number(&columns.price)),
-        Some(Closing::Filler) | None => false,
-    }
-}
-
 /// The kinds of words in the label of a closing row.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Closing {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Word {
+    /// It names no item.
+    Total,
+    Due,
+    Net,
+    Gross,
+    Tax,
+    With,
+    Without,
     Filler,
-    /// It may also name an item.
-    Likely,
-    Certain,
 }
 
-static CLOSING: LazyLock<Vocabulary<Closing>> = LazyLock::new(|| {
+static CLOSING: LazyLock<Vocabulary<Word>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
-            Closing::Certain,
+            Word::Total,
             "total|totals|subtotal|sum|summe|summen|zwischensumme|gesamt|insgesamt|gesamtsumme|gesamtbetrag|gesamtpreis|gesamtergebnis|endsumme|endbetrag|rechnungsbetrag|rechnungssumme|nettosumme|bruttosumme|nettobetrag|bruttobetrag|zahlbetrag|totaux|somme",
         ),
         (
-            Closing::Likely,
-            "net|gross|vat|tax|due|payable|netto|brutto|mwst|ust|mehrwertsteuer|umsatzsteuer|tva|ht|ttc|payer",
+            Word::Due,
+            "due|payable|pay|balance|outstanding|remaining|zahlen|zahlender|restbetrag|offener|payer|régler|reste|restant|solde",
+        ),
+        (Word::Net, "net|netto|ht"),
+        (Word::Gross, "gross|brutto|ttc"),
+        (
+            Word::Tax,
+            "vat|tax|gst|mwst|ust|mehrwertsteuer|umsatzsteuer|tva|taxes",
         ),
         (
-            Closing::Filler,
-            "%|grand|sub|amount|invoice|balance|plus|incl|excl|including|excluding|at|of|on|inkl|exkl|zzgl|betrag|auf|sous|général|montant|à|de|dont|hors|taxes",
+            Word::With,
+            "incl|inc|including|included|with|inkl|mit|enthaltene|dont",
+        ),
+        (
+            Word::Without,
+            "excl|ex|excluding|without|before|plus|exkl|zzgl|ohne|hors",
+        ),
+        (
+            Word::Filler,
+            "%|grand|sub|amount|invoice|sales|at|of|on|to|betrag|auf|zu|noch|davon|sous|général|montant|à|de",
         ),
     ])
 });
 
-/// Says how surely a text such as `Total` or `zzgl. 19 % MwSt.` labels a closing row.
-fn closing(label: &str) -> Option<Closing> {
-    let kind = |word: &String| {
-        let is_value =
-            word.bytes().all(|b| b.is_ascii_digit()) || Currencies::of_sign(word).is_some();
-        CLOSING.get(word).or(is_value.then_some(Closing::Filler))
+/// Returns the amount that a row states, if a text such as `Total` or `zzgl. 19 % MwSt.` labels it.
+fn closing(record: &Record, columns: &Columns, above: &[&Record]) -> Option<Sum> {
+    let has_number = |column| cell(record, column).and_then(Figure::parse).is_some();
+    let is_item = has_number(&columns.quantity) && has_number(&columns.price);
+    let of_label = |label: &str| {
+        let words = words(label);
+        let kind = |word: &String| {
+            let is_value =
+                word.bytes().all(|b| b.is_ascii_digit()) || Currencies::of_sign(word).is_some();
+            CLOSING.get(word).or(is_value.then_some(Word::Filler))
+        };
+        let kinds: Vec<Word> = words.iter().filter_map(kind).collect();
+        let has = |word| kinds.contains(&word);
+        let is_closing = match kinds.len() == words.len() {
+            true => has(Word::Total) || !is_item,
+            // A label such as `Subtotal design` closes a section.
+            false => {
+                let mut start = words
+                    .iter()
+                    .map(kind)
+                    .skip_while(|it| *it == Some(Word::Filler));
+                let may_be_item =
+                    has_number(&columns.quantity) || cell(record, &columns.product).is_some();
+                start.next() == Some(Some(Word::Total)) && !may_be_item && !above.is_empty()
+            }
+        };
+        let has_part = |part| words.iter().any(|word| word.starts_with(part));
+        let is_sum = [Word::Total, Word::Due, Word::Net, Word::Gross]
+            .into_iter()
+            .any(has);
+        let sum = match () {
+            () if has(Word::Tax) && !(is_sum && (has(Word::With) || has(Word::Without))) => {
+                Sum::Tax
+            }
+            () if !is_sum => return None,
+            () if has(Word::Gross) || has(Word::With) || has_part("brutto") => Sum::Gross,
+            () if has(Word::Due) => Sum::Either,
+            () if has(Word::Net) || has(Word::Without) || has_part("netto") => Sum::Net,
+            () => Sum::Either,
+        };
+        is_closing.then_some(sum)
     };
-    let kinds: Option<Vec<Closing>> = words(label).iter().map(kind).collect();
-    kinds?.into_iter().max()
+    match name(record, columns) {
+        Some(name) => of_label(name),
+        None => record.filled().find_map(of_label),
+    }
+}
+
+/// Returns true for a row such as `incl. 19 % VAT`.
+pub(super) fn says_included(record: &Record) -> bool {
+    let mut words = record.filled().flat_map(words);
+    words.any(|word| CLOSING.get(&word) == Some(Word::With))
+}
+
+/// The kinds of rows that lower the amount to pay.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change {
+    /// It may also be an item that asks for a deposit.
+    Deposit,
+    Paid,
+    Discount,
+}
+
+static CHANGES: LazyLock<Vocabulary<Option<Change>>> = LazyLock::new(|| {
+    Vocabulary::new(&[
+        (
+            Some(Change::Deposit),
+            "deposit|advance|prepayment|payment|payments|anzahlung|vorauszahlung|abschlag|abschlagszahlung|zahlung|acompte|acomptes|arrhes",
+        ),
+        (
+            Some(Change::Paid),
+            "paid|prepaid|received|less|bezahlt|gezahlt|erhalten|erhaltene|geleistete|abzüglich|abzgl|versé|versés|payé|réglé|reçu",
+        ),
+        (
+            Some(Change::Discount),
+            "discount|rebate|coupon|rabatt|nachlass|skonto|remise|réduction|rabais|ristourne|escompte",
+        ),
+        (
+            None,
+            "%|already|amount|down|in|of|loyalty|volume|special|bereits|betrag|déjà|de|montant|commerciale|ht|ttc",
+        ),
+    ])
+});
+
+/// Returns the kind of a label that has only words such as `Discount 10 %` or `Acompte versé`.
+fn change(label: &str) -> Option<Change> {
+    let words = words(label);
+    let texts = words
+        .iter()
+        .filter(|word| !word.bytes().all(|b| b.is_ascii_digit()));
+    let kinds: Option<Vec<_>> = texts.map(|word| CHANGES.get(word)).collect();
+    kinds?.into_iter().flatten().max()
 }

@@ -13,6 +13,7 @@ use std::sync::LazyLock;
 
 const SHAPE: Shape = Shape {
     score,
+    missing,
     header: "a row that names the columns, such as `Date,Amount,Name,Reference`, unless it is camt.053, camt.054 or MT940",
     max_lines: MAX_LINES,
 };
@@ -102,6 +103,32 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
     ])
 });
 
+/// Dutch headers. They count only if the others name no amount, since a further column would change the ids of lines.
+static DUTCH_ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
+    Vocabulary::new(&[
+        (Role::Date, "boekdatum|boekingsdatum|transactiedatum"),
+        (Role::Amount, "bedrag|transactiebedrag"),
+        (Role::Direction, "af bij|bij af|debet/credit|credit/debet"),
+        (Role::Balance, "saldo na mutatie|saldo na trn"),
+        (Role::Currency, "munt|muntsoort"),
+        (Role::Party, "naam/omschrijving|naam tegenpartij|naam"),
+        (Role::Iban, "tegenrekening|tegenrekening iban/bban"),
+        (Role::Account, "rekening|rekeningnummer|iban/bban"),
+        (
+            Role::Text,
+            "mededelingen|mededeling|omschrijving|betalingskenmerk",
+        ),
+    ])
+});
+
+/// Words in French, German and Dutch headers. These languages write the day first.
+static DAY_FIRST: LazyLock<Vocabulary<()>> = LazyLock::new(|| {
+    Vocabulary::new(&[(
+        (),
+        "montant|libellé|devise|solde|valeur|comptable|datum|buchungstag|buchungsdatum|betrag|umsatz|verwendungszweck|soll|haben|bedrag|omschrijving",
+    )])
+});
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Direction {
     In,
@@ -112,11 +139,11 @@ static DIRECTIONS: LazyLock<Vocabulary<Direction>> = LazyLock::new(|| {
     Vocabulary::new(&[
         (
             Direction::In,
-            "c|cr|crdt|credit|in|incoming|deposit|h|haben|eingang|gutschrift",
+            "c|cr|crdt|credit|in|incoming|deposit|h|haben|eingang|gutschrift|income|inflow|received|receipt|money in|paid in|einnahme|einnahmen|ein|einzahlung|zahlungseingang|geldeingang|zugang|recette|recettes|entrée|encaissement|reçu|bij|inkomsten",
         ),
         (
             Direction::Out,
-            "d|dr|db|dbit|debit|out|outgoing|withdrawal|s|soll|ausgang|belastung|lastschrift",
+            "d|dr|db|dbit|debit|out|outgoing|withdrawal|s|soll|ausgang|belastung|lastschrift|expense|expenses|outflow|sent|spent|spend|money out|paid out|direct debit|ausgabe|ausgaben|aus|auszahlung|abbuchung|zahlungsausgang|geldausgang|abgang|dépense|dépenses|sortie|décaissement|retrait|af|debet|uit|uitgave|uitgaven",
         ),
     ])
 });
@@ -168,6 +195,14 @@ struct Columns(Vec<Column>);
 
 impl Columns {
     fn of(header: &[String]) -> Columns {
+        let columns = Columns::with(header, &[&ROLES]);
+        match columns.amounts().is_empty() {
+            true => Columns::with(header, &[&ROLES, &DUTCH_ROLES]),
+            false => columns,
+        }
+    }
+
+    fn with(header: &[String], vocabularies: &[&Vocabulary<Role>]) -> Columns {
         let parse = |(index, cell): (usize, &String)| {
             let (name, currencies) = Currencies::split_off(cell);
             let bare = key(split_brackets(&name).0);
@@ -176,7 +211,7 @@ impl Columns {
             let shorter = shorter.unwrap_or(bare.trim_end_matches(|c: char| c.is_ascii_digit()));
             let (role, rank) = [&key(&name), &bare, shorter]
                 .into_iter()
-                .find_map(|key| ROLES.ranked(key))?;
+                .find_map(|key| vocabularies.iter().find_map(|roles| roles.ranked(key)))?;
             Some(Column {
                 index,
                 role,
@@ -218,12 +253,26 @@ fn score(header: &[String]) -> usize {
     if is_header { columns.0.len() } else { 0 }
 }
 
+fn missing(header: &[String]) -> Option<&'static str> {
+    let columns = Columns::of(header);
+    match (columns.best(Role::Date), columns.amounts().is_empty()) {
+        (Some(_), true) => Some("the amounts, such as `Amount`, or `Credit` and `Debit`"),
+        (None, false) => Some("the dates, such as `Date`"),
+        _ => None,
+    }
+}
+
 pub(super) fn read(bytes: &[u8]) -> Result<Vec<Booking>, SheetError> {
     let table = Table::read(bytes, &SHAPE)?;
     let columns = Columns::of(&table.header.cells);
-    let reader = Reader::new(&table, &columns)?;
-    let rows = table.rows.iter().filter(|row| reader.is_booking(row));
-    rows.map(|row| reader.booking(row)).collect()
+    let mut reader = Reader::new(&table, &columns)?;
+    let rows: Vec<&Record> = table
+        .rows
+        .iter()
+        .filter(|row| reader.is_booking(row))
+        .collect();
+    reader.direction = reader.find_direction(&rows)?;
+    rows.iter().map(|row| reader.booking(row)).collect()
 }
 
 /// The facts that the whole table gives for reading each row.
@@ -232,7 +281,8 @@ struct Reader<'a> {
     columns: &'a Columns,
     date: &'a Column,
     amounts: Vec<&'a Column>,
-    direction: Option<&'a Column>,
+    /// The column that says whether money came in.
+    direction: Option<usize>,
     marks: Marks,
     order: Option<DateOrder>,
     /// True if most cells in the column of debits are negative.
@@ -254,10 +304,14 @@ impl<'a> Reader<'a> {
             .all(Role::Date)
             .flat_map(|column| table.column(column.index));
         let mut orders = dates.filter_map(|cell| Day::parse(cell)?.order());
+        let mut header = table.header.filled().flat_map(words);
+        let is_day_first = header.any(|word| DAY_FIRST.get(&word).is_some());
         let order = match orders.next() {
             Some(first) => orders.all(|order| order == first).then_some(first),
             // No country with a decimal comma writes the month first.
-            None => (marks.of_file == Some(Mark::Comma)).then_some(DateOrder::DayFirst),
+            None => {
+                (is_day_first || marks.of_file == Some(Mark::Comma)).then_some(DateOrder::DayFirst)
+            }
         };
         let signs = |column: &Column| {
             let numbers = table
@@ -265,22 +319,11 @@ impl<'a> Reader<'a> {
                 .filter_map(|cell| Figure::parse(cell)?.value(Some(Mark::Point)));
             numbers.map(|number| number.cmp(&Number::ZERO) as i64)
         };
-        let has_signs = amounts
-            .iter()
-            .any(|column| signs(column).any(|sign| sign < 0));
-        let tells_direction = |column: &&Column| {
-            !has_signs
-                && table
-                    .column(column.index)
-                    .any(|cell| direction(cell) == Some(Direction::Out))
-        };
         Ok(Reader {
             table,
             columns,
             date,
-            direction: columns
-                .best(Role::Direction)
-                .or_else(|| columns.all(Role::Type).find(tells_direction)),
+            direction: None,
             amounts,
             marks,
             order,
@@ -292,6 +335,75 @@ impl<'a> Reader<'a> {
                 .iter()
                 .flat_map(Record::filled)
                 .find_map(|cell| iban(cell).ok()),
+        })
+    }
+
+    /// Finds the column that says whether money came in: by its header, or else by its cells.
+    fn find_direction(&self, rows: &[&Record]) -> Result<Option<usize>, SheetError> {
+        if let Some(column) = self.columns.best(Role::Direction) {
+            return Ok(Some(column.index));
+        }
+        let [
+            amount @ Column {
+                role: Role::Amount, ..
+            },
+        ] = self.amounts[..]
+        else {
+            return Ok(None);
+        };
+        let is_negative = |row: &&Record| {
+            let figure = row.get(amount.index).and_then(Figure::parse);
+            figure
+                .and_then(|it| it.value(Some(Mark::Point)))
+                .is_some_and(|it| it < Number::ZERO)
+        };
+        let has_signs = rows.iter().any(is_negative);
+        let role = |index| {
+            self.columns
+                .0
+                .iter()
+                .find(|it| it.index == index)
+                .map(|it| it.role)
+        };
+        let mut indexes: Vec<usize> = (0..self.table.header.cells.len()).collect();
+        indexes.sort_by_key(|index| role(*index) != Some(Role::Type));
+        let mut doubt = None;
+        for index in indexes {
+            let said = |row: &Record| direction(row.cells.get(index)?);
+            let says = |wanted| {
+                rows.iter()
+                    .copied()
+                    .filter(move |row| said(row) == Some(wanted))
+            };
+            let (Some(first), None | Some(Role::Type | Role::Text | Role::Status)) =
+                (says(Direction::Out).next(), role(index))
+            else {
+                continue;
+            };
+            let is_complete = rows.iter().all(|row| said(row).is_some());
+            let has_both = says(Direction::In).next().is_some();
+            let has_words = says(Direction::Out).any(|row| key(&row.cells[index]).len() > 2);
+            if has_signs {
+                // The collector of a direct debit receives the money.
+                let is_method = |row: &Record| {
+                    ["lastschrift", "directdebit"].contains(&key(&row.cells[index]).as_str())
+                };
+                let contradicts =
+                    says(Direction::Out).all(|row| !is_negative(&row) && !is_method(row));
+                doubt =
+                    doubt.or((contradicts && has_words && is_complete).then_some((first, index)));
+            } else if role(index) == Some(Role::Type)
+                || (is_complete && has_both)
+                || (has_words && role(index).is_none())
+            {
+                return Ok(Some(index));
+            } else if has_words || (is_complete && first.get(index).is_some()) {
+                doubt = doubt.or(Some((first, index)));
+            }
+        }
+        let cause = "may mean that money went out, and the amount has no minus: write such amounts with one, or add a column `Debit/Credit`";
+        doubt.map_or(Ok(None), |(row, index)| {
+            Err(self.table.error(row, index, cause))
         })
     }
 
@@ -426,11 +538,11 @@ impl<'a> Reader<'a> {
         let unknown = || {
             self.table.error(
                 row,
-                column.index,
+                column,
                 "does not say whether money came in: write `credit` or `debit`",
             )
         };
-        let cell = row.cells.get(column.index).and_then(|cell| direction(cell));
+        let cell = row.cells.get(column).and_then(|cell| direction(cell));
         cell.map(Some).ok_or_else(unknown)
     }
 

@@ -1,8 +1,8 @@
 //! Reads UBL.
 
 use crate::{
-    Address, Adjustment, Currency, Document, Kind, Language, Line, Party, Payment, Period,
-    Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
+    Address, Adjustment, Currency, DirectDebit, Document, Foreign, Kind, Language, Line, Party,
+    Payment, Period, Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
 };
 
 /// Reads an Invoice or a CreditNote.
@@ -49,7 +49,29 @@ pub(crate) fn read(root: Element) -> Result<Document, ReadError> {
         adjustments: root.each("AllowanceCharge", |one| adjustment(one, currency))?,
         taxes: taxes.transpose()?.unwrap_or_default(),
         totals: totals(root.need("LegalMonetaryTotal")?, tax_total, currency)?,
+        foreign: foreign(root),
     })
+}
+
+fn foreign(root: Element) -> Option<Foreign> {
+    let creditor = ["PayeeParty", "AccountingSupplierParty/Party"]
+        .into_iter()
+        .filter_map(|path| root.find(path))
+        .flat_map(|party| party.all("PartyIdentification/ID"))
+        .find(|id| id.attribute("schemeID") == Some("SEPA"));
+    let seller = root.find("AccountingSupplierParty/Party").map(party);
+    let stated = syntax::Stated {
+        type_code: root.first_text(&["InvoiceTypeCode", "CreditNoteTypeCode"]),
+        seller: seller.map(|seller| seller.name),
+        payee: root.text("PayeeParty/PartyName/Name"),
+        means: root.texts("PaymentMeans/PaymentMeansCode").collect(),
+        debit: DirectDebit {
+            mandate: root.text("PaymentMeans/PaymentMandate/ID"),
+            creditor: creditor.map(Element::content),
+            account: root.text("PaymentMeans/PaymentMandate/PayerFinancialAccount/ID"),
+        },
+    };
+    stated.foreign()
 }
 
 /// Removes the code of a subject, such as `#AAI#`, from the start of a note.

@@ -112,6 +112,7 @@ pub fn document(basis: Basis) -> Document {
         phone: some("+33 1 23456789"),
     };
     Document {
+        foreign: None,
         kind: Kind::Invoice,
         number: some("2027-0001"),
         issue_date: date("2027-02-01"),

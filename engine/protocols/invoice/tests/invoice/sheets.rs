@@ -262,7 +262,7 @@ fn a_wrong_line_is_refused_with_its_place_and_a_remedy() {
 #[test]
 fn the_number_of_rows_is_bounded() {
     let read =
-        |rows| sheet::read(format!("Name,Price\n{}Total,1", "Tea,4\n".repeat(rows)).as_bytes());
+        |rows| sheet::read(format!("Name,Price\n{}Total,40000", "Tea,4\n".repeat(rows)).as_bytes());
     assert_eq!(
         read(sheet::MAX_ROWS).map(|sheet| sheet.rows.len()),
         Ok(10_000)
@@ -273,4 +273,179 @@ fn the_number_of_rows_is_bounded() {
             "the file has more than 10000 lines: split it"
         );
     }
+}
+
+const SITE: &str = "Désignation;Qté;PU HT;Total HT\nSite;1;1 000,00 €;1 000,00 €\nTotal HT;;;1 000,00 €\n\
+    TVA 20 %;;;200,00 €\nTotal TTC;;;1 200,00 €\n";
+const CHAIR: &str = "Item,Qty,Price,Total\nChair,2,100.00,200.00\n";
+
+#[test]
+fn the_totals_give_the_lines_their_vat() {
+    assert_eq!(rows(SITE.as_bytes()), "Site 1 × 1000 @20");
+    let unused = "Item,Price,VAT %\nTea,10,7\nVAT 7%,0.70\nVAT 19%,0.00";
+    assert_eq!(rows(unused.as_bytes()), "Tea 1 × 10 @7");
+    for (rest, expected, prices) in [
+        (
+            "Total,,,200\nincl. 7% VAT",
+            "Chair 2 × 100 @7",
+            Some(Prices::Gross),
+        ),
+        ("Total care,1,,5", "Chair 2 × 100 | Total care 1 × 5", None),
+        (
+            "Subtotal,,,200\nDiscount,,,0.00\nVAT,,7%,14\nTotal,,,214",
+            "Chair 2 × 100 @7",
+            None,
+        ),
+        (
+            "Total,,,200\nincl. 25% VAT,,,40",
+            "Chair 2 × 100 @25",
+            Some(Prices::Gross),
+        ),
+        (
+            "Total incl. VAT,,,200",
+            "Chair 2 × 100",
+            Some(Prices::Gross),
+        ),
+        (
+            "Discount,,,-20\nTotal,,,180",
+            "Chair 2 × 100 | Discount 1 × -20",
+            None,
+        ),
+        (
+            "Subtotal seats,,,200\nDesk,1,50,50\nSubtotal,,,50\nTotal,,,250",
+            "Chair 2 × 100 | Desk 1 × 50",
+            None,
+        ),
+    ] {
+        let text = format!("{CHAIR}{rest}");
+        assert_eq!(rows(text.as_bytes()), expected);
+        assert_eq!(
+            sheet::read(text.as_bytes()).expect(rest).prices,
+            prices,
+            "{rest}"
+        );
+    }
+}
+
+#[test]
+fn nothing_among_the_totals_is_an_item() {
+    let paid = format!("{SITE}Acompte versé;;;300,00 €\nReste à payer;;;900,00 €");
+    assert_refused(&[(&paid, "row 6, column D (Total HT)", "on the invoice")]);
+    for (rest, start, end) in [
+        (
+            "Subtotal,,,200\nDiscount,,,20.00\nTotal,,,180",
+            "row 4, column D",
+            "correct them",
+        ),
+        ("Discount 10%,,,20.00", "row 3, column D", "correct them"),
+        ("Deposit,,,20.00", "row 3, column D", "on the invoice"),
+        (
+            "Subtotal,,,200\nShipping,,,5\nTotal,,,205",
+            "row 4, column D",
+            "remove the row",
+        ),
+        (
+            "Total,,,200\nVoucher,1,5,5",
+            "row 4, column D",
+            "remove the row",
+        ),
+        (
+            "Goodwill,,,20\nTotal,,,180",
+            "row 4, column D",
+            "remove this row",
+        ),
+        ("VAT,,,14", "row 3, column D", "`VAT %`"),
+        ("VAT 7%,,,7\nVAT 19%,,,19", "row 3", "`VAT %`"),
+        ("VAT 7%,,,38", "row 3, column D", "their rates"),
+    ] {
+        assert_refused(&[(&format!("{CHAIR}{rest}"), start, end)]);
+    }
+}
+
+#[test]
+fn quantities_and_prices_are_found_under_their_other_names() {
+    for (text, expected) in [
+        (
+            "Artikel;Menge;Preis;Preiseinheit\nSchraube;500;4,50;100",
+            "Schraube 500 × 0.045",
+        ),
+        (
+            "Artikel;Menge;Preis/Einheit\nSchraube;500;4,50",
+            "Schraube 500 × 4.5",
+        ),
+        (
+            "Item,Qty,Price (per 1000)\nBolt,500,4.50",
+            "Bolt 500 × 0.0045",
+        ),
+        (
+            "Artikel;Menge;Preis je 100 Stk\nSchraube;500;4,50",
+            "Schraube 500 × 0.045",
+        ),
+        ("Item,Unit price (old),Price\nBolt,2,3", "Bolt 1 × 3"),
+        ("Item,Qty ordered,Unit price\nBolt,12,2.50", "Bolt 12 × 2.5"),
+        ("Leistung;Nächte;Preis\nZimmer;3;80", "Zimmer 3 C62 × 80"),
+        ("Pos.,Item,Price\n1,Bolt,2", "Bolt 1 × 2"),
+        (
+            "Tätigkeit;Stunden;Stundensatz\nBeratung;1:30;90,00",
+            "Beratung 1.5 HUR × 90",
+        ),
+        ("Désignation;Nb jours;TJM\nDev;12;500", "Dev 12 DAY × 500"),
+        (
+            "Description,Duration (h),Duration (decimal),Billable Rate (EUR),Billable Amount (EUR)\nLayout,00:20:00,0.33,90.00,30.00",
+            "Layout 0.333333 HUR × 90",
+        ),
+        (
+            "Task,Hours,Billable Rate,Cost Rate,Currency\nDesign,2,90,40,Euro - EUR",
+            "Design 2 HUR × 90",
+        ),
+        (
+            "Item,Qty,Price,VAT amount\nBook,2,20.00,2.80",
+            "Book 2 × 20 @7",
+        ),
+        ("Item,Price,VAT\nBook,200.00,20", "Book 1 × 200 @20"),
+    ] {
+        assert_eq!(rows(text.as_bytes()), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_column_with_two_meanings_is_refused() {
+    assert_refused(&[
+        (
+            "Item,Qty,Price,Tax\nBook,2,20.00,7.60\nPen,1,50.00,9.50",
+            "row 2, column D",
+            "`VAT amount`",
+        ),
+        (
+            "Item,Price,Tax\nPen,50.00,10.00",
+            "row 2, column C",
+            "`VAT amount`",
+        ),
+        (
+            "Item,Price,VAT amount\nPen,50.00,1.23",
+            "row 2, column C",
+            "`VAT %`",
+        ),
+        (
+            "Item,Crates,Price\nBolt,12,2.50",
+            "row 2, column B",
+            "remove this one",
+        ),
+        (
+            "Item,Seats,Months,Price\nPlan,5,12,9",
+            "row 2, column C",
+            "`Total`",
+        ),
+        (
+            "Item,Qty (kg),Price per 100 g\nTea,2,4",
+            "row 2, column C",
+            "remove this one",
+        ),
+        ("Item,Days,Price\nWork,1:30,4", "row 2, column B", "3 hours"),
+        (
+            "Thing,Qty,Price\nTea,2,4",
+            "no row is a header: row 1 has no column for the items",
+            "`Description`",
+        ),
+    ]);
 }

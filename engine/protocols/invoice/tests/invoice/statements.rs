@@ -250,3 +250,36 @@ fn the_number_of_lines_is_bounded() {
         Err(StatementError::TooLong)
     );
 }
+
+#[test]
+fn any_column_may_say_that_money_went_out() {
+    for header in ["Art", "Richtung"] {
+        let text =
+            format!("Datum;Betrag;{header}\n20.12.2026;500,00;Ausgabe\n20.12.2026;7,00;Einnahme");
+        assert_eq!(lines(&text), ["2026-12-20 -500", "2026-12-20 7"]);
+    }
+    for rest in [
+        "Kind\n2026-12-20,5,Expense\n2026-12-20,6,Other",
+        "Memo\n2026-12-20,5,Withdrawal\n2026-12-20,6,INV 7",
+        "Kind\n2026-12-20,5,Expense\n2026-12-20,-6,Income",
+    ] {
+        let refusal = statement::read(format!("Date,Amount,{rest}").as_bytes()).expect_err(rest);
+        assert!(refusal.to_string().contains("column C"), "{refusal}");
+    }
+}
+
+#[test]
+fn dutch_and_french_headers_are_read_with_the_day_first() {
+    let ing = "Datum;Naam / Omschrijving;Rekening;Tegenrekening;Code;Af Bij;Bedrag (EUR);Mutatiesoort;Mededelingen\n\
+        20261220;X;NL1;NL2;OV;Bij;1008,00;Overschrijving;a\n20261220;Y;NL1;NL2;OV;Af;8,00;Overschrijving;b";
+    assert_eq!(
+        lines(ing),
+        ["2026-12-20 1008 EUR <X> a", "2026-12-20 -8 EUR <Y> b"]
+    );
+    let french = "Date;Libellé;Montant;Devise\n01/12/2026;VIR X;1030.00;EUR";
+    assert_eq!(lines(french), ["2026-12-01 1030 EUR VIR X"]);
+    assert_eq!(
+        ids("Datum;Amount;Omschrijving\n20261220;5;a"),
+        ids("Datum;Amount\n20261220;5")
+    );
+}

@@ -13,19 +13,19 @@ const LONGEST_NAME: usize = 70;
 const LONGEST_REFERENCE: usize = 140;
 const LARGEST_VERSION: u8 = 13;
 
-/// Returns the code that pays an invoice, or `None` if a SEPA transfer cannot do that.
-pub(super) fn code(document: &Document) -> Option<QrCode> {
-    let segments = [QrSegment::make_bytes(payload(document)?.as_bytes())];
+/// Returns the code that pays so many cents of an invoice, or `None` if a SEPA transfer cannot do that.
+pub(super) fn code(document: &Document, cents: i64) -> Option<QrCode> {
+    let segments = [QrSegment::make_bytes(payload(document, cents)?.as_bytes())];
     // The guideline fixes the level of error correction, so the encoder must not raise it.
     let (level, largest) = (QrCodeEcc::Medium, Version::new(LARGEST_VERSION));
     QrCode::encode_segments_advanced(&segments, level, Version::MIN, largest, None, false).ok()
 }
 
-fn payload(document: &Document) -> Option<String> {
-    let (payment, payable) = (&document.payment, document.totals.payable);
+fn payload(document: &Document, cents: i64) -> Option<String> {
+    let payment = &document.payment;
     let reference = one_line(payment_reference(document)?);
     if document.currency != Currency::EUR
-        || !CENTS.contains(&payable)
+        || !CENTS.contains(&cents)
         || reference.chars().count() > LONGEST_REFERENCE
     {
         return None;
@@ -36,7 +36,7 @@ fn payload(document: &Document) -> Option<String> {
         .chars()
         .take(LONGEST_NAME)
         .collect();
-    let amount = Currency::EUR.major(payable);
+    let amount = Currency::EUR.major(cents);
     let compact = reference.replace(' ', "");
     // A creditor reference and free text each have a line, and only one of them may be filled.
     let remittance = match is_creditor_reference(&compact) {

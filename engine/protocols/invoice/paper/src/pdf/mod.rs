@@ -43,7 +43,8 @@ pub(crate) fn write(
     }
     let fonts = Fonts::new();
     let is_payable = sheet.stamp.is_none() && !sheet.account.is_empty();
-    let code = is_payable.then(|| girocode::code(document)).flatten();
+    let open = extras.open.unwrap_or(document.totals.payable);
+    let code = is_payable.then(|| girocode::code(document, open)).flatten();
     let layout = Layout {
         sheet: &sheet,
         fonts: &fonts,

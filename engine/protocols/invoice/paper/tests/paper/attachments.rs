@@ -161,3 +161,17 @@ proptest! {
         prop_assert_ne!(attachment(&bytes), Err(panicked));
     }
 }
+
+#[test]
+fn the_profile_minimum_shows_its_vat_and_the_amount_due() {
+    let Some(folder) = holdfast_fixtures::public("factur-x/pdf") else {
+        return;
+    };
+    let bytes = fs::read(folder.join("Facture_FR_MINIMUM.pdf")).expect("a file");
+    let document = holdfast_invoice::read(&attachment(&bytes).expect("XML")).expect("a document");
+    let text = holdfast_paper::text(&document);
+    for (label, amount) in [("VAT", "46.25"), ("Amount due", "470.15")] {
+        let shows = |line: &str| line.trim().starts_with(label) && line.ends_with(amount);
+        assert!(text.lines().any(shows), "{text}");
+    }
+}

@@ -112,3 +112,48 @@ fn exactly_the_categories_that_need_a_reason_have_one() {
         }
     }
 }
+
+#[test]
+fn a_copy_asks_only_for_the_open_amount() {
+    let copy = |open| {
+        let text = letter(&invoice(Language::En), Occasion::Copy { open }).text;
+        text.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let (part, paid) = (copy(1_050), copy(0));
+    assert!(
+        part.contains("Please pay €10.50 by") && part.contains("IBAN"),
+        "{part}"
+    );
+    assert!(
+        paid.contains("nothing to pay") && !paid.contains("IBAN"),
+        "{paid}"
+    );
+}
+
+#[test]
+fn a_foreign_invoice_shows_its_type_its_payee_and_its_direct_debit() {
+    let Some(examples) = holdfast_fixtures::public("en16931/examples") else {
+        return;
+    };
+    for (file, code) in [
+        ("ubl/ubl-tc434-example5.xml", "389"),
+        ("cii/CII_example5.xml", "386"),
+    ] {
+        let xml = std::fs::read_to_string(examples.join(file)).expect("a file");
+        let xml = xml.replace("TypeCode>380<", &format!("TypeCode>{code}<"));
+        // The example in CII is paid by transfer.
+        let xml = xml
+            .replace("TypeCode>58<", "TypeCode>59<")
+            .replace("TypeCode>30<", "TypeCode>59<");
+        let text = text(&holdfast_invoice::read(xml.as_bytes()).expect("a document"));
+        let title = if code == "389" {
+            "Self-billed invoice"
+        } else {
+            "Prepayment invoice"
+        };
+        for part in [title, "Payee", "direct debit", "Debit mandate"] {
+            assert!(text.contains(part), "no `{part}` in: {text}");
+        }
+        assert!(!text.contains("bank transfer"), "{text}");
+    }
+}

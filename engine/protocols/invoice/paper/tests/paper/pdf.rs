@@ -18,6 +18,7 @@ fn extras() -> Extras<'static> {
         logo: Some(&LOGO),
         cii: Some(XML),
         is_void: false,
+        open: None,
     }
 }
 
@@ -251,6 +252,28 @@ fn the_qr_code_is_a_sepa_transfer() {
             return;
         };
         assert_eq!(text, format!("{start}{end}"));
+    }
+}
+
+#[test]
+fn the_qr_code_asks_for_the_open_amount() {
+    let with = |open| {
+        print(
+            &invoice(Language::De),
+            &Extras {
+                open: Some(open),
+                ..extras()
+            },
+        )
+    };
+    let desk = with(1_050);
+    let image = desk.run("pdftoppm -r 150 -gray -singlefile in.pdf page");
+    let scan = "zbarimg --quiet --raw --oneshot --nodbus -Sbinary page.pgm";
+    if let Some(text) = image.and_then(|_| desk.run(scan)) {
+        assert_has(&text, &["\nEUR10.50\n"]);
+    }
+    if let Some(pages) = with(0).pages() {
+        assert!(!pages.concat().contains("GiroCode"));
     }
 }
 

@@ -69,6 +69,7 @@ pub fn document(language: Language, basis: Basis) -> Document {
     let currency = basis.currency;
     let computed = compute(basis).expect("amounts that fit");
     Document {
+        foreign: None,
         kind: Kind::Invoice,
         number: some("2027-0042"),
         issue_date: date("2027-01-31"),

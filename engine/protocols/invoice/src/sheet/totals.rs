@@ -1,0 +1,245 @@
+//! Checks a spreadsheet's totals against its lines, and gives the lines the VAT that only the totals state.
+
+use super::{
+    MAX_RATE, Reader, Row,
+    columns::cell,
+    layout::{Sum, says_included},
+    line_total, rate,
+};
+use crate::{
+    Number, Prices,
+    money::rounded,
+    table::{Figure, Mark, Record, SheetError},
+};
+use rust_decimal::Decimal;
+use std::collections::BTreeMap;
+
+/// A closing row with its values.
+struct Stated<'a> {
+    record: &'a Record,
+    sum: Sum,
+    /// The column and the amount.
+    amount: Option<(usize, Decimal)>,
+    rate: Option<Decimal>,
+}
+
+/// The sums of some lines.
+#[derive(Clone, Copy, Default)]
+struct Sums {
+    /// The amounts as the lines give them, with or without VAT.
+    amount: Decimal,
+    /// The least and the most VAT. They differ if a rate is a word such as `reduced`.
+    tax: [Decimal; 2],
+    lines: i64,
+    lines_without_rate: i64,
+}
+
+impl Sums {
+    fn of(row: &Row, prices: Prices) -> Option<Sums> {
+        let amount = line_total(row, row.price?)?;
+        // The bound keeps every sum within a `Decimal`.
+        if amount.abs() > crate::MAX_AMOUNT.into() {
+            return None;
+        }
+        let rates = rate(row).map_or([Decimal::ZERO, MAX_RATE.into()], |rate| [rate; 2]);
+        let [one, other] = rates.map(|rate| tax_of(amount, rate, prices).unwrap_or_default());
+        Some(Sums {
+            amount,
+            tax: [one.min(other), one.max(other)],
+            lines: 1,
+            lines_without_rate: row.tax.is_none().into(),
+        })
+    }
+
+    /// Adds other sums, or subtracts them if `sign` is -1.
+    fn plus(self, other: Sums, sign: i64) -> Sums {
+        let factor = Decimal::from(sign);
+        Sums {
+            amount: self.amount + other.amount * factor,
+            tax: [0, 1].map(|end| self.tax[end] + other.tax[end] * factor),
+            lines: self.lines + other.lines * sign,
+            lines_without_rate: self.lines_without_rate + other.lines_without_rate * sign,
+        }
+    }
+
+    /// Returns true if these sums give a stated amount. The sheet may have rounded each line.
+    fn give(self, sum: Sum, stated: Decimal, prices: Prices, decimals: u32) -> bool {
+        let slack = Decimal::new(5 * (self.lines + 1), decimals + 1);
+        let within = |[low, high]: [Decimal; 2]| (low - slack..=high + slack).contains(&stated);
+        let taxed = |range| self.lines_without_rate == 0 && within(range);
+        let (amount, [low, high]) = (self.amount, self.tax);
+        let (net, gross) = match prices {
+            Prices::Net => (within([amount; 2]), taxed([amount + low, amount + high])),
+            Prices::Gross => (taxed([amount - high, amount - low]), within([amount; 2])),
+        };
+        match sum {
+            Sum::Net => net,
+            Sum::Gross => gross,
+            Sum::Either => net || gross,
+            Sum::Tax => taxed(self.tax),
+        }
+    }
+}
+
+/// Returns the VAT on a net amount, or in a gross one.
+pub(super) fn tax_of(amount: Decimal, rate: Decimal, prices: Prices) -> Option<Decimal> {
+    let whole = match prices {
+        Prices::Net => Decimal::ONE_HUNDRED,
+        Prices::Gross => Decimal::ONE_HUNDRED + rate,
+    };
+    amount.checked_mul(rate)?.checked_div(whole)
+}
+
+/// Reads the number before a `%`.
+fn percentage(text: &str) -> Option<Decimal> {
+    let before = text.split_once('%')?.0.trim_end();
+    let start = before.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ',');
+    let digits = before[start.len()..].trim_start_matches(['.', ',']);
+    let rate: Number = digits.replace(',', ".").parse().ok()?;
+    (rate <= 100.into()).then(|| rate.trimmed().0)
+}
+
+impl Reader<'_> {
+    /// Checks the closing rows, and returns net or gross if `prices` or these rows say so.
+    pub(super) fn check_totals(
+        &self,
+        closings: &[(&Record, Sum)],
+        rows: &mut [Row],
+        prices: Option<Prices>,
+    ) -> Result<Option<Prices>, SheetError> {
+        let stated = closings
+            .iter()
+            .map(|(record, sum)| self.stated(record, *sum));
+        let stated = stated.collect::<Result<Vec<_>, _>>()?;
+        carry_rate(&stated, rows)?;
+        let is_remark =
+            |one: &Stated| one.sum == Sum::Tax && one.amount.is_none() && says_included(one.record);
+        let prices = prices.or(stated.iter().any(is_remark).then_some(Prices::Gross));
+        match (
+            self.compare(&stated, rows, prices.unwrap_or(Prices::Net)),
+            prices,
+        ) {
+            (Ok(()), _) => Ok(prices),
+            (Err(_), None) if self.compare(&stated, rows, Prices::Gross).is_ok() => {
+                Ok(Some(Prices::Gross))
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    fn stated<'r>(&self, record: &'r Record, sum: Sum) -> Result<Stated<'r>, SheetError> {
+        let columns = self.columns;
+        let of_tax = if sum == Sum::Tax {
+            &columns.tax_amount
+        } else {
+            &None
+        };
+        let holds_amount = |text: &str| {
+            !text.contains('%')
+                && Figure::parse(text)
+                    .and_then(|it| it.value(Some(Mark::Point)))
+                    .is_some()
+        };
+        let column = [&columns.total, of_tax, &columns.price]
+            .into_iter()
+            .find(|column| cell(record, column).is_some_and(holds_amount));
+        let amount = match column {
+            Some(Some(column)) => {
+                let read = self.marks.read(self.table, record, column.index)?;
+                read.map(|(number, _)| (column.index, number.0))
+            }
+            _ => None,
+        };
+        let is_about_tax = matches!(sum, Sum::Tax | Sum::Gross | Sum::Net);
+        Ok(Stated {
+            record,
+            sum,
+            amount,
+            rate: record
+                .filled()
+                .find_map(percentage)
+                .filter(|_| is_about_tax),
+        })
+    }
+
+    /// Compares each stated amount with the sum of its section, of the lines above it, of all lines, and of the lines of its rate.
+    fn compare(&self, stated: &[Stated], rows: &[Row], prices: Prices) -> Result<(), SheetError> {
+        let mut running = vec![Sums::default()];
+        let mut by_rate: BTreeMap<Option<Decimal>, Sums> = BTreeMap::new();
+        for (at, row) in rows.iter().enumerate() {
+            // The price of a product may be in the catalog only.
+            let Some(sums) = Sums::of(row, prices) else {
+                return Ok(());
+            };
+            running.push(running[at].plus(sums, 1));
+            let of_rate = by_rate.entry(rate(row)).or_default();
+            *of_rate = of_rate.plus(sums, 1);
+        }
+        let (all, decimals) = (running[rows.len()], self.decimals());
+        let (mut start, mut end) = (0, 0);
+        for one in stated {
+            let above = rows.partition_point(|row| row.row < one.record.number);
+            if above > end {
+                (start, end) = (end, above);
+            }
+            let Some((column, amount)) = one.amount else {
+                continue;
+            };
+            let of_rate = one
+                .rate
+                .and_then(|_| by_rate.get(&one.rate).or(by_rate.get(&None)));
+            let mut candidates = vec![running[end].plus(running[start], -1), running[end], all];
+            // A template may list a rate that no line has.
+            candidates.extend(one.rate.map(|_| of_rate.copied().unwrap_or_default()));
+            if candidates
+                .iter()
+                .any(|sums| sums.give(one.sum, amount, prices, decimals))
+            {
+                continue;
+            }
+            let lines = rounded(all.amount, decimals);
+            let cause = match (all.lines_without_rate, one.sum) {
+                (0, Sum::Tax) => {
+                    "is not the VAT of the lines: correct it, or their rates".to_owned()
+                }
+                (_, Sum::Tax) => {
+                    "is VAT at a rate that the lines do not state: add a column `VAT %`".to_owned()
+                }
+                (0, _) => format!(
+                    "does not follow from the lines, which add up to {lines}: correct them, or remove this row"
+                ),
+                _ => format!(
+                    "does not follow from the lines, which add up to {lines}: correct them, add a column `VAT %`, or remove this row"
+                ),
+            };
+            return Err(self.table.error(one.record, column, cause));
+        }
+        Ok(())
+    }
+}
+
+/// Gives the lines the rate of the closing rows if they have none. Refuses a rate that cannot be given to certain lines.
+fn carry_rate(stated: &[Stated], rows: &mut [Row]) -> Result<(), SheetError> {
+    // A template may list rates that it does not use.
+    let is_unused = |one: &Stated| {
+        one.amount.is_some_and(|(_, amount)| amount.is_zero()) && one.rate != Some(Decimal::ZERO)
+    };
+    let used = stated.iter().filter(|one| !is_unused(one));
+    let rates: Vec<_> = used
+        .filter_map(|one| Some((one.record.number, one.rate?)))
+        .collect();
+    let Some(&(row, first)) = rates.first() else {
+        return Ok(());
+    };
+    if rows.iter().all(|row| row.tax.is_some()) {
+        return Ok(());
+    }
+    if rows.iter().any(|row| row.tax.is_some()) || rates.iter().any(|(_, rate)| *rate != first) {
+        let cause = "the totals do not tell which lines have this rate: give each line its rate in a column `VAT %`";
+        return Err(SheetError::of_row(row, cause));
+    }
+    for row in rows {
+        row.tax = Some(first.to_string());
+    }
+    Ok(())
+}
