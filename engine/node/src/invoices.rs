@@ -12,11 +12,15 @@ use holdfast_ledger_service::{
     LedgerHandle,
     api::{
         AccountName, BalanceRule, Book, BookRequest, GetTransaction, Number, Open, OpenRequest,
-        TransactionRequest,
+        PostingReply, TransactionRequest,
     },
 };
 use holdfast_links::LinksSettings;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+use tokio::sync::Mutex;
 
 /// The code of the service's accounts and transfers in the ledger: that of a commercial invoice in UNTDID 1001.
 const CODE: u16 = 380;
@@ -35,6 +39,7 @@ pub(crate) fn start(
         Arc::new(Ledger {
             backend: backend.clone(),
             parts,
+            opened: Mutex::default(),
         }) as Arc<dyn Books>
     });
     let outside = Outside {
@@ -43,6 +48,7 @@ pub(crate) fn start(
         addresses: web.addresses,
         roots: web.roots.clone(),
         printer: Default::default(),
+        warned_in: Default::default(),
         mutant: planted.get(),
     };
     let worker = config
@@ -57,6 +63,7 @@ pub(crate) fn start(
 struct Ledger {
     backend: Arc<Backend>,
     parts: Parts,
+    opened: Mutex<BTreeSet<String>>,
 }
 
 /// The id of an entry whose day lay in a closed period. It is booked on the day of its booking.
@@ -70,12 +77,14 @@ impl Ledger {
         Ok(T::carry_out(asked, request).await?.into_reply())
     }
 
-    async fn book_in(&self, request: BookRequest, ledger: u32) -> Result<(), Problem> {
-        match self.ask::<Book>(request.clone()).await {
-            Err(problem) if problem.kind == ProblemKind::NotFound => {}
-            booked => return booked.map(drop),
-        }
+    /// Opens the accounts of a transaction, once in the life of the node. An account that is there may still lack its name, if a crash has
+    /// cut its opening short.
+    async fn open(&self, request: &BookRequest, ledger: u32) -> Result<(), Problem> {
+        let mut opened = self.opened.lock().await;
         for name in request.debit.keys().chain(request.credit.keys()) {
+            if opened.contains(name) {
+                continue;
+            }
             let account = OpenRequest {
                 id: AccountName::parse(name).map_err(Problem::bad_request)?,
                 name: None,
@@ -88,11 +97,20 @@ impl Ledger {
                 user_data_32: 0,
             };
             match self.ask::<Open>(account).await {
-                // Somebody has opened it with choices of their own.
-                Err(problem) if problem.kind == ProblemKind::WrongStatus => {}
-                opened => drop(opened?),
-            }
+                // In the second case, somebody has opened it with choices of their own.
+                Ok(_)
+                | Err(Problem {
+                    kind: ProblemKind::WrongStatus,
+                    ..
+                }) => opened.insert(name.clone()),
+                Err(problem) => return Err(problem),
+            };
         }
+        Ok(())
+    }
+
+    async fn book_in(&self, request: BookRequest, ledger: u32) -> Result<(), Problem> {
+        self.open(&request, ledger).await?;
         self.ask::<Book>(request).await.map(drop)
     }
 }
@@ -140,29 +158,26 @@ impl Books for Ledger {
     fn postings<'a>(
         &'a self,
         id: &'a str,
-    ) -> BoxFuture<'a, Result<BTreeMap<String, i64>, NotBooked>> {
+    ) -> BoxFuture<'a, Result<Option<BTreeMap<String, i64>>, NotBooked>> {
         Box::pin(async move {
-            let mut postings = BTreeMap::new();
             for id in [id.to_owned(), late(id)] {
-                match self
-                    .ask::<GetTransaction>(TransactionRequest {
-                        id,
-                        consistency: Consistency::Linearizable,
-                    })
-                    .await
-                {
-                    Ok(found) if found.reversed_by.is_some() => {}
+                let request = TransactionRequest {
+                    id,
+                    consistency: Consistency::Linearizable,
+                };
+                match self.ask::<GetTransaction>(request).await {
+                    Ok(found) if found.reversed_by.is_some() => return Ok(Some(BTreeMap::new())),
                     Ok(found) => {
-                        for posting in found.postings {
-                            *postings.entry(posting.account).or_insert(0) +=
-                                posting.debit.0 as i64 - posting.credit.0 as i64;
-                        }
+                        let signed = |one: PostingReply| {
+                            (one.account, one.debit.0 as i64 - one.credit.0 as i64)
+                        };
+                        return Ok(Some(found.postings.into_iter().map(signed).collect()));
                     }
                     Err(problem) if problem.kind == ProblemKind::NotFound => {}
                     Err(problem) => return Err(NotBooked(problem.detail)),
                 }
             }
-            Ok(postings)
+            Ok(None)
         })
     }
 }

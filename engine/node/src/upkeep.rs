@@ -154,13 +154,8 @@ impl Upkeep {
         };
         let mut invoices = None;
         if let Some(tables) = self.invoices.get().filter(|_| writing_for < SLOW_WRITE) {
-            let read = tables.read(Consistency::Stale, holdfast_invoices::backlog);
-            invoices = self
-                .host
-                .timeout(SLOW_WRITE, read)
-                .await
-                .ok()
-                .and_then(Result::ok);
+            let read = holdfast_invoices::backlog(&self.host, tables);
+            invoices = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
         }
         Reading {
             crawls,

@@ -8,8 +8,8 @@ use holdfast_host::Host;
 use holdfast_invoice::{Document, Kind};
 use holdfast_invoices::{
     api::{
-        GetInvoice, InvoiceName, InvoiceRequest, List, ListInvoices, Proof, Prove, Retry, Tasks,
-        TasksRequest,
+        GetInvoice, InvoiceName, InvoiceRequest, List, ListInvoices, Proof, Prove, Resume, Retry,
+        Tasks, TasksRequest,
     },
     types::{EventKind, Method, Status, Summary, TaskState, Work},
 };
@@ -63,6 +63,11 @@ pub(super) async fn judge(
     outside: &Outside,
 ) -> Result<(), Broken> {
     let client = clerk::client(world, host, Duration::from_secs(60));
+    // The very first invoice may have had the wrong clock, which makes the right one look wrong.
+    client
+        .ask::<Resume>(&Default::default())
+        .await
+        .map_err(unanswered)?;
     let books = loop {
         holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
             "tasks are under way long after the last fault".to_owned()
@@ -79,6 +84,7 @@ pub(super) async fn judge(
         }
     };
     numbers(&books, notes)?;
+    dates(&books)?;
     ledger(&books)?;
     payments(world, &books, notes)?;
     periods(world, &books)?;
@@ -201,6 +207,17 @@ fn numbers(books: &Books, notes: &[Notes]) -> Result<(), Broken> {
         })?;
     }
     Ok(())
+}
+
+/// No invoice is dated by a clock that was far off.
+fn dates(books: &Books) -> Result<(), Broken> {
+    let dates = || books.summaries.iter().map(|it| it.issue_date);
+    let (first, last) = (dates().min(), dates().max());
+    holds(
+        first.map(|first| first.plus(60)) >= last,
+        "numbering",
+        || format!("invoices are dated from {first:?} to {last:?}"),
+    )
 }
 
 /// The ledger's balances are those that follow from documents and payments, without a look at the entries.
@@ -411,7 +428,8 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
     for task in books.proofs.values().flat_map(|proof| &proof.tasks) {
         if let Work::Mail(mail) = &task.work {
             let has_arrived = seen.mail.contains(&task.id);
-            let is_owed = mail.reminder.is_none() && task.state == TaskState::Done;
+            let is_owed =
+                mail.reminder.is_none() && task.state == TaskState::Done && task.reason.is_none();
             holds(has_arrived || !is_owed, "recall", || {
                 format!("{} counts as sent, and the server has not got it", task.id)
             })?;

@@ -3,7 +3,7 @@
 //!
 //! Clerks repeat their requests, the bank repeats its statements, and the provider its events. The provider, the mail server and the
 //! receiver of webhooks fail before and after they act. In some runs the clocks jump weeks ahead, so that invoices become overdue and
-//! subscriptions renew.
+//! subscriptions renew. In others one clock is most of a year ahead for some seconds.
 
 mod clerk;
 mod judge;
@@ -34,6 +34,8 @@ pub struct Invoices;
 const NAME: &str = "invoices";
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
+/// The error of a clock that is set wrong for some seconds.
+const WRONG: i64 = 300 * DAY as i64;
 const CLERKS: u32 = 4;
 /// The entities of [`Domain::Workload`] that draw the clocks' jumps, the failures outside, and what clerks do.
 const CLOCK: u64 = 1 << 49;
@@ -99,6 +101,9 @@ const BUGS: &[Planted] = zoo! {
         "I13" "credits-forgotten" "holdfast-invoices" OfScenario(Mutant::CreditsForgotten as u8),
             "a classic of refunds: each is compared with the whole amount",
             "credit notes add up to more than their invoice";
+        "I14" "clock-believed" "holdfast-invoices" OfScenario(Mutant::ClockBelieved as u8),
+            "a classic of billing by the wall clock: one machine's is a year ahead for some seconds",
+            "subscriptions are billed a year ahead, and numbers of the next year are drawn";
     }
 };
 
@@ -130,8 +135,26 @@ fn plan(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 400 * SECOND));
     cluster::spare_clients(&mut plan);
     let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
-    let jumps = if draws.chance(0.5) { 2 } else { 0 };
-    for _ in 0..jumps {
+    let mut steps = Vec::new();
+    if draws.chance(0.5) {
+        for _ in 0..2 {
+            steps.push((
+                draws.range(8 * SECOND, plan.horizon_ns - 1),
+                Target::All,
+                draws.range(4 * DAY, 15 * DAY) as i64,
+            ));
+        }
+    } else if draws.chance(0.4) {
+        let (at, node) = (
+            draws.range(8 * SECOND, 18 * SECOND),
+            draws.range(0, plan.nodes.into()) as u32,
+        );
+        steps.extend([
+            (at, Target::Node(node), WRONG),
+            (at + 5 * SECOND, Target::Node(node), -WRONG),
+        ]);
+    }
+    for (at_ns, target, delta_ns) in steps {
         plan.faults.push(Fault {
             id: plan
                 .faults
@@ -139,11 +162,11 @@ fn plan(seed: u64) -> FaultPlan {
                 .map(|fault| fault.id + 1)
                 .max()
                 .unwrap_or(0),
-            at_ns: draws.range(8 * SECOND, plan.horizon_ns - 1),
+            at_ns,
             until_ns: None,
             kind: FaultKind::ClockStep {
-                targets: vec![Target::All],
-                delta_ns: draws.range(5 * DAY, 25 * DAY) as i64,
+                targets: vec![target],
+                delta_ns,
             },
         });
     }

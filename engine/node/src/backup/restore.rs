@@ -11,9 +11,12 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_blobs::BlobId;
-use holdfast_host::{Disk, FileId, OpenMode, write_all_at, write_durably};
+use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
+use holdfast_invoices::Invoices;
 use holdfast_kv::Kv;
-use holdfast_replica::{Founding, Restored, SegmentFiles, StateMachine};
+use holdfast_replica::{DiskMachine, Founding, Restored, SegmentFiles, StateMachine};
+use holdfast_tables::{Service, Services, Tables, TablesOptions};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     collections::BTreeMap,
     error::Error,
@@ -122,6 +125,9 @@ fn fill(reader: &mut Reader<'_>, head: &Head, target: &Target) -> Result<(), Box
         .unwrap_or((head.cluster.clone(), before));
     let mut keys = copy_parts(reader, head, target, (before, cluster))?;
     keys.skip(target.skipped_revisions);
+    if head.data_version >= Invoices::SINCE {
+        pause_billing(reader.disk, &replica_of(folder).join(ARRIVED), head)?;
+    }
     let (disk, first, mut groups) = (
         &mut *reader.disk,
         group_of(cluster, &[node]),
@@ -153,6 +159,23 @@ fn fill(reader: &mut Reader<'_>, head: &Head, target: &Target) -> Result<(), Box
         .write(disk, folder)?;
     disk.remove(&folder.join(RESTORING))?;
     Ok(disk.sync_dir(folder)?)
+}
+
+/// Pauses billing in the restored tables, which do not know what was issued after the backup.
+fn pause_billing(disk: &mut dyn Disk, tables: &Path, head: &Head) -> Result<(), Box<dyn Error>> {
+    let options = TablesOptions {
+        path: tables.to_owned(),
+        cache_kib: 1 << 10,
+        mutant: None,
+        witness: None,
+    };
+    let (now, services) = (
+        holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0)),
+        Services::new().with(Invoices::default()),
+    );
+    let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
+    tables.amend::<Invoices>(disk, now, Invoices::restored)?;
+    Ok(Box::new(tables).close(disk, now)?)
 }
 
 fn clear_parts(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {

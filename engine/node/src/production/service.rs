@@ -13,13 +13,14 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The id of the user root.
 const ROOT: u32 = 0;
 /// The names in a data folder, by their beginning.
-const OWN_NAMES: [&str; 10] = [
+const OWN_NAMES: [&str; 11] = [
     "lock",
     "identity",
     "replica",
     "groups",
     "tables.db",
     "blobs",
+    "warc",
     "dht",
     "peers",
     "roster",

@@ -173,6 +173,25 @@ impl Tables {
             .read(disk, now, |connection| read(Reader::new(connection)))
     }
 
+    /// Changes the tables of a service outside the log. That is right only for data that no replica has yet, as during a restore.
+    pub fn amend<V: Service>(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        amend: impl FnOnce(&mut Change<'_>) -> Result<(), SqlError>,
+    ) -> Result<(), Error> {
+        let (index, revoked) = (self.applied, Cell::new(0));
+        self.database().transaction(disk, now, |transaction| {
+            Ok(amend(&mut Change::new(
+                Reader::new(transaction),
+                V::SCHEMA.name,
+                index,
+                now,
+                &revoked,
+            ))?)
+        })
+    }
+
     /// Tells readers of the held database file that it is about to change.
     fn take_back(&mut self) {
         if let Some(held) = self.held.take() {

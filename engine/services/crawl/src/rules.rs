@@ -83,7 +83,7 @@ impl Options {
             return Err("revisit must be at least 1s".to_owned());
         }
         if [self.max_pages, self.max_pages_per_host].contains(&Some(0)) {
-            return Err("a budget of pages must be at least 1; leave it out for none".to_owned());
+            return Err("a budget of pages must be at least 1".to_owned());
         }
         if self
             .max_page_bytes

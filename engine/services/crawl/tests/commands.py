@@ -123,6 +123,14 @@ class Crawling(Case):
         pages, _ = self.crawl(site)
         self.assertEqual((pages["/later"]["outcome"], answers), ("read", []))
 
+    def test_only_an_archive_is_replaced_by_one(self):
+        site = Site(tree(1))
+        (self.folder / "dump.gz").write_bytes(gzip.compress(b"a database"))
+        self.engine("crawl", site.url, "--warc", "dump.gz", code=2)
+        self.assertEqual(gzip.decompress((self.folder / "dump.gz").read_bytes()), b"a database")
+        for _ in range(2):
+            self.engine("crawl", site.url, "--warc", "out.warc.gz")
+
     def test_a_start_page_that_cannot_be_read_is_one_line(self):
         with socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
@@ -199,6 +207,11 @@ class Sitemaps(Case):
         (self.folder / "urls.csv").write_text("https://example.org/a?ref=x&id=1,17\nhttps://example.org/a?id=1&ref=y,4\nhttps://example.org/b,2\n")
         self.engine("sitemap", "urls.csv", "--ignore-parameter", "ref")
         self.assertEqual(re.findall("example.org(.*?)</loc>", self.valid()), ["/a?id=1", "/b"])
+
+    def test_a_long_list_with_carriage_returns_keeps_every_url(self):
+        (self.folder / "list").write_bytes(b"".join(b"https://example.org/%d\r" % n for n in range(9000)))
+        self.engine("sitemap", "list", "--out", "public")
+        self.assertEqual((self.folder / "public/sitemap.xml").read_text().count("<url>"), 9000)
 
     def test_a_long_list_is_split_and_old_parts_are_removed(self):
         (self.folder / "urls.txt").write_text("".join(f"https://example.org/{n}\n" for n in range(50_001)))

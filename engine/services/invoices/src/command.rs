@@ -101,14 +101,49 @@ pub enum Order {
         line: String,
         invoices: Vec<String>,
     },
-    /// Tries the tasks of an invoice again, or those of all that wait.
+    /// Tries the waiting and failed tasks of an invoice again, or those of all.
     Retry {
         invoice: Option<String>,
     },
+    /// Drops the waiting and failed tasks of an invoice that can be dropped.
+    DropTasks {
+        invoice: String,
+    },
+    /// Makes all waiting tasks due.
+    Wake,
+    Pause,
+    /// Lets billing go on, and believes the clock.
+    Resume,
     /// Does a bounded part of what has come due.
     Tick,
     /// Puts some held entries back into the outbox.
     Release,
+    /// Books the entries again that were booked after so many others.
+    BookAgain {
+        after: i64,
+    },
+}
+
+impl Order {
+    /// Returns true if it dates something by the proposer's clock.
+    pub(crate) fn is_dated(&self) -> bool {
+        use Order::*;
+        !matches!(
+            self,
+            Put { .. }
+                | Remove { .. }
+                | Logo(_)
+                | Delete { .. }
+                | Retry { .. }
+                | DropTasks { .. }
+                | Wake
+                | Pause
+                | Resume
+                | Tick
+                | Release
+                | BookAgain { .. }
+        )
+    }
 }
 
 /// The result of a command.
@@ -171,6 +206,8 @@ pub(crate) enum Report {
     Later(String),
     /// It cannot work.
     Failed(String),
+    /// It was not tried, since billing stands still.
+    Braked(String),
     /// The node keeps no ledger.
     NoLedger,
     /// The provider has made a charge with this id, and not moved money yet.

@@ -14,6 +14,7 @@
 pub mod api;
 mod apply;
 mod command;
+mod course;
 mod mutant;
 mod query;
 pub mod render;

@@ -27,11 +27,13 @@ pub enum Mutant {
     TasksOvertake,
     /// I13: a credit note is compared with the invoice, and earlier ones are forgotten.
     CreditsForgotten,
+    /// I14: every clock is believed.
+    ClockBelieved,
 }
 
 impl Mutant {
     /// Every bug.
-    pub const ALL: [Mutant; 13] = [
+    pub const ALL: [Mutant; 14] = [
         Mutant::NumberAtDraft,
         Mutant::FinalizedAgain,
         Mutant::EntryIdByAttempt,
@@ -45,6 +47,7 @@ impl Mutant {
         Mutant::HookBeforeChange,
         Mutant::TasksOvertake,
         Mutant::CreditsForgotten,
+        Mutant::ClockBelieved,
     ];
 
     /// Returns true if this bug is the planted one.

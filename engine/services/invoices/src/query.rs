@@ -1,15 +1,21 @@
 //! Reads that are more than one row, each with a bound on its work.
 
 use crate::{
-    store::{self, Placed, word},
-    types::{Status, Summary},
+    Mutant,
+    course::Bearing,
+    store::{self, Placed, TaskRow, word},
+    types::{Status, Summary, TaskState},
 };
+use holdfast_host::{BoxFuture, Host};
 use holdfast_invoice::Date;
-use holdfast_tables::{Reader, SqlError, params};
+use holdfast_replica::Consistency;
+use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 
 /// The most invoices whose words one page searches, and the most summaries that it decodes.
 const SEARCHED: i64 = 40_000;
 const DECODED: usize = 1_500;
+/// A task that is under way for so long raises the alarm.
+const SLOW_SECONDS: u64 = 45;
 
 /// The conditions of a list of invoices. All must hold.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +23,7 @@ pub(crate) struct Filter {
     pub status: Option<Status>,
     pub customer: Option<String>,
     pub is_unpaid: bool,
-    /// In small letters.
+    /// In small letters, and without accents.
     pub search: Option<String>,
     pub since: Option<Date>,
     pub until: Option<Date>,
@@ -107,20 +113,30 @@ pub(crate) struct Due {
     pub has_held: bool,
 }
 
-pub(crate) fn due(tables: Reader<'_>, now: u64) -> Result<Due, SqlError> {
+pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Due, SqlError> {
     let sql = "SELECT EXISTS (SELECT 1 FROM invoices WHERE next_day <= ?1)
                    OR EXISTS (SELECT 1 FROM invoices_subscriptions WHERE next_day <= ?1)
                    OR EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at <= ?2),
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at IS NOT NULL),
                   EXISTS (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = 'held')";
-    let today = store::seller(tables)?.day(now).number();
-    tables.one(sql, [today, now.cast_signed()], |row| {
-        Ok(Due {
-            is_due: row.get(0)?,
-            has_waiting: row.get(1)?,
-            has_held: row.get(2)?,
-        })
-    })
+    let Bearing {
+        course,
+        today,
+        brake,
+        ..
+    } = Bearing::read(tables, now, mutant)?;
+    let is_new = course.is_some_and(|course| course.day < today);
+    tables.one(
+        sql,
+        params![brake.is_none().then(|| today.number()), now.cast_signed()],
+        |row| {
+            Ok(Due {
+                is_due: is_new || row.get(0)?,
+                has_waiting: row.get(1)?,
+                has_held: row.get(2)?,
+            })
+        },
+    )
 }
 
 /// The work that is not done, for operators. Each count stops at 10,000.
@@ -128,43 +144,71 @@ pub(crate) fn due(tables: Reader<'_>, now: u64) -> Result<Due, SqlError> {
 pub struct Backlog {
     /// The number of tasks in each state but `done`.
     pub tasks: Vec<(&'static str, u64)>,
-    /// A sentence about a task that waits, or a subscription that cannot be billed.
+    /// The one thing that most needs an operator.
     pub trouble: Option<String>,
 }
 
-/// Reads the work that is not done.
-///
-/// # Errors
-/// The error of the tables.
-pub fn backlog(tables: Reader<'_>) -> Result<Backlog, SqlError> {
-    let mut backlog = Backlog::default();
-    for state in ["queued", "running", "waiting", "held", "failed"] {
-        let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";
-        backlog.tasks.push((
-            state,
-            tables
-                .one(sql, [state], |row| row.get::<_, i64>(0))?
-                .cast_unsigned(),
-        ));
-    }
-    let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE retry_at IS NOT NULL ORDER BY retry_at DESC LIMIT 1";
-    if let Some(waiting) = tables.first(sql, [], store::task_row)? {
-        let (what, why) = (
-            waiting.task.work.name(),
-            waiting.task.reason.unwrap_or_default(),
-        );
-        let invoice = store::at(tables, waiting.place)?
-            .map(|found| found.summary.name().to_owned())
-            .unwrap_or_default();
-        backlog.trouble = Some(format!(
-            "the {what} of invoice {invoice} waits: {why}. `engine invoices tasks` lists all"
-        ));
+/// Reads the work that is not done, as this node has it.
+pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Option<Backlog>> {
+    let now = host.unix_time().as_nanos();
+    let read = move |tables: Reader<'_>| {
+        let mut backlog = Backlog {
+            tasks: Vec::new(),
+            trouble: trouble(tables, now)?,
+        };
+        for state in ["queued", "running", "waiting", "held", "failed"] {
+            let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";
+            backlog.tasks.push((
+                state,
+                tables
+                    .one(sql, [state], |row| row.get::<_, i64>(0))?
+                    .cast_unsigned(),
+            ));
+        }
+        Ok(backlog)
+    };
+    Box::pin(async move { tables.read(Consistency::Stale, read).await.ok() })
+}
+
+/// Says what most needs an operator.
+fn trouble(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
+    if let Some(brake) = Bearing::read(tables, now, None)?.brake {
+        return Ok(Some(brake));
     }
     let sql = "SELECT id, body ->> 'fault' FROM invoices_subscriptions WHERE is_stuck LIMIT 1";
     if let Some((id, fault)) = tables.first(sql, [], |row| {
         Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
     })? {
-        backlog.trouble = Some(format!("subscription `{id}` cannot be billed: {fault}"));
+        return Ok(Some(format!(
+            "subscription `{id}` cannot be billed: {fault}"
+        )));
     }
-    Ok(backlog)
+    for state in [TaskState::Waiting, TaskState::Running, TaskState::Failed] {
+        let sql = "SELECT id, place, lane, body FROM invoices_tasks WHERE state <> 'done' AND state = ?1 ORDER BY id LIMIT 1";
+        let Some(TaskRow { place, task, .. }) =
+            tables.first(sql, [word(&state)], store::task_row)?
+        else {
+            continue;
+        };
+        let (seconds, why) = (
+            now.saturating_sub(task.since) / 1_000_000_000,
+            task.reason.unwrap_or_default(),
+        );
+        let how = match state {
+            TaskState::Running if seconds < SLOW_SECONDS => continue,
+            TaskState::Running => format!(
+                "is under way for {seconds} s. Does its server answer, and have all members the same [invoices] and [ledger]?"
+            ),
+            TaskState::Waiting => format!("waits: {why}."),
+            _ => format!("has failed: {why}. Say `retry` or `drop-tasks` for it."),
+        };
+        let invoice = store::at(tables, place)?
+            .map(|found| found.summary.name().to_owned())
+            .unwrap_or_default();
+        return Ok(Some(format!(
+            "the {} of invoice {invoice} {how} `engine invoices tasks` lists all",
+            task.work.name()
+        )));
+    }
+    Ok(None)
 }

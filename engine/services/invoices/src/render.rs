@@ -70,6 +70,7 @@ impl Printer {
         Ok(Printable {
             document: store::document(tables, invoice.place)?,
             logo: logo.map(|id| self.logo(tables, id)).transpose()?.flatten(),
+            open: None,
             is_void: invoice.summary.status == Status::Void,
         })
     }
@@ -90,6 +91,8 @@ impl Printer {
 /// A document with all that its files show.
 pub(crate) struct Printable {
     pub document: Document,
+    /// The amount for its QR code, in place of the payable one.
+    pub open: Option<i64>,
     logo: Option<Logo>,
     is_void: bool,
 }
@@ -126,6 +129,7 @@ impl Printable {
                 let extras = Extras {
                     logo: self.logo.as_ref(),
                     cii: cii.as_deref(),
+                    open: self.open,
                     is_void: self.is_void,
                 };
                 return holdfast_paper::pdf(document, &extras).map_err(|error| error.to_string());
@@ -158,7 +162,7 @@ pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
     match format {
         Format::Ubl | Format::Cii => Err("it is not written as another e-invoice, which would lose parts of it. Choose html or text".to_owned()),
         Format::Pdf => holdfast_paper::pdf(&document, &Extras::default()).map_err(|error| error.to_string()),
-        Format::Html | Format::Text => Printable { document, logo: None, is_void: false }.write(format),
+        Format::Html | Format::Text => Printable { document, open: None, logo: None, is_void: false }.write(format),
     }
 }
 

@@ -8,6 +8,7 @@ use holdfast_invoice::Document;
 use holdfast_tables::{Reader, Row, SqlError, params};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
+use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
 /// The kind of the records that hold logos by their hash, and of the one that names the present logo.
 pub(crate) const LOGO: &str = "logo";
@@ -22,6 +23,14 @@ pub fn word(variant: &impl Serialize) -> String {
         Ok(Value::String(word)) => word,
         _ => unreachable!("a variant without members is a text"),
     }
+}
+
+/// A text in small letters and without accents, as it is searched.
+pub(crate) fn folded(text: &str) -> String {
+    text.to_lowercase()
+        .nfkd()
+        .filter(|letter| !is_combining_mark(*letter))
+        .collect()
 }
 
 /// A hash by which a request is recognised when it comes again.
@@ -122,6 +131,7 @@ pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Placed> {
                     "`{name}` is the id of one invoice and the number of another: write id:{name} or number:{name}"
                 )));
             }
+            (None, None) => by_number(tables, &name.to_uppercase())?,
             (one, other) => one.or(other),
         },
     };
@@ -202,6 +212,15 @@ pub(crate) fn tasks(tables: Reader<'_>, place: i64) -> Result<Vec<TaskRow>, SqlE
         "SELECT id, place, lane, body FROM invoices_tasks WHERE place = ?1 ORDER BY id",
         [place],
         task_row,
+    )
+}
+
+/// The count of the entry that the ledger has confirmed last.
+pub(crate) fn last_booked(tables: Reader<'_>) -> Result<i64, SqlError> {
+    tables.one(
+        "SELECT ifnull(max(booked), 0) FROM invoices_tasks WHERE booked IS NOT NULL",
+        [],
+        |row| row.get(0),
     )
 }
 

@@ -16,11 +16,11 @@ DRAFTS = {
     "outside-scope": {"lines": [line(500, tax="outside-scope")]},
     "discounts": {
         "lines": [line(100, discounts=[{"percent": 10}], charges=[{"amount": "2.50", "reason": "Packing"}]), line("33.33", quantity=3, tax=7), line(-5)],
-        "discounts": [{"percent": "2.5", "reason": "Loyalty"}, {"amount": 100}], "charges": [{"amount": "4.90", "tax": 19}],
+        "discounts": [{"percent": "2.5", "reason": "Loyalty"}, {"amount": 1}], "charges": [{"amount": "4.90", "tax": 19}],
     },
     "prepaid": {"lines": [line("99.99")], "prepaid": "50.00", "currency": "CHF", "round_to": 5},
     "gross": {"lines": [line("9.99", quantity=3), line("0.99", quantity=7), line(5, tax=7)], "prices_include_tax": True, "discounts": [{"percent": 5}]},
-    "negative": {"lines": [line(10), line(-25)]},
+    "negative": {"lines": [line(10), line(-25), line("-0.00")]},
     "yen": {"lines": [line(333, quantity=3)], "currency": "JPY", "prices_include_tax": True},
 }
 
@@ -36,7 +36,7 @@ class Documents(Case):
         self.say("set-customer", "arts", "--vat-id", "FR40303265045")
         self.say("set-rate", "medical", "--category", "exempt", "--reason", "Medical care", "--reason-code", "vatex-eu-132-1c")
         ids = [self.issue(id=id, **draft)["id"] for id, draft in DRAFTS.items()]
-        for id, more in {"discounts": {}, "reduced": {"amount": "10.00"}, "reverse-charge": {"lines": [line(1)]}, "prepaid": {}, "exempt": {"amount": 55}}.items():
+        for id, more in {"discounts": {}, "reduced": {"amount": "10.00"}, "reverse-charge": {"lines": [line(1)]}, "prepaid": {}, "exempt": {"amount": 55}, "gross": {"lines": [{"line": 1, "quantity": 2}]}}.items():
             ids.append(self.ask("POST", f"/{id}/credit-notes", {"id": f"credit-{id}", **more})["id"])
         self.say("set-seller", "--vat-id", "", "--registration", "", "--iban", "", "--tax-number", "12/345/67890")
         ids.append(self.issue(line(10, tax="exempt"), id="small-business")["id"])

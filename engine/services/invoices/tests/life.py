@@ -3,6 +3,7 @@
 import datetime
 import json
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -26,6 +27,11 @@ class Life(Case):
         self.say("set-customer", "arts", "--vat-id", "fr 40 303265045")
         self.assertEqual(self.say("finalize", "b").split()[0], "RE/25/042")
         self.assertEqual(self.issue(line(10), issue_date="2026-01-01")["number"], "RE/26/001")
+        self.say("set-series", "other", "--pattern", "X{0}")
+        self.assertEqual([self.issue(line(1), series="other")["number"] for _ in range(2)], ["X1", "X2"])
+        self.refuses("must be above 2", "set-series", "other", "--first", 2)
+        self.say("set-series", "other", "--first", 70)
+        self.assertEqual([self.issue(line(1), series="other")["number"] for _ in range(2)], ["X70", "X71"])
 
         before = self.ask("GET", "/c/file")
         self.say("set-seller", "--name", "Another name", "--tax", 7)
@@ -34,7 +40,7 @@ class Life(Case):
         self.assertEqual(self.issue(line(5), id="order-1")["number"], self.issue(line(5), id="order-1")["number"])
         self.ask("POST", "", {"id": "order-1", "customer": "arts", "lines": [line(6)]}, 409)
         self.assertEqual([one["id"] for one in self.ask("GET", "?search=re/25")["items"]], ["c", "b"])
-        self.assertEqual([one["id"] for one in self.ask("GET", "?status=overdue&until=2025-12-31&search=CAF%C3%89")["items"]], ["c", "b"])
+        self.assertEqual([one["id"] for one in self.ask("GET", "?status=overdue&until=2025-12-31&search=CAFE")["items"]], ["c", "b"])
 
     def test_every_step_has_its_entry(self):
         self.open_shop()
@@ -87,6 +93,23 @@ class Life(Case):
         self.proof("a")
         self.assertEqual(self.balances()["assets:bank:EUR"], 11900)
 
+    def test_a_ledger_that_is_behind_or_lost_gets_its_entries_again(self):
+        self.open_shop()
+        ledger = self.folder / "data/groups/ledger"
+        for count in [310, 5]:
+            for _ in range(count):
+                self.issue(line(100))
+            whole = self.balances()
+            self.stop()
+            shutil.copytree(ledger, self.folder / f"after {count}")
+            self.serve("ledger.enabled=true")
+        for restore in [lambda: shutil.copytree(self.folder / "after 310", ledger), lambda: None]:
+            self.stop()
+            shutil.rmtree(ledger)
+            restore()
+            self.serve("ledger.enabled=true")
+            self.until(lambda: self.balances() == whole)
+
     def test_a_rate_is_that_of_the_day_of_delivery(self):
         self.open_shop()
         self.say("set-rate", "normal", "--percent", 19, "--change", "2020-07-01=16", "--change", "2021-01-01=19")
@@ -106,7 +129,8 @@ class Life(Case):
             ({"lines": [line(1), line(1, tax="outside-scope")]}, "BR-O-11"),
             ({"lines": [line("1e30")]}, "is no number"),
             ({"lines": [line("99999999999999", quantity=1000)]}, "more than 15 digits"),
-            ({"charges": [{"amount": 4.9}]}, "charges[0].amount: an amount is a whole number of minor units"),
+            ({"discounts": [{"amount": 2}]}, "`discounts` are more than the lines"),
+            ({"issue_date": "2262-12-24"}, "`issue_date`: 2262-12-24"),
             ({"charges": [{"amount": "4.999"}]}, "`charges[0].amount`"),
             ({"period": {"start": "2027-02-01", "end": "2027-01-01"}}, "`period`: BR-29"),
             ({"currency": "Euro"}, "BR-CL-04"),
@@ -132,13 +156,14 @@ class Life(Case):
         for price in [100, 200, 300, 400, 500, 500, 700]:
             self.issue(line(price, tax="exempt"))
         self.say("pay", "INV-0007", "--amount", 100)
-        (self.folder / "bank.csv").write_text("""Date,Amount,Payer,Description
-2027-01-04,60.00,Somebody,part of inv 0001
-2027-01-04,500.00,Somebody,INV-0002 and INV-0003
-2027-01-04,400.00,CAFÉ DES ARTS SARL,thanks
-2027-01-04,500.00,Café des Arts SARL,one of two
-2027-01-04,100.00,Somebody,INV-0007
-2027-01-05,-20.00,Bank,fees
+        today = day(0)
+        (self.folder / "bank.csv").write_text(f"""Date,Amount,Payer,Description
+{today},60.00,Somebody,part of inv 0001
+{today},500.00,Somebody,INV-0002 and INV-0003
+{today},400.00,CAFE DES ARTS S.A.R.L.,thanks
+{today},500.00,Café des Arts SARL,one of two
+{today},100.00,Somebody,INV-0007
+{today},-20.00,Bank,fees
 """)
         self.assertIn("3 matched, 2 unmatched; 0 were imported before, 1 outgoing", self.say("statement", "bank.csv"))
         self.assertIn("5 were imported before", self.say("statement", "bank.csv"))
@@ -148,6 +173,33 @@ class Life(Case):
         self.say("dismiss", by_hand["id"])
         self.refuses("has paid INV-0006", "assign", doubtful["id"], "INV-0005")
         self.assertEqual([one["open"] for one in self.ask("GET", "")["items"]][::-1], [4000, 0, 0, 0, 50000, 0, 60000])
+
+        (self.folder / "bank.csv").write_text(f"Date,Amount,Payer,Description\n{today},-60.00,Bank,return of INV-0001\n{day(-30)},500.00,Café des Arts SARL,an older one\n")
+        self.assertIn("0 matched, 2 unmatched", self.say("statement", "bank.csv"))
+        self.say("assign", self.ask("GET", "/bank-lines")["items"][1]["id"], "inv-0001")
+        self.assertEqual(self.state("INV-0001", "refunded", "open"), (6000, 10000))
+
+    def test_a_credit_note_takes_back_what_the_invoice_has_charged(self):
+        self.open_shop()
+        self.say("set-product", "chair", "--name", "Chair", "--price", "EUR=100")
+        self.issue({"product": "chair", "quantity": 4, "discounts": [{"percent": 10}]}, line(100, name="Book", tax=7), id="a", discounts=[{"percent": 50}])
+        self.say("set-product", "chair", "--price", "EUR=130")
+        credit = lambda invoice, **asked: self.ask("POST", f"/{invoice}/credit-notes", {"lines": [asked]})["total"]
+        self.assertEqual([credit("a", product="chair", quantity=1), credit("a", name="book", price=10)], [5355, 1070])
+        self.refuses("several rates", "credit", "a", "--line", json.dumps({"name": "Delay", "price": 1}))
+        self.issue(line("0.33", quantity=3), id="b")
+        self.assertEqual([credit("b", line=1, quantity=1) for _ in range(3)], [39, 39, 40])
+        self.assertEqual(self.state("b", "status", "open", "overpaid"), ("credited", 0, 0))
+
+    def test_a_draft_is_changed_in_part(self):
+        self.open_shop()
+        self.say("set-rate", "then", "--percent", 16, "--change", "2021-01-01=19")
+        self.issue(line(100, period={"start": "2020-11-01", "end": "2020-11-30"}), id="a", finalize=False, order_reference=4711, tax="then")
+        self.say("create", "--replace", "a", "--note", "Thank you", "--finalize")
+        document = self.ask("GET", "/a")["document"]
+        self.assertEqual((document["notes"], document["order_reference"], document["totals"]["total"]), (["Thank you"], "4711", 11600))
+        self.refuses("2 decimals", "pay", "a", "--amount", "1.000")
+        self.assertIn("66.00 open", self.say("pay", "a", "--amount", "50,00"))
 
 
 class Subscriptions(Case):
@@ -163,6 +215,7 @@ class Subscriptions(Case):
         self.assertEqual([one["start"] for one in periods], [day(-2), day(-9), day(-16)])
 
         self.say("set-product", "seat", "--price", "EUR=14")
+        self.refuses("needs this product", "delete-product", "seat")
         self.say("change", "team", "--from", day(0), *self.seats(3))
         self.refuses("`--from` must be from", "change", "team", "--from", day(-1), *self.seats(4))
         self.assertIn("ended", self.say("cancel", "team", "--from", day(3)))
@@ -172,9 +225,15 @@ class Subscriptions(Case):
 
     def test_a_cancellation_gives_unused_days_back(self):
         self.open_shop()
-        self.say("subscribe", "plan", "--customer", "arts", "--interval", "week", "--start", day(-1), "--prices-include-tax", "--line", json.dumps(line(70)))
-        self.say("cancel", "plan", "--from", day(1))
-        self.assertEqual(self.state("sub:plan:2", "total", "overpaid"), (-5000, 5000))
+        for id in "abc":
+            self.say("subscribe", id, "--customer", "arts", "--interval", "week", "--start", day(-1), "--prices-include-tax", "--line", json.dumps(line(70)))
+        self.refuses("needs this customer", "delete-customer", "arts")
+        self.say("void", "sub:b:1")
+        self.say("credit", "sub:c:1", "--amount", 35)
+        for id in "abc":
+            self.say("cancel", id, "--from", day(1))
+        self.assertEqual([self.state(f"sub:{id}:1", "credited", "open") for id in "abc"], [(5000, 2000), (0, 0), (6000, 1000)])
+        self.assertEqual(self.balances()["assets:receivable:EUR"], 3000)
         self.refuses("more than 12 periods", "subscribe", "old", "--customer", "arts", "--start", "2016-01-01", "--line", json.dumps(line(1)))
 
 

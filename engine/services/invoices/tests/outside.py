@@ -90,9 +90,36 @@ class Outside(Case):
         self.say("send", "a", "--to", "gone@arts.example")
         last = self.proof("a")["events"][-1]
         self.assertEqual((last["type"], last["detail"][-19:]), ("invoice.send_failed", "550 no such mailbox"))
+        self.assertIn("has failed", self.engine("status").stdout)
+        self.say("drop-tasks", "a")
+        self.assertNotIn("invoices-stuck", self.engine("status").stdout)
         self.say("pay", "a", "--amount", 30)
         self.say("remind", "a")
-        self.assertIn("89.00", self.until(lambda: server.mail)[0][1].get_body(["plain"]).get_content())
+        self.say("send", "a")
+        self.proof("a")
+        self.assertEqual(["89.00" in mail.get_body(["plain"]).get_content() for _, mail in server.mail], [True, True])
+
+    def test_a_restored_cluster_draws_and_mails_nothing_until_it_is_resumed(self):
+        server = MailServer(self)
+        settings = [f"invoices.smtp=smtp://127.0.0.1:{server.port}"]
+        server.refusals["pay@arts.example"] = "554 relay access denied"
+        self.open_shop(*settings)
+        self.issue(line(100), id="a", send=True)
+        self.proof("a")
+        self.engine("backup", "backup")
+        self.engine("restore", "backup", "--data", "restored")
+        server.refusals.clear()
+        self.serve("ledger.enabled=true", *settings, data="restored")
+        self.refuses("a backup was restored", "create", "--customer", "arts", "--line", json.dumps(line(1)), "--finalize")
+        self.say("pay", "a", "--amount", 1)
+        self.say("retry-all")
+        self.until(lambda: "a backup was restored" in self.say("tasks"))
+        self.assertEqual(server.mail, [])
+        self.say("resume")
+        self.proof("a")
+        self.assertEqual(len(server.mail), 1)
+        self.say("pause")
+        self.refuses("is paused", "credit", "a")
 
     def test_webhooks_are_signed_retried_and_in_order(self):
         heard = []

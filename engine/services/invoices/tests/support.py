@@ -35,11 +35,11 @@ class Case(unittest.TestCase):
             self.node.kill()
             self.node.wait()
 
-    def serve(self, *settings):
+    def serve(self, *settings, data="data"):
         """Starts the node, or kills it and starts it again with other settings."""
         self.stop()
         log = self.folder / "log"
-        command = [ENGINE, "serve", "--data", "data", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--log-format", "json"]
+        command = [ENGINE, "serve", "--data", data, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--log-format", "json"]
         with log.open("w") as file:
             self.node = subprocess.Popen(command + [f"--set={one}" for one in settings], cwd=self.folder, stderr=file)
         serving = self.until(lambda: [one for one in log.read_text().split("\n")[:-1] if '"serving"' in one])

@@ -18,8 +18,8 @@ use holdfast_node::LoneCrawler;
 use holdfast_replica::Consistency;
 use holdfast_web::sitemap::read_list;
 use std::{
-    io::{self, Write},
-    path::PathBuf,
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
     process::ExitCode,
 };
 
@@ -69,15 +69,13 @@ impl Crawl {
             read.map_err(|error| Stopped::Usage(format!("{}: {error}", list.display())))?;
         }
         let warc = self.warc.as_deref().map(absolute).transpose()?;
-        if let Some(warc) = &warc {
-            let is_archive = files::may_replace(warc, &holdfast_web::gzip::MAGIC)
-                || files::may_replace(warc, b"WARC/");
-            if files::is_folder(warc) || !is_archive || warc.ends_with("-") {
-                return Err(Stopped::Usage(format!(
-                    "--warc needs a new file or an earlier archive, and {} is neither",
-                    warc.display()
-                )));
-            }
+        if let Some(warc) = &warc
+            && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))
+        {
+            return Err(Stopped::Usage(format!(
+                "--warc needs a new file or an earlier archive, and {} is neither",
+                warc.display()
+            )));
         }
         let tell =
             async |crawler: &LoneCrawler, job: &CrawlJob| match self.warc.is_none() || self.pages {
@@ -112,4 +110,18 @@ async fn list(
             }
         }
     }
+}
+
+/// Returns true unless a file is there that has something else than the beginning of an archive, compressed or not.
+fn is_archive_or_new(path: &Path) -> bool {
+    const BEGINNING: u64 = 64 << 10;
+    const MAGIC: &[u8] = b"WARC/";
+    let mut begin = Vec::new();
+    let read =
+        files::open_input(path).and_then(|file| file.take(BEGINNING).read_to_end(&mut begin));
+    read.is_err()
+        || MAGIC.starts_with(&begin)
+        || holdfast_web::gzip::unzipped(&begin, MAGIC.len() as u64)
+            .0
+            .starts_with(MAGIC)
 }

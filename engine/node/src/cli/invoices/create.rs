@@ -5,7 +5,7 @@ use clap::Args;
 use holdfast_host::Host;
 use holdfast_invoice::sheet;
 use holdfast_invoices::{
-    api::{self, Replace, ReplaceRequest},
+    api::{self, GetInvoice, InvoiceRequest, Replace, ReplaceRequest},
     types::Draft,
 };
 use holdfast_node::http::{Typed, typed::members};
@@ -26,14 +26,13 @@ A spreadsheet has a row for each line, under headers such as Description, Quanti
 )]
 pub struct Create {
     /// The invoice in JSON, or its lines in CSV; `-` reads standard input
-    #[arg(required_unless_present = "lines")]
     file: Option<PathBuf>,
     /// A further line, such as '{"name": "Design", "quantity": 8, "price": "95.00"}'
     #[arg(long = "line", value_name = "JSON", value_parser = |text: &str| serde_json::from_str::<Value>(text))]
     lines: Vec<Value>,
     #[command(flatten)]
     flags: Flags,
-    /// Put it in the place of this draft
+    /// Change this draft: what is given replaces what it has
     #[arg(long, value_name = "ID")]
     replace: Option<String>,
 }
@@ -108,7 +107,7 @@ fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
         .trim_ascii_start()
         .first()
         .copied();
-    if first == Some(b'{')
+    if matches!(first, Some(b'{' | b'['))
         || file
             .extension()
             .is_some_and(|end| end.eq_ignore_ascii_case("json"))
@@ -116,6 +115,7 @@ fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
         let text = text.ok_or_else(|| about(file)("JSON must be UTF-8: save it so"))?;
         return match serde_json::from_str(&text).map_err(about(file))? {
             Value::Object(members) => Ok(members),
+            lines @ Value::Array(_) => Ok(Map::from_iter([("lines".to_owned(), lines)])),
             _ => Err(about(file)(
                 "it must be one object with `customer` and `lines`",
             )),
@@ -136,7 +136,8 @@ fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
 }
 
 impl Create {
-    fn draft(&self) -> Result<Draft, Failure> {
+    /// Makes the draft. `known` has the members of the one that it replaces.
+    fn draft(&self, mut known: Map<String, Value>) -> Result<Draft, Failure> {
         let mut all = self
             .file
             .as_deref()
@@ -148,8 +149,17 @@ impl Create {
                 .into_iter()
                 .filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false))),
         );
-        if let Value::Array(lines) = all.entry("lines").or_insert(Value::Array(Vec::new())) {
+        if !self.lines.is_empty()
+            && let Value::Array(lines) = all.entry("lines").or_insert(Value::Array(Vec::new()))
+        {
             lines.extend(self.lines.iter().cloned());
+        }
+        known.extend(all);
+        let all = known;
+        if !all.contains_key("lines") {
+            return Err(Failure::Invalid(
+                "an invoice needs lines: give a file with them, or --line".to_owned(),
+            ));
         }
         if !all.contains_key("customer") {
             return Err(Failure::Invalid(
@@ -167,7 +177,17 @@ impl Create {
     }
 
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let (draft, client) = (self.draft()?, connection.client(host).await?);
+        let (client, mut known) = (connection.client(host).await?, None);
+        if let Some(invoice) = self.replace.clone() {
+            known = client
+                .ask::<GetInvoice>(&InvoiceRequest {
+                    invoice,
+                    ..InvoiceRequest::default()
+                })
+                .await?
+                .draft;
+        }
+        let draft = self.draft(known.as_ref().map(members).unwrap_or_default())?;
         let invoice = match self.replace {
             Some(invoice) => {
                 client

@@ -9,6 +9,7 @@ use holdfast_api::rfc3339;
 use holdfast_host::UnixTime;
 use holdfast_web::{
     Robots,
+    header::RobotsMeta,
     page::{Options, read_with_content},
     robots::ProductToken,
     sitemap::{Facts, Omission, Survey, read_list, w3c_date},
@@ -189,9 +190,12 @@ impl Site {
             404 | 410 => return self.pages.remove(&name).map(drop),
             _ => return None,
         };
-        found.noindex |= message
-            .header("X-Robots-Tag")
-            .is_some_and(|rules| rules.to_ascii_lowercase().contains("noindex"));
+        let mut robots = RobotsMeta::default();
+        robots.add_header(
+            message.header("X-Robots-Tag").unwrap_or_default(),
+            "holdfast",
+        );
+        found.noindex |= robots.noindex;
         found.modified = found
             .modified
             .or_else(|| w3c_date(message.header("Last-Modified")?));

@@ -51,11 +51,10 @@ pub fn read_list(
                 .into();
         }
     }
+    let mut rest: Box<dyn Read> = Box::new(input);
     if !begin.contains(&b'\n') {
-        begin
-            .iter_mut()
-            .filter(|byte| **byte == b'\r')
-            .for_each(|byte| *byte = b'\n');
+        to_line_feeds(&mut begin);
+        rest = Box::new(LineFeeds(rest));
     }
     let is_remark = |line: &&[u8]| matches!(line.trim_ascii(), [] | [b'#' | b'`', ..]);
     let remarks = begin
@@ -67,12 +66,30 @@ pub fn read_list(
         begin.drain(..start);
     }
     let header = find_header(&begin).or_else(|| guess_header(name, &begin));
-    let mut input = BufReader::with_capacity(1 << 16, Cursor::new(begin).chain(input));
+    let mut input = BufReader::with_capacity(1 << 16, Cursor::new(begin).chain(rest));
     match (first, header) {
         (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, and no list of URLs")),
         (Some(b'{' | b'['), _) => read_json(input, each),
         (_, Some(header)) => read_table(input, &header, each),
         _ => read_lines(&mut input, each),
+    }
+}
+
+fn to_line_feeds(bytes: &mut [u8]) {
+    bytes
+        .iter_mut()
+        .filter(|byte| **byte == b'\r')
+        .for_each(|byte| *byte = b'\n');
+}
+
+/// Reads a file whose lines end with carriage returns as one with line feeds.
+struct LineFeeds<R>(R);
+
+impl<R: Read> Read for LineFeeds<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0
+            .read(buffer)
+            .inspect(|count| to_line_feeds(&mut buffer[..*count]))
     }
 }
 

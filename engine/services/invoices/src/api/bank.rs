@@ -9,7 +9,7 @@ use crate::{
     command::{Applied, Order},
     store::{self, column, word},
     types::{BankLine, LineState},
-    worker::{is_signed_by_stripe, reported_payment},
+    worker::{check_signature, reported_payment},
 };
 use holdfast_api::{
     Answer, Asked, Carrying, Problem, ProblemKind as P, Query, ReplyBody, Typed,
@@ -23,6 +23,7 @@ use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::sync::atomic::Ordering;
 
 /// The lines of a statement in one command.
 const LINES_AT_ONCE: usize = 100;
@@ -33,9 +34,9 @@ const LINES_AT_ONCE: usize = 100;
 pub struct StatementReply {
     /// The number of lines that were new.
     pub new: u32,
-    /// The number of lines by which money went out. They are left alone.
+    /// The number of lines by which money went out, and which name no invoice that was paid. They are left alone.
     pub outgoing: u32,
-    /// The lines by which money came in, as they stand now.
+    /// The other lines, as they stand now.
     pub lines: Vec<BankLine>,
 }
 
@@ -76,8 +77,8 @@ impl ImportStatement {
     );
 }
 
-fn line(tables: Reader<'_>, id: &str) -> Applied<BankLine> {
-    Ok(tables.one(
+fn line(tables: Reader<'_>, id: &str) -> Applied<Option<BankLine>> {
+    Ok(tables.first(
         "SELECT body FROM invoices_bank_lines WHERE id = ?1",
         [id],
         store::body,
@@ -93,36 +94,15 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         ..call.caller(&[])?
     };
     let all = statement::read(&body).map_err(|error| Problem::bad_request(error.to_string()))?;
-    let (incoming, outgoing): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|line| line.amount > Number::ZERO);
-    let incoming = incoming.into_iter().map(
-        |statement::Line {
-             id,
-             date,
-             amount,
-             currency,
-             payer,
-             iban,
-             text,
-         }| BankLine {
-            id,
-            state: LineState::Unmatched,
-            date,
-            amount,
-            currency,
-            payer,
-            iban,
-            text,
-            invoices: Vec::new(),
-            reason: None,
-        },
-    );
+    let mut all: Vec<BankLine> = all.into_iter().map(BankLine::unmatched).collect();
+    // Banks may list the newest first, and a return must come behind its payment.
+    all.sort_by_key(|line| line.amount <= Number::ZERO);
     let mut reply = StatementReply {
         new: 0,
-        outgoing: outgoing.len() as u32,
+        outgoing: 0,
         lines: Vec::new(),
     };
-    for some in incoming.collect::<Vec<_>>().chunks(LINES_AT_ONCE) {
+    for some in all.chunks(LINES_AT_ONCE) {
         let command = command(call.backend, Order::Statement(some.to_vec()));
         reply.new += outcome(
             call.backend
@@ -132,13 +112,14 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .0
         .done;
         let ids: Vec<String> = some.iter().map(|line| line.id.clone()).collect();
-        let read = read_back(call.backend, move |tables| {
+        let kept = move |tables: Reader<'_>| {
             ids.iter()
-                .map(|id| line(tables, id))
+                .filter_map(|id| line(tables, id).transpose())
                 .collect::<Applied<Vec<_>>>()
-        });
-        reply.lines.extend(read.await?);
+        };
+        reply.lines.extend(read_back(call.backend, kept).await?);
     }
+    reply.outgoing = (all.len() - reply.lines.len()) as u32;
     Ok(json_reply(&reply))
 }
 
@@ -218,10 +199,12 @@ async fn assign(
         },
     )
     .await?;
-    Ok(
-        Answer::from(read_back(asked.backend, move |tables| line(tables, &id)).await?)
-            .replayed(is_replayed),
+    Ok(Answer::from(
+        read_back(asked.backend, move |tables| line(tables, &id))
+            .await?
+            .expect("lines are never deleted"),
     )
+    .replayed(is_replayed))
 }
 
 /// Assigns a bank line to invoices.
@@ -327,10 +310,16 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
         .get("stripe-signature")
         .and_then(|header| header.to_str().ok());
     let now = call.backend.host.unix_time().as_nanos() / 1_000_000_000;
-    if !is_signed_by_stripe(&secret.0, header.unwrap_or_default(), &body, now) {
-        return Err(Problem::bad_request(
-            "Stripe-Signature is missing, wrong, or not of the last five minutes",
-        ));
+    if let Err(why) = check_signature(&secret.0, header.unwrap_or_default(), &body, now) {
+        // Anybody can send these, so the log gets one line a minute.
+        if outside(call.parts)
+            .warned_in
+            .swap(now / 60, Ordering::Relaxed)
+            != now / 60
+        {
+            tracing::warn!(why, "an event of Stripe is refused");
+        }
+        return Err(Problem::bad_request(format!("the event is refused: {why}")));
     }
     let event: Value =
         serde_json::from_slice(&body).map_err(|error| Problem::bad_request(error.to_string()))?;

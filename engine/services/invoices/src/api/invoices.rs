@@ -22,6 +22,7 @@ fn whole(tables: Reader<'_>, Placed { place, summary }: Placed) -> Applied<Invoi
     Ok(Invoice {
         summary,
         document: store::document(tables, place)?,
+        draft: store::draft(tables, place)?,
     })
 }
 
@@ -187,13 +188,13 @@ action!(Pay, POST "/{invoice}/payments", "invoicesPay", "Record a payment, of a 
 action!(Refund, POST "/{invoice}/refunds", "invoicesRefund", "Record money that went back, or take a wrong payment back", PayRequest,
     with_body::<Self>("The refund.").verb("refund", &[]),
     |_, request| payment(request).map(Order::Refund));
-action!(Collect, POST "/{invoice}/collect", "invoicesCollect", "Charge what is open at the payment provider", InvoiceName,
+action!(Collect, POST "/{invoice}/collect", "invoicesCollect", "Have the payment provider charge what is open; `prove` and webhooks tell the result", InvoiceName,
     verb("collect", &[]),
     |asked, InvoiceName { invoice }| require(asked, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice }));
 action!(Credit, POST "/{invoice}/credit-notes", "invoicesCredit", "Issue a credit note for an invoice, or for a part of it", CreditRequest,
 with_body::<Self>("The credit note.").verb("credit", &[("lines", "line")]),
-|asked, mut request| {
-    request.tidy().map_err(Problem::bad_request)?;
+|asked, request| {
+        request.check().map_err(Problem::bad_request)?;
     require(asked, &[(request.send, Need::Mail)]).map(|()| Order::Credit(request))
 });
 action!(Void, POST "/{invoice}/void", "invoicesVoid", "Cancel an invoice without payments; it keeps its number", ReasonRequest,
@@ -202,9 +203,14 @@ action!(Void, POST "/{invoice}/void", "invoicesVoid", "Cancel an invoice without
 action!(WriteOff, POST "/{invoice}/write-off", "invoicesWriteOff", "Give up what is open as uncollectible", ReasonRequest,
     with_body::<Self>("The reason.").verb("write-off", &[]),
     |_, ReasonRequest { invoice, reason }| Ok(Order::WriteOff { invoice, reason }));
-action!(Retry, POST "/{invoice}/retry", "invoicesRetry", "Try an invoice's waiting tasks and failed webhooks again now", InvoiceName,
+action!(Retry, POST "/{invoice}/retry", "invoicesRetry", "Try an invoice's waiting and failed tasks again now", InvoiceName,
     verb("retry", &[]),
     |_, InvoiceName { invoice }| Ok(Order::Retry { invoice: Some(invoice) }));
+
+action!(DropTasks, POST "/{invoice}/drop-tasks", "invoicesDropTasks", "Give up an invoice's mail, webhooks and charges that wait or have failed",
+    InvoiceName,
+    verb("drop-tasks", &[]),
+    |_, InvoiceName { invoice }| Ok(Order::DropTasks { invoice }));
 
 /// Reads an invoice.
 pub struct GetInvoice;

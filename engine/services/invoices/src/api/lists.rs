@@ -71,7 +71,7 @@ impl Typed for List {
                 ..
             } = request;
             let search = search
-                .map(|text| text.trim().to_lowercase())
+                .map(|text| store::folded(text.trim()))
                 .filter(|text| !text.is_empty());
             let filter = Filter {
                 status,

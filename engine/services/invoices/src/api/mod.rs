@@ -2,6 +2,7 @@
 
 mod bank;
 mod catalog;
+mod control;
 mod files;
 mod invoices;
 mod lists;
@@ -17,11 +18,12 @@ pub use catalog::{
     GetSeller, Products, Rates, SeriesList, SetCustomer, SetProduct, SetRate, SetSeller, SetSeries,
     SetWebhook, Webhooks,
 };
+pub use control::{NoMembers, Pause, Resume, RetryAll};
 pub use files::{LOGO_PATH, MAX_LOGO_BYTES};
 pub use invoices::{
-    Collect, Create, Credit, Delete, Finalize, GetInvoice, InvoiceName, InvoiceRequest, Pay,
-    ReasonRequest, Refund, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest, Void,
-    WriteOff,
+    Collect, Create, Credit, Delete, DropTasks, Finalize, GetInvoice, InvoiceName, InvoiceRequest,
+    Pay, ReasonRequest, Refund, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest,
+    Void, WriteOff,
 };
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
@@ -45,9 +47,8 @@ use serde::{Deserialize, Serialize};
 /// The service's part of the route table.
 pub static SERVICE: Service = Service {
     name: "invoices",
-    about: "Invoices from draft to paid, as EN 16931 wants them, with their entries in the ledger. Amounts are whole numbers of the minor \
-            unit, such as cents; a request may also give one as a text such as \"19.90\". Prices, quantities and rates are decimal \
-            numbers.",
+    about: "Invoices from draft to paid, as EN 16931 wants them, with their entries in the ledger. Amounts in replies are whole numbers of \
+            the minor unit, such as cents. A draft has them as they are to stand on the invoice.",
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: bank::STRIPE,
     tables: Some(|services, planted| {
@@ -73,6 +74,10 @@ const TYPED: &[Path] = typed_paths!("invoices":
     WriteOff;
     Prove;
     Retry;
+    DropTasks;
+    RetryAll;
+    Pause;
+    Resume;
     Events;
     Tasks;
     GetSeller, SetSeller;

@@ -112,7 +112,11 @@ impl Proof {
             let none = || {
                 NotBooked("this node keeps no ledger. Entries are booked once its configuration says ledger.enabled = true".to_owned())
             };
-            proven.booked = books.ok_or_else(none)?.postings(&proven.id).await?;
+            proven.booked = books
+                .ok_or_else(none)?
+                .postings(&proven.id)
+                .await?
+                .unwrap_or_default();
             let is_expected = proven.state == TaskState::Done || !proven.booked.is_empty();
             if is_expected && proven.booked != proven.entry.postings {
                 let what = if proven.booked.is_empty() {

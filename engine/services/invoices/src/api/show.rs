@@ -93,8 +93,9 @@ fn because(reason: &Option<String>) -> String {
 
 pub(super) fn task(task: &Task) -> String {
     format!(
-        "{:7}  {}{}",
+        "{:7}  {}  {}{}",
         word(&task.state),
+        &holdfast_api::time::format(task.since)[..19],
         task.work.name(),
         because(&task.reason)
     )

@@ -114,7 +114,7 @@ impl Typed for Change {
 pub struct CancelRequest {
     /// Its id.
     pub id: String,
-    /// The first day without it, in the current period. A last invoice credits the unused days. Without it, it ends with the period.
+    /// The first day without it, in the current period. A credit note gives the unused days back. Without it, it ends with the period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Date>,
 }

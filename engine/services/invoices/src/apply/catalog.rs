@@ -29,6 +29,9 @@ impl Desk<'_, '_> {
         self.change.concerns(format!("{kind} {id}"));
         let known: Option<Map<String, Value>> = store::any_record(self.tables(), kind, id)?;
         let is_new = known.is_none();
+        let first = known
+            .as_ref()
+            .and_then(|known| known.get("first")?.as_u64());
         let mut all = defaults;
         all.extend(known.into_iter().flatten().chain(members));
         all.retain(|_, value| {
@@ -41,7 +44,13 @@ impl Desk<'_, '_> {
             Customer::KIND => whole::<Customer>(&all)?.tax,
             Product::KIND => whole::<Product>(&all)?.tax,
             TaxRate::KIND => whole::<TaxRate>(&all).map(|_| None)?,
-            Series::KIND => whole::<Series>(&all).map(|_| None)?,
+            Series::KIND => {
+                let series = whole::<Series>(&all)?;
+                if let Some(new) = series.first.filter(|new| Some(u64::from(*new)) != first) {
+                    self.jump(&series, new)?;
+                }
+                None
+            }
             _ if is_new
                 && store::records::<Webhook>(self.tables(), "", MAX_WEBHOOKS)?.len()
                     == MAX_WEBHOOKS =>
@@ -69,10 +78,8 @@ impl Desk<'_, '_> {
 
     pub(super) fn remove(&mut self, kind: &str, id: &str) -> Applied {
         self.change.concerns(format!("{kind} {id}"));
-        match self.change.execute(
-            "DELETE FROM invoices_records WHERE kind = ?1 AND id = ?2",
-            [kind, id],
-        )? {
+        self.check_unused(kind, id)?;
+        match self.delete_record(kind, id)? {
             0 => Err(not_found(format!("there is no {kind} `{id}`"))),
             _ => Ok(()),
         }
@@ -92,7 +99,19 @@ impl Desk<'_, '_> {
         Ok(store::any_record(self.tables(), LOGO, SELLER)?.flatten())
     }
 
-    fn write_record(&self, kind: &str, id: &str, body: &impl Serialize) -> Result<(), SqlError> {
+    pub(super) fn delete_record(&self, kind: &str, id: &str) -> Result<usize, SqlError> {
+        self.change.execute(
+            "DELETE FROM invoices_records WHERE kind = ?1 AND id = ?2",
+            [kind, id],
+        )
+    }
+
+    pub(super) fn write_record(
+        &self,
+        kind: &str,
+        id: &str,
+        body: &impl Serialize,
+    ) -> Result<(), SqlError> {
         let sql = "INSERT INTO invoices_records (kind, id, body) VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET body = ?3";
         self.change.execute(sql, [kind, id, &json(body)]).map(drop)
     }

@@ -5,7 +5,8 @@ use crate::{
     command::{Applied, invalid},
     store,
     types::{
-        Customer, Draft, DraftAdjustment, DraftLine, Product, RateName, TaxRate, category_named,
+        Customer, Draft, DraftAdjustment, DraftLine, Money, Product, RateName, TaxRate,
+        category_named,
     },
 };
 use holdfast_invoice::{
@@ -18,15 +19,13 @@ const DUE_DAYS: u32 = 30;
 pub(super) const PIECES: &str = "C62";
 
 /// The choices that hold for all lines of a document.
-pub(super) struct Setting<'a> {
-    pub currency: Currency,
-    pub language: Language,
+struct Setting<'a> {
+    currency: Currency,
+    language: Language,
     /// The day whose rates apply.
-    pub day: Date,
+    day: Date,
     /// The VAT that comes before that of a product.
-    pub tax: Option<&'a RateName>,
-    /// The VAT of lines that name none, before everything else.
-    pub only_tax: Option<&'a Tax>,
+    tax: Option<&'a RateName>,
 }
 
 /// Returns true for a character that a document does not show.
@@ -79,7 +78,6 @@ impl Desk<'_, '_> {
                 .or(draft.period.map(|period| period.end))
                 .unwrap_or(issue_date),
             tax: draft.tax.as_ref().or(customer.tax.as_ref()),
-            only_tax: None,
         };
         let mut items = self.items(&draft.lines, &setting)?;
         items.extend(more.iter().cloned().map(|line| Item {
@@ -88,7 +86,7 @@ impl Desk<'_, '_> {
         }));
         let prepaid = draft
             .prepaid
-            .map(|prepaid| prepaid.minor(setting.currency, "prepaid"));
+            .map(|prepaid| Money::Major(prepaid.trimmed()).minor(setting.currency, "prepaid"));
         let basis = Basis {
             currency: setting.currency,
             prices: if draft.prices_include_tax {
@@ -122,6 +120,7 @@ impl Desk<'_, '_> {
             buyer_reference: said(&draft.buyer_reference).or(customer.buyer_reference),
             order_reference: said(&draft.order_reference),
             preceding: None,
+            foreign: None,
             delivery_date,
             delivery_address: draft
                 .delivery_address
@@ -148,7 +147,7 @@ impl Desk<'_, '_> {
         })
     }
 
-    pub(super) fn items(&self, lines: &[DraftLine], setting: &Setting<'_>) -> Applied<Vec<Item>> {
+    fn items(&self, lines: &[DraftLine], setting: &Setting<'_>) -> Applied<Vec<Item>> {
         let lines = lines.iter().enumerate();
         lines
             .map(|(at, line)| self.item(&format!("lines[{at}]."), line, setting))
@@ -192,17 +191,14 @@ impl Desk<'_, '_> {
             .or(setting.tax)
             .or(product.tax.as_ref())
             .or(self.seller.tax.as_ref());
-        let tax = match (setting.only_tax.filter(|_| line.tax.is_none()), rate) {
-            (Some(tax), _) => tax.clone(),
-            (None, Some(rate)) => {
-                self.tax(rate, &format!("{path}tax"), setting.day, setting.language)?
-            }
-            (None, None) => {
-                return Err(invalid(format!(
-                    "`{path}tax`: BR-CO-04: `{name}` needs its VAT, such as 19 or exempt. The invoice, the customer, the product or the seller may have it, too"
-                )));
-            }
-        };
+        let rate = rate.ok_or_else(|| {
+            let others = "The invoice, the customer, the product or the seller may have it, too";
+            invalid(format!(
+                "`{path}tax`: BR-CO-04: `{name}` needs its VAT, such as 19 or exempt. {others}"
+            ))
+        })?;
+        let day = line.period.map_or(setting.day, |period| period.end);
+        let tax = self.tax(rate, &format!("{path}tax"), day, setting.language)?;
         Ok(Item {
             reductions: self.reductions(path, [&line.discounts, &line.charges], setting)?,
             line: Line {
@@ -234,7 +230,7 @@ impl Desk<'_, '_> {
                 let path = |name: &str| format!("{path}{member}[{at}].{name}");
                 let size = match one.amount {
                     Some(amount) => Size::Amount(
-                        amount
+                        Money::Major(amount.trimmed())
                             .minor(setting.currency, &path("amount"))
                             .map_err(invalid)?,
                     ),

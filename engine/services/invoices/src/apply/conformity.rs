@@ -2,7 +2,7 @@
 //!
 //! The validator is not used here. Its rules follow the standard's releases, and replicas of two versions must decide alike.
 
-use holdfast_invoice::{Category, Document, Number, Tax};
+use holdfast_invoice::{Category, Document, Line, Number, Tax};
 
 /// Says why a document must not be issued.
 pub(super) fn fault(document: &Document) -> Option<String> {
@@ -20,6 +20,13 @@ pub(super) fn fault(document: &Document) -> Option<String> {
             "`prepaid` is more than the total of {}",
             document.currency.show(totals.total)
         ));
+    }
+    let is_overdrawn = |line: &Line| line.amount < 0 && line.quantity > Number::ZERO;
+    if let Some(at) = document.lines.iter().position(is_overdrawn) {
+        return Some(format!("`lines[{at}].discounts` are more than the line"));
+    }
+    if totals.net < 0 && totals.lines + totals.charges >= 0 {
+        return Some("`discounts` are more than the lines and charges".to_owned());
     }
     let mut taxes = document.taxes.iter().map(|one| &one.tax);
     taxes.find_map(|tax| of_rate(tax).or_else(|| of_category(document, tax.category)))
@@ -63,6 +70,9 @@ fn of_category(document: &Document, category: Category) -> Option<String> {
         }
         IntraCommunity if buyer.vat_id.is_none() => {
             format!("`customer.vat_id`: BR-IC-02: an intra-Community supply needs the VAT id of {customer}")
+        }
+        IntraCommunity if document.delivery_address.as_ref().is_some_and(|to| to.country == seller.address.country) => {
+            "`delivery_address`: an intra-Community supply goes to another country than the seller's".to_owned()
         }
         ReverseCharge if buyer.vat_id.is_none() && buyer.registration.is_none() => {
             format!("`customer.vat_id`: BR-AE-02: a reverse charge needs the `vat_id` or the `registration` of {customer}")

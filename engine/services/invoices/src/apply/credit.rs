@@ -2,7 +2,7 @@
 
 use super::{
     Desk,
-    compose::{PIECES, Setting, said},
+    compose::{PIECES, said},
     drafts::draft_summary,
     entries::Cause,
     payments::only_standing,
@@ -27,26 +27,60 @@ fn gross(rate: &TaxTotal) -> i64 {
 
 impl Desk<'_, '_> {
     pub(super) fn credit(&mut self, request: &CreditRequest) -> Applied<Outcome> {
-        let asked = fingerprint(request);
-        if let Some(known) = self.repeated(request.id.as_deref(), asked)? {
+        if let Some(known) = self.repeated(request.id.as_deref(), fingerprint(request))? {
             return Ok(known);
         }
+        let mut note = self.issue_credit(request, &[])?;
+        self.change.concerns(&note.summary.id);
+        if request.send {
+            self.send(&mut note, Vec::new())?;
+        }
+        Ok(Outcome {
+            place: note.place,
+            done: 1,
+        })
+    }
+
+    /// Issues a credit note, for these lines if there are any. A refusal comes before anything is written.
+    pub(super) fn issue_credit(
+        &mut self,
+        request: &CreditRequest,
+        lines: &[Line],
+    ) -> Applied<Placed> {
         let mut invoice = store::find(self.tables(), &request.invoice)?;
         only_standing(&invoice.summary)?;
         let original = store::document(self.tables(), invoice.place)?;
         let left = self.left_to_credit(&invoice, &original)?;
-        let amounts = self.credited_amounts(request, &original, &left)?;
+        let mut items: Vec<Item> = lines
+            .iter()
+            .cloned()
+            .map(|line| Item {
+                line,
+                reductions: Vec::new(),
+            })
+            .collect();
+        for (at, line) in request.lines.iter().enumerate() {
+            items.push(self.credit_item(&original, at, line)?);
+        }
+        let mut amounts = amounts(request, items, &original, &left)?;
+        take_the_rest(&mut amounts, &original, &left);
         check_within(&invoice.summary, &amounts, &left)?;
         let document = self.credit_note(request, original, amounts)?;
         let number = self.check(&document, request.series.as_deref())?;
 
         let id = request.id.clone().unwrap_or_else(|| self.new_id("cn"));
-        self.change.concerns(&id);
-        let summary = Summary {
-            corrects: Some(invoice.summary.id.clone()),
-            ..draft_summary(id, &document)
-        };
-        let mut note = self.insert(summary, asked)?;
+        let (corrects, subscription) = (
+            Some(invoice.summary.id.clone()),
+            invoice.summary.subscription.clone(),
+        );
+        let mut note = self.insert(
+            Summary {
+                corrects,
+                subscription,
+                ..draft_summary(id, &document)
+            },
+            fingerprint(request),
+        )?;
         self.issue(&mut note, document.clone(), &number)?;
         let name = note.summary.name().to_owned();
         let cause = Cause::sale(
@@ -61,13 +95,7 @@ impl Desk<'_, '_> {
             Some(cause),
             |it| it.credited += document.totals.payable,
         )?;
-        if request.send {
-            self.send(&mut note, Vec::new())?;
-        }
-        Ok(Outcome {
-            place: note.place,
-            done: 1,
-        })
+        Ok(note)
     }
 
     /// The amounts of an invoice by rate, less those of its credit notes.
@@ -97,102 +125,6 @@ impl Desk<'_, '_> {
             ))),
             _ => Ok(left),
         }
-    }
-
-    /// Computes the lines of a credit note: those that were asked for, all of the invoice, or one for each rate.
-    fn credited_amounts(
-        &self,
-        request: &CreditRequest,
-        original: &Document,
-        left: &[TaxTotal],
-    ) -> Applied<Computed> {
-        let currency = original.currency;
-        let amount = request
-            .amount
-            .map(|amount| amount.minor(currency, "amount"))
-            .transpose()
-            .map_err(invalid)?;
-        let (prices, items) = if !request.lines.is_empty() {
-            let setting = Setting {
-                currency,
-                language: original.language,
-                day: original
-                    .delivery_date
-                    .or(original.period.map(|period| period.end))
-                    .unwrap_or(original.issue_date),
-                tax: None,
-                only_tax: left
-                    .first()
-                    .filter(|_| left.len() == 1)
-                    .map(|rate| &rate.tax),
-            };
-            let is_gross = original.lines.iter().any(|line| line.gross.is_some());
-            (
-                if is_gross { Prices::Gross } else { Prices::Net },
-                self.items(&request.lines, &setting)?,
-            )
-        } else if amount.is_none() && left == original.taxes {
-            let Document {
-                lines,
-                adjustments,
-                taxes,
-                totals,
-                ..
-            } = original.clone();
-            let totals = Totals {
-                prepaid: 0,
-                payable: totals.total + totals.rounding,
-                ..totals
-            };
-            return Ok(Computed {
-                lines,
-                adjustments,
-                taxes,
-                totals,
-            });
-        } else {
-            let weights: Vec<u64> = left.iter().map(|rate| gross(rate).max(0) as u64).collect();
-            let parts = amount.map_or_else(
-                || left.iter().map(gross).collect(),
-                |amount| allocate(amount, &weights),
-            );
-            let name = said(&request.reason)
-                .or(original.number.clone())
-                .unwrap_or_default();
-            let item = |(rate, part): (&TaxTotal, i64)| {
-                let (name, unit, price, tax) = (
-                    name.clone(),
-                    PIECES.to_owned(),
-                    currency.major(part),
-                    rate.tax.clone(),
-                );
-                let line = Line {
-                    name,
-                    quantity: Number::ONE,
-                    unit,
-                    price,
-                    tax,
-                    ..Line::default()
-                };
-                (part != 0).then_some(Item {
-                    line,
-                    reductions: Vec::new(),
-                })
-            };
-            (
-                Prices::Gross,
-                left.iter().zip(parts).filter_map(item).collect(),
-            )
-        };
-        let basis = Basis {
-            currency,
-            prices,
-            items,
-            reductions: Vec::new(),
-            prepaid: 0,
-            round_to: 0,
-        };
-        compute(basis).map_err(|error| invalid(error.to_string()))
     }
 
     /// Makes the document. Its parties are those of the invoice.
@@ -231,6 +163,113 @@ impl Desk<'_, '_> {
             ..original
         })
     }
+}
+
+/// Computes the lines of a credit note: those that were asked for, all of the invoice, or one for each rate.
+fn amounts(
+    request: &CreditRequest,
+    items: Vec<Item>,
+    original: &Document,
+    left: &[TaxTotal],
+) -> Applied<Computed> {
+    let currency = original.currency;
+    let amount = request
+        .amount
+        .map(|amount| amount.minor(currency, "amount"))
+        .transpose()
+        .map_err(invalid)?;
+    let (prices, items) = if !items.is_empty() {
+        let is_gross = original.lines.iter().any(|line| line.gross.is_some());
+        (if is_gross { Prices::Gross } else { Prices::Net }, items)
+    } else if amount.is_none() && left == original.taxes {
+        let Document {
+            lines,
+            adjustments,
+            taxes,
+            totals,
+            ..
+        } = original.clone();
+        return Ok(Computed {
+            lines,
+            adjustments,
+            taxes,
+            totals,
+        });
+    } else {
+        let weights: Vec<u64> = left.iter().map(|rate| gross(rate).max(0) as u64).collect();
+        let parts = amount.map_or_else(
+            || left.iter().map(gross).collect(),
+            |amount| allocate(amount, &weights),
+        );
+        let name = said(&request.reason)
+            .or(original.number.clone())
+            .unwrap_or_default();
+        let item = |(rate, part): (&TaxTotal, i64)| {
+            let (name, unit, price, tax) = (
+                name.clone(),
+                PIECES.to_owned(),
+                currency.major(part),
+                rate.tax.clone(),
+            );
+            let line = Line {
+                name,
+                quantity: Number::ONE,
+                unit,
+                price,
+                tax,
+                ..Line::default()
+            };
+            (part != 0).then_some(Item {
+                line,
+                reductions: Vec::new(),
+            })
+        };
+        (
+            Prices::Gross,
+            left.iter().zip(parts).filter_map(item).collect(),
+        )
+    };
+    compute(Basis {
+        currency,
+        prices,
+        items,
+        reductions: Vec::new(),
+        prepaid: 0,
+        round_to: 0,
+    })
+    .map_err(|error| invalid(error.to_string()))
+}
+
+/// Gives the last credit note of a rate the VAT that is left of it, and the very last one the invoice's rounding. Otherwise cents would stay
+/// open, since each credit note is rounded alone.
+fn take_the_rest(amounts: &mut Computed, original: &Document, left: &[TaxTotal]) {
+    // EN 16931 lets VAT be off by less than a whole unit of the currency (BR-CO-17).
+    let slack = 10_i64.pow(original.currency.exponent()) / 2;
+    let is_net = amounts.lines.iter().all(|line| line.gross.is_none());
+    for rate in amounts.taxes.iter_mut().filter(|_| is_net) {
+        let known = left
+            .iter()
+            .find(|known| known.tax.key() == rate.tax.key() && known.taxable == rate.taxable);
+        rate.amount = known
+            .map(|known| known.amount)
+            .filter(|rest| (rest - rate.amount).abs() <= slack)
+            .unwrap_or(rate.amount);
+    }
+    let tax = amounts.taxes.iter().map(|rate| rate.amount).sum();
+    let total = amounts.totals.net + tax;
+    let rounding = if total == left.iter().map(gross).sum::<i64>() {
+        original.totals.rounding
+    } else {
+        0
+    };
+    amounts.totals = Totals {
+        tax,
+        total,
+        prepaid: 0,
+        rounding,
+        payable: total + rounding,
+        ..amounts.totals
+    };
 }
 
 /// Refuses a credit note that takes back more at a rate than is left of it.

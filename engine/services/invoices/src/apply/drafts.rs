@@ -10,6 +10,9 @@ use crate::{
 use holdfast_invoice::{Document, Kind};
 use holdfast_tables::{SqlError, params};
 
+/// The kind of the records that hold the `first` of a series until it is drawn.
+const FIRST: &str = "first";
+
 /// The next number of a series. It is taken only when its invoice is written.
 pub(super) struct NextNumber {
     series: String,
@@ -165,6 +168,8 @@ impl Desk<'_, '_> {
 
     /// Checks that a document may be issued, and finds its number. Nothing is written.
     pub(super) fn check(&self, document: &Document, series: Option<&str>) -> Applied<NextNumber> {
+        self.check_brake()?;
+        self.plausible("issue_date", document.issue_date, 366)?;
         match conformity::fault(document) {
             Some(fault) => Err(invalid(fault)),
             None => self.next_number(document, series),
@@ -185,13 +190,8 @@ impl Desk<'_, '_> {
         let series = series.ok_or_else(unknown)?;
         let (before, width, behind) = series.form(document.issue_date).ok_or_else(unknown)?;
         let form = format!("{before}{{}}{behind}");
-        let sql = "SELECT coalesce((SELECT last + 1 FROM invoices_counters WHERE form = ?1),
-                                   (SELECT 1 FROM invoices_counters WHERE series = ?2), ?3)";
-        let count: i64 =
-            self.tables()
-                .one(sql, params![form, id, series.first.unwrap_or(1)], |row| {
-                    row.get(0)
-                })?;
+        let first = store::any_record(self.tables(), FIRST, id)?.unwrap_or(1);
+        let count = (self.last_count(&form)? + 1).max(first);
         let text = format!("{before}{count:0width$}{behind}");
         match store::by_number(self.tables(), &text)? {
             Some(_) => Err(conflict(format!(
@@ -206,11 +206,32 @@ impl Desk<'_, '_> {
         }
     }
 
+    fn last_count(&self, form: &str) -> Result<i64, SqlError> {
+        let last = self.tables().first(
+            "SELECT last FROM invoices_counters WHERE form = ?1",
+            [form],
+            |row| row.get(0),
+        )?;
+        Ok(last.unwrap_or(0))
+    }
+
     fn take(&self, number: &NextNumber) -> Result<(), SqlError> {
-        let sql = "INSERT INTO invoices_counters (form, series, last) VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET last = ?3";
+        self.delete_record(FIRST, &number.series)?;
+        let sql = "INSERT OR REPLACE INTO invoices_counters (form, last) VALUES (?1, ?2)";
         self.change
-            .execute(sql, params![number.form, number.series, number.count])
+            .execute(sql, params![number.form, number.count])
             .map(drop)
+    }
+
+    /// Has a series go on at a number.
+    pub(super) fn jump(&self, series: &Series, first: u32) -> Applied {
+        let (before, _, behind) = series.form(self.today).expect("the series was checked");
+        match self.last_count(&format!("{before}{{}}{behind}"))? {
+            last if last >= first.into() => Err(conflict(format!(
+                "`first` must be above {last}: the series has given that number"
+            ))),
+            _ => Ok(self.write_record(FIRST, &series.id, &first)?),
+        }
     }
 
     /// Gives a document that was [checked](Self::check) its number, and freezes it.
@@ -275,7 +296,7 @@ impl Desk<'_, '_> {
                 .flatten()
                 .chain([&it.id, &it.customer, &it.customer_name]);
         let words = words
-            .map(|word| word.to_lowercase())
+            .map(|word| store::folded(word))
             .collect::<Vec<_>>()
             .join("\n");
         let sql = "INSERT OR REPLACE INTO invoices_words (place, words) VALUES (?1, ?2)";

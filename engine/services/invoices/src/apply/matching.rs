@@ -7,10 +7,10 @@ use super::{
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, not_found},
-    store::{self, Placed, json, word},
+    store::{self, Placed, folded, json, word},
     types::{BankLine, Customer, LineState, Method, Payment},
 };
-use holdfast_invoice::{Currency, Kind};
+use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
 use holdfast_tables::{SqlError, params};
 
 /// The most runs of letters or digits that are read of a transfer's text, and the most that one number has.
@@ -28,6 +28,14 @@ pub(super) fn key(text: &str) -> String {
         .filter(|letter| letter.is_alphanumeric())
         .flat_map(char::to_uppercase)
         .collect()
+}
+
+/// The key of a name, however a bank has spelled its accents.
+fn name_key(name: &str) -> String {
+    key(&folded(name))
+        .replace("AE", "A")
+        .replace("OE", "O")
+        .replace("UE", "U")
 }
 
 /// The keys of all that may be an invoice number in a text. Payers change separators, and banks break lines anywhere.
@@ -60,15 +68,21 @@ impl Desk<'_, '_> {
             if self.has(Mutant::StatementLineAgain) {
                 line.id += &self.now.to_string();
             }
+            let currency = *line
+                .currency
+                .get_or_insert(self.seller.currency.unwrap_or(Currency::EUR));
+            let amount = currency.exact(line.amount);
+            let returned = self.returned(&line, amount.unwrap_or(0))?;
+            if line.amount <= Number::ZERO && returned.is_empty() {
+                continue;
+            }
             let sql = "INSERT INTO invoices_bank_lines (id, state, body) VALUES (?1, '', '') ON CONFLICT DO NOTHING";
             if self.change.execute(sql, [&line.id])? == 0 {
                 continue;
             }
             new += 1;
-            let currency = *line
-                .currency
-                .get_or_insert(self.seller.currency.unwrap_or(Currency::EUR));
-            let verdict = match currency.exact(line.amount) {
+            let verdict = match amount {
+                Some(..0) => Err((returned, "money went out, and it names an invoice that was paid: `assign` records it as a refund".to_owned())),
                 Some(amount) => self
                     .judge(&line, amount, currency)?
                     .map(|invoices| (invoices, amount)),
@@ -117,6 +131,17 @@ impl Desk<'_, '_> {
         Ok(Err((named, doubt)))
     }
 
+    /// Finds the invoices whose payment an outgoing line may take back.
+    fn returned(&self, line: &BankLine, amount: i64) -> Result<Vec<Placed>, SqlError> {
+        let mut named = if amount < 0 {
+            self.named(&line.text, -amount)?
+        } else {
+            Vec::new()
+        };
+        named.retain(|one| one.summary.paid > one.summary.refunded);
+        Ok(named)
+    }
+
     /// Finds the invoices whose numbers stand in a text.
     fn named(&self, text: &str, amount: i64) -> Result<Vec<Placed>, SqlError> {
         let mut named: Vec<Placed> = Vec::new();
@@ -126,7 +151,8 @@ impl Desk<'_, '_> {
                 [&key],
                 store::placed,
             )? {
-                let is_meant = key.len() >= SURE_LENGTH || found.summary.open == amount;
+                let is_meant = key.len() >= SURE_LENGTH
+                    || [found.summary.open, found.summary.paid].contains(&amount);
                 if is_meant
                     && found.summary.kind == Kind::Invoice
                     && named.iter().all(|known| known.place != found.place)
@@ -158,13 +184,13 @@ impl Desk<'_, '_> {
         let (mut own, mut others) = (Vec::new(), Vec::new());
         for invoice in equal
             .into_iter()
-            .filter(|one| one.summary.currency == currency)
+            .filter(|one| one.summary.currency == currency && one.summary.issue_date <= line.date)
         {
             let account = store::record::<Customer>(self.tables(), &invoice.summary.customer)?
                 .and_then(|known| known.iban);
             let has_account = account.is_some() && account == line.iban.as_deref().map(key);
-            let has_name =
-                line.payer.as_deref().map(key) == Some(key(&invoice.summary.customer_name));
+            let has_name = line.payer.as_deref().map(name_key)
+                == Some(name_key(&invoice.summary.customer_name));
             if has_account || has_name {
                 &mut own
             } else {
@@ -204,7 +230,7 @@ impl Desk<'_, '_> {
             } else {
                 left.min(unsettled(&invoice.summary))
             };
-            if amount > 0 {
+            if amount != 0 {
                 left -= amount;
                 let (id, note) = (format!("bank:{}", line.id), line.payer.clone());
                 self.take_payment(
@@ -246,9 +272,23 @@ impl Desk<'_, '_> {
         for name in names {
             let invoice = store::find(self.tables(), name)?;
             only_standing(&invoice.summary)?;
+            let most = currency.major(invoice.summary.paid - invoice.summary.refunded);
+            if line.amount < Number::ZERO && (names.len() > 1 || -line.amount > most) {
+                return Err(conflict(format!(
+                    "a refund is for one invoice, and {name} has payments of {most}. Use `refund`, and dismiss the line"
+                )));
+            }
             if invoice.summary.currency != currency {
                 return Err(invalid(format!(
                     "{name} is not in {currency}. Record the payment with `pay`, and dismiss the line"
+                )));
+            }
+            if currency
+                .exact(line.amount)
+                .is_some_and(|amount| invoice.summary.paid + amount > MAX_AMOUNT)
+            {
+                return Err(invalid(format!(
+                    "the payments of {name} would add up to more than 15 digits"
                 )));
             }
             if invoices.iter().all(|known| known.place != invoice.place) {

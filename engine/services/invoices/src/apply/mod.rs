@@ -1,9 +1,11 @@
 //! Commands: pure functions of the tables and the command.
 
+mod brake;
 mod catalog;
 mod compose;
 mod conformity;
 mod credit;
+mod credit_lines;
 mod drafts;
 mod dunning;
 mod entries;
@@ -17,7 +19,8 @@ pub(crate) use entries::{Account, account};
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Order, Outcome, Refusal, Report},
+    command::{Applied, Command, Order, Outcome, Refusal, Report, invalid},
+    course::{Bearing, Pause},
     store::{self, Placed},
     types::Seller,
 };
@@ -50,7 +53,14 @@ impl Service for Invoices {
     const SINCE: u32 = 9;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
-        Desk::new(change, command.now, self.mutant)?.carry_out(command.order)
+        let mut desk = Desk::new(change, command.now, self.mutant)?;
+        if command.order.is_dated() {
+            if desk.bearing.is_clock_in_doubt {
+                desk.check_brake()?;
+            }
+            desk.begin_course()?;
+        }
+        desk.carry_out(command.order)
     }
 
     fn performed(
@@ -84,6 +94,8 @@ impl Service for Invoices {
 struct Desk<'a, 'b> {
     change: &'a mut Change<'b>,
     now: u64,
+    bearing: Bearing,
+    /// The day of the bearing.
     today: Date,
     seller: Seller,
     mutant: Option<Mutant>,
@@ -91,11 +103,15 @@ struct Desk<'a, 'b> {
 
 impl<'a, 'b> Desk<'a, 'b> {
     fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
-        let seller = store::seller(**change)?;
+        let (seller, bearing) = (
+            store::seller(**change)?,
+            Bearing::read(**change, now, mutant)?,
+        );
         Ok(Desk {
-            today: seller.day(now),
+            today: bearing.today,
             change,
             now,
+            bearing,
             seller,
             mutant,
         })
@@ -112,6 +128,16 @@ impl<'a, 'b> Desk<'a, 'b> {
     /// Makes a new id.
     fn new_id(&mut self, prefix: &str) -> String {
         format!("{prefix}_{:032x}", self.change.new_id())
+    }
+
+    /// Refuses a date that is most likely mistyped.
+    fn plausible(&self, member: &str, date: Date, days_ahead: i64) -> Applied<Date> {
+        match date.parts().0 >= 2000 && date <= self.today.plus(days_ahead) {
+            true => Ok(date),
+            false => Err(invalid(format!(
+                "`{member}`: {date} is before 2000, or more than {days_ahead} days ahead"
+            ))),
+        }
     }
 
     /// Finds an invoice and changes it.
@@ -181,10 +207,13 @@ impl<'a, 'b> Desk<'a, 'b> {
             Order::Retry {
                 invoice: Some(invoice),
             } => self.with(&invoice, Self::retry),
-            Order::Retry { invoice: None } => Ok(counted(self.retry_all()?)),
-            Order::Tick => Ok(counted(
-                self.wake_due()? + self.dun_due()? + self.bill_due()?,
-            )),
+            Order::Retry { invoice: None } => Ok(counted(self.wake_all()? + self.retry_failed()?)),
+            Order::DropTasks { invoice } => self.with(&invoice, Self::drop_tasks),
+            Order::Wake => Ok(counted(self.wake_all()?)),
+            Order::Pause => self.pause(Pause::Operator).map(one).map_err(Into::into),
+            Order::Resume => self.resume().map(one).map_err(Into::into),
+            Order::Tick => Ok(counted(self.tick()?)),
+            Order::BookAgain { after } => Ok(counted(self.book_again(after)?)),
             Order::Release => Ok(counted(self.release_held()?)),
         }
     }

@@ -119,7 +119,7 @@ impl Desk<'_, '_> {
         Ok(Some(Payment {
             id: request.id.clone().unwrap_or_else(|| self.new_id("pay")),
             amount: sign * amount.unwrap_or(default),
-            date: request.date.unwrap_or(self.today),
+            date: self.plausible("date", request.date.unwrap_or(self.today), 31)?,
             method: request.method.unwrap_or_default(),
             note: said(&request.note),
         }))
@@ -167,9 +167,13 @@ impl Desk<'_, '_> {
                 it.name()
             )));
         }
-        if self.is_being_charged(invoice)? {
+        // A charge that is not confirmed yet finds nothing open.
+        if self
+            .running_charge(invoice)?
+            .is_some_and(|charge| charge.intent.is_some())
+        {
             return Err(conflict(format!(
-                "{} is being charged: wait for the result",
+                "{} is being charged, and money may have moved: `prove` tells how that stands",
                 it.name()
             )));
         }
@@ -211,12 +215,12 @@ impl Desk<'_, '_> {
         )?)
     }
 
-    fn is_being_charged(&self, invoice: &Placed) -> Result<bool, SqlError> {
+    fn running_charge(&self, invoice: &Placed) -> Result<Option<Charge>, SqlError> {
         let mut tasks = store::tasks(self.tables(), invoice.place)?.into_iter();
-        Ok(
-            tasks
-                .any(|one| matches!(one.task.work, Work::Charge(_)) && !one.task.state.has_ended()),
-        )
+        Ok(tasks.find_map(|one| match one.task.work {
+            Work::Charge(charge) if !one.task.state.has_ended() => Some(charge),
+            _ => None,
+        }))
     }
 
     /// Has the provider charge what is open, unless it is doing that. A draft is finalised first.
@@ -231,7 +235,7 @@ impl Desk<'_, '_> {
                 word(&it.status)
             )));
         }
-        if self.is_being_charged(invoice)? {
+        if self.running_charge(invoice)?.is_some() {
             return Ok(());
         }
         let charge = self.charge(&it.customer, it.open, it.currency)?;

@@ -1,13 +1,18 @@
 //! Subscriptions: an invoice for each period, and changes in the middle of one.
 
-use super::{AT_ONCE, Desk, compose::PIECES, drafts::draft_summary};
+use super::{
+    AT_ONCE, Desk,
+    compose::PIECES,
+    credit_lines::{as_given, whole_tax},
+    drafts::draft_summary,
+};
 use crate::{
     Mutant,
     command::{Applied, conflict, invalid, separated},
     store::{self, fingerprint, json},
     types::{
-        ChangeRequest, Draft, Mail, SubscribeRequest, Subscription, SubscriptionStatus as Status,
-        Summary, Work,
+        ChangeRequest, CreditRequest, Draft, Mail, Status as InvoiceStatus, SubscribeRequest,
+        Subscription, SubscriptionStatus as Status, Summary, Work,
     },
 };
 use holdfast_invoice::{Currency, Date, Document, Line, Number, Period};
@@ -31,41 +36,35 @@ fn draft(terms: &SubscribeRequest, period: Period) -> Draft {
 
 /// Takes so many lines of a document, each with the whole of its VAT.
 fn first_lines(document: &Document, count: usize) -> Vec<Line> {
-    let with_reasons = |line: &Line| {
-        let rate = document
-            .taxes
-            .iter()
-            .find(|rate| rate.tax.key() == line.tax.key());
-        Line {
-            tax: rate.map_or(&line.tax, |rate| &rate.tax).clone(),
+    let lines = document.lines.iter().take(count);
+    lines
+        .map(|line| Line {
+            tax: whole_tax(document, &line.tax),
             ..line.clone()
-        }
-    };
-    document
-        .lines
-        .iter()
-        .take(count)
-        .map(with_reasons)
+        })
         .collect()
 }
 
-/// Makes lines for the rest of a period of so many days. With the sign -1 they credit it.
+/// Makes lines for the rest of a period of so many days. Their amounts are multiplied by a fraction, which is negative for a credit.
 fn prorated(
     lines: &[Line],
     rest: Period,
     days: i64,
     currency: Currency,
-    (words, sign): (&str, i64),
+    words: &str,
+    (part, whole): (i64, i64),
 ) -> Vec<Line> {
     let part = |line: &Line| {
-        let amount = currency.major(sign * line.gross.map_or(line.amount, |gross| gross.amount));
-        let price = amount.share(rest.days(), days, currency.exponent())?;
-        (price != Number::ZERO).then(|| Line {
+        let amount = currency.major(as_given(line)).share(part, whole, 8)?;
+        let price = currency
+            .round(amount.share(rest.days(), days, 8)?)
+            .filter(|price| *price != 0)?;
+        Some(Line {
             name: format!("{words}: {} × {}", line.quantity.trimmed(), line.name),
             product: line.product.clone(),
             quantity: Number::ONE,
             unit: PIECES.to_owned(),
-            price,
+            price: currency.major(price),
             period: Some(rest),
             tax: line.tax.clone(),
             ..Line::default()
@@ -112,6 +111,7 @@ impl Desk<'_, '_> {
             periods: 0,
             current: None,
             last_invoice: None,
+            billed_by: None,
             billed: Vec::new(),
             pending: Vec::new(),
             fault: None,
@@ -212,10 +212,24 @@ impl Desk<'_, '_> {
             .terms
             .currency
             .expect("a subscription has its currency from the start");
+        // Time that a credit note has given back, or that a void invoice has never charged, is not credited again.
+        let billed_by = it
+            .billed_by
+            .take()
+            .map(|id| store::by_id(self.tables(), &id))
+            .transpose()?
+            .flatten();
+        let standing = match billed_by.map(|invoice| invoice.summary) {
+            Some(invoice) if invoice.status == InvoiceStatus::Void => (0, 1),
+            Some(invoice) if invoice.credited > 0 => {
+                ((invoice.credited - invoice.payable).min(0), invoice.payable)
+            }
+            _ => (-1, 1),
+        };
         it.pending
-            .extend(prorated(&it.billed, rest, days, currency, (unused, -1)));
+            .extend(prorated(&it.billed, rest, days, currency, unused, standing));
         it.pending
-            .extend(prorated(&lines, rest, days, currency, (remaining, 1)));
+            .extend(prorated(&lines, rest, days, currency, remaining, (1, 1)));
         (it.billed, it.current) = (lines, Some(rest));
         match it.pending.len() > MAX_PENDING {
             true => Err(conflict(format!(
@@ -256,6 +270,11 @@ impl Desk<'_, '_> {
             .then(|| self.charge(&terms.customer, payable, document.currency))
             .transpose()?;
 
+        if is_last && payable < 0 && self.credit_pending(it, to.clone())? {
+            (it.status, it.billed, it.pending, it.fault) =
+                (Status::Ended, Vec::new(), Vec::new(), None);
+            return Ok(());
+        }
         let id = match self.has(Mutant::SubscribedAgain) {
             true => self.new_id("inv"),
             false => format!("sub:{}:{}", terms.id, it.periods + 1),
@@ -282,12 +301,60 @@ impl Desk<'_, '_> {
             let id = self.new_id("charge");
             self.add_task(invoice.place, id, Work::Charge(charge))?;
         }
-        (it.last_invoice, it.fault) = (invoice.summary.number, None);
+        (it.last_invoice, it.billed_by, it.fault) =
+            (invoice.summary.number, Some(invoice.summary.id), None);
         match is_last {
             true => it.status = Status::Ended,
             false => (it.periods, it.current) = (it.periods + 1, Some(period)),
         }
         Ok(())
+    }
+
+    /// Issues a credit note for the pending lines. Returns false if the last invoice has too little left for it.
+    fn credit_pending(&mut self, it: &Subscription, to: Option<String>) -> Result<bool, SqlError> {
+        let lines: Vec<Line> = it
+            .pending
+            .iter()
+            .map(|line| Line {
+                price: -line.price,
+                ..line.clone()
+            })
+            .collect();
+        let invoice = format!("number:{}", it.last_invoice.as_deref().unwrap_or_default());
+        let note = separated(self.issue_credit(
+            &CreditRequest {
+                invoice,
+                ..CreditRequest::default()
+            },
+            &lines,
+        ))?;
+        if let (Ok(note), Some(to)) = (&note, to) {
+            self.mail(
+                note,
+                Mail {
+                    to: vec![to],
+                    reminder: None,
+                },
+            )?;
+        }
+        Ok(note.is_ok())
+    }
+
+    /// Refuses to delete a customer or a product that a subscription needs.
+    pub(super) fn check_unused(&self, kind: &str, id: &str) -> Applied {
+        let sql = "SELECT id FROM invoices_subscriptions AS it WHERE next_day IS NOT NULL AND CASE ?1
+                       WHEN 'customer' THEN body ->> '$.terms.customer' = ?2
+                       WHEN 'product' THEN EXISTS (SELECT 1 FROM json_each(it.body, '$.terms.lines') WHERE value ->> 'product' = ?2)
+                   END";
+        match self
+            .tables()
+            .first(sql, [kind, id], |row| row.get::<_, String>(0))?
+        {
+            Some(user) => Err(conflict(format!(
+                "subscription `{user}` needs this {kind} until it has ended"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Bills one period of some subscriptions whose day has come. Returns their number.

@@ -5,9 +5,9 @@
 use super::{AT_ONCE, Desk};
 use crate::{
     Mutant,
-    command::{Applied, Report},
+    command::{Applied, Report, conflict},
     store::{self, Placed, TaskRow, json, word},
-    types::{EventKind, Task, TaskState, Work},
+    types::{Charge, EventKind, Task, TaskState, Work},
 };
 use holdfast_tables::{SqlError, params};
 use std::time::Duration;
@@ -18,6 +18,8 @@ const PAUSES: [u64; 10] = [
 ];
 /// The longest pause of an entry or a charge, which are never given up.
 const LONGEST_FOR_MONEY: u64 = 1_800;
+/// The pause of a task while billing stands still.
+const BRAKED: Duration = Duration::from_secs(3_600);
 /// The number of lanes in the outbox for entries, so that many share a sync of the ledger's log.
 const LEDGER_LANES: i64 = 24;
 
@@ -35,6 +37,7 @@ impl Desk<'_, '_> {
             state: TaskState::Queued,
             work,
             delays: 0,
+            since: self.now,
             reason: None,
         };
         let sql =
@@ -65,7 +68,7 @@ impl Desk<'_, '_> {
     }
 
     fn start(&self, mut it: TaskRow) -> Result<(), SqlError> {
-        it.task.state = TaskState::Running;
+        (it.task.state, it.task.since) = (TaskState::Running, self.now);
         self.change
             .enqueue(&it.lane, &it.row.to_le_bytes(), Duration::ZERO)?;
         self.keep_task(&it, None)
@@ -99,9 +102,13 @@ impl Desk<'_, '_> {
                 return self.keep_task(&it, None);
             }
             (Report::Later(reason), ..) => match pause(&it.task) {
-                Some(pause) => return self.put_off(it, pause, reason),
+                Some(pause) => {
+                    it.task.delays += 1;
+                    return self.put_off(it, pause, reason);
+                }
                 None => Some(reason),
             },
+            (Report::Braked(reason), ..) => return self.put_off(it, BRAKED, reason),
             (Report::Failed(reason), ..) => Some(reason),
             (Report::Prepared(intent), Work::Charge(charge), Some(invoice))
                 if charge.amount <= invoice.summary.open =>
@@ -109,14 +116,38 @@ impl Desk<'_, '_> {
                 charge.intent = Some(intent);
                 return self.start(it);
             }
+            (Report::Prepared(_), Work::Charge(charge), Some(invoice))
+                if invoice.summary.open > 0 =>
+            {
+                // A part was paid meanwhile. Another amount needs another idempotency key.
+                (charge.amount, it.task.id) = (invoice.summary.open, self.new_id("charge"));
+                return self.start(it);
+            }
             (Report::Prepared(_), ..) => {
-                Some("the amount is no longer open, and was not charged".to_owned())
+                return self.close(
+                    it,
+                    TaskState::Done,
+                    Some("nothing is open any more, and nothing was charged".to_owned()),
+                );
             }
             (Report::Charged(intent), Work::Charge(charge), Some(invoice)) => self
                 .charged(invoice, &intent, charge.amount)
                 .map(|()| None)?,
             (_, Work::Mail(mail), Some(invoice)) if mail.reminder.is_none() => {
+                for earlier in store::tasks(self.tables(), it.place)?
+                    .into_iter()
+                    .filter(|one| one.lane == it.lane && one.task.state == TaskState::Failed)
+                {
+                    let reason = earlier.task.reason.clone();
+                    self.close(earlier, TaskState::Done, reason)?;
+                }
                 self.sent(invoice, &mail.to).map(|()| None)?
+            }
+            (_, Work::Entry(_), _) => {
+                let sql = "UPDATE invoices_tasks SET booked = ?2 WHERE id = ?1";
+                self.change
+                    .execute(sql, [row, store::last_booked(self.tables())? + 1])
+                    .map(|_| None)?
             }
             (_, Work::Webhook { body, .. }, _) => {
                 body.clear();
@@ -129,40 +160,79 @@ impl Desk<'_, '_> {
 
     fn put_off(&self, mut it: TaskRow, pause: Duration, reason: String) -> Result<(), SqlError> {
         (it.task.state, it.task.reason) = (TaskState::Waiting, Some(reason));
-        it.task.delays += 1;
         self.keep_task(&it, Some(self.now.saturating_add(pause.as_nanos() as u64)))
     }
 
     fn end(
         &mut self,
-        mut it: TaskRow,
+        it: TaskRow,
         invoice: Option<Placed>,
         failure: Option<String>,
     ) -> Result<(), SqlError> {
-        it.task.state = if failure.is_some() {
-            TaskState::Failed
-        } else {
-            TaskState::Done
+        let (event, state) = match it.task.work {
+            _ if failure.is_none() => (None, TaskState::Done),
+            Work::Mail(_) => (Some(EventKind::SendFailed), TaskState::Failed),
+            // A declined card is nothing for an operator to mend.
+            Work::Charge(_) => (Some(EventKind::PaymentFailed), TaskState::Done),
+            Work::Entry(_) | Work::Webhook { .. } => (None, TaskState::Failed),
         };
-        it.task.reason = failure.clone();
-        self.keep_task(&it, None)?;
-        let event = match it.task.work {
-            Work::Mail(_) => Some(EventKind::SendFailed),
-            Work::Charge(_) => Some(EventKind::PaymentFailed),
-            Work::Entry(_) | Work::Webhook { .. } => None,
-        };
-        if let (Some(event), Some(mut invoice), Some(_)) = (event, invoice, &failure) {
-            self.record(&mut invoice, event, failure, None, |_| ())?;
+        self.close(it, state, failure.clone())?;
+        match event.zip(invoice) {
+            Some((event, mut invoice)) => self.record(&mut invoice, event, failure, None, |_| ()),
+            None => Ok(()),
         }
+    }
+
+    /// Ends a task, and starts the next one of its lane.
+    fn close(
+        &self,
+        mut it: TaskRow,
+        state: TaskState,
+        reason: Option<String>,
+    ) -> Result<(), SqlError> {
+        (it.task.state, it.task.reason) = (state, reason);
+        self.keep_task(&it, None)?;
         self.start_next(it.place, &it.lane)
     }
 
-    /// Tries an invoice's waiting tasks now, and its failed webhooks once more. Mail and charges are asked for anew.
+    /// Drops an invoice's waiting and failed tasks, but for entries and for charges that may have moved money.
+    pub(super) fn drop_tasks(&mut self, invoice: &mut Placed) -> Applied {
+        let mut dropped = 0;
+        for it in store::tasks(self.tables(), invoice.place)? {
+            let is_needed = matches!(
+                it.task.work,
+                Work::Entry(_)
+                    | Work::Charge(Charge {
+                        intent: Some(_),
+                        ..
+                    })
+            );
+            if !is_needed && matches!(it.task.state, TaskState::Waiting | TaskState::Failed) {
+                let reason = format!(
+                    "it was dropped: {}",
+                    it.task.reason.as_deref().unwrap_or_default()
+                );
+                self.close(it, TaskState::Done, Some(reason))?;
+                dropped += 1;
+            }
+        }
+        match dropped {
+            0 => Err(conflict(
+                "no mail, webhook or charge of it waits or has failed. Entries, and charges that may have moved money, stay",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Tries an invoice's waiting tasks now, and its failed ones once more.
     pub(super) fn retry(&mut self, invoice: &mut Placed) -> Applied {
         for mut it in store::tasks(self.tables(), invoice.place)? {
-            match (it.task.state, &it.task.work) {
-                (TaskState::Waiting | TaskState::Held, _) => self.start(it)?,
-                (TaskState::Failed, Work::Webhook { .. }) => {
+            match it.task.state {
+                TaskState::Waiting | TaskState::Held => {
+                    it.task.delays = it.task.delays.saturating_sub(1);
+                    self.start(it)?;
+                }
+                TaskState::Failed => {
                     (it.task.state, it.task.delays) = (TaskState::Queued, 0);
                     self.keep_task(&it, None)?;
                     self.start_next(it.place, &it.lane)?;
@@ -173,12 +243,23 @@ impl Desk<'_, '_> {
         Ok(())
     }
 
-    /// Makes all waiting tasks due. Returns their number.
-    pub(super) fn retry_all(&self) -> Result<usize, SqlError> {
-        self.change.execute(
-            "UPDATE invoices_tasks SET retry_at = 0 WHERE retry_at IS NOT NULL",
-            [],
-        )
+    /// Makes all waiting tasks due. Returns their number. Like [`Self::retry`], it uses up none of their pauses.
+    pub(super) fn wake_all(&self) -> Result<usize, SqlError> {
+        let sql = "UPDATE invoices_tasks SET retry_at = 0, body = json_set(body, '$.delays', max(body ->> 'delays' - 1, 0)) WHERE retry_at > 0";
+        self.change.execute(sql, [])
+    }
+
+    /// Makes all failed tasks due. Returns their number.
+    pub(super) fn retry_failed(&self) -> Result<usize, SqlError> {
+        let sql = "UPDATE invoices_tasks SET state = 'waiting', retry_at = 0, body = json_set(body, '$.state', 'waiting', '$.delays', 0)
+                   WHERE state <> 'done' AND state = 'failed'";
+        self.change.execute(sql, [])
+    }
+
+    /// Holds the entries again that were booked after so many others. Returns their number.
+    pub(super) fn book_again(&self, after: i64) -> Result<usize, SqlError> {
+        let sql = "UPDATE invoices_tasks SET booked = NULL, state = 'held', body = json_set(body, '$.state', 'held') WHERE booked > ?1";
+        self.change.execute(sql, [after])
     }
 
     /// Starts some waiting tasks whose time has come. Returns their number.

@@ -1,6 +1,6 @@
 -- Columns named `body` and `summary`, and those of invoices_documents, are JSON. Days are counted from 1970-01-01.
 
--- The seller, its logos, customers, products, rates, series and webhooks.
+-- The seller, its logos, customers, products, rates, series, the numbers at which series are to go on, and webhooks.
 CREATE TABLE invoices_records (
     kind TEXT NOT NULL,
     id TEXT NOT NULL,
@@ -11,7 +11,6 @@ CREATE TABLE invoices_records (
 -- The last number that was given in each form, such as INV-2027-{}.
 CREATE TABLE invoices_counters (
     form TEXT PRIMARY KEY,
-    series TEXT NOT NULL,
     last INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
@@ -49,7 +48,7 @@ CREATE TABLE invoices_documents (
     document TEXT NOT NULL
 ) STRICT;
 
--- Number, id, customer and references in small letters. A search reads only this.
+-- Number, id, customer and references in small letters without accents. A search reads only this.
 CREATE TABLE invoices_words (
     place INTEGER PRIMARY KEY,
     words TEXT NOT NULL
@@ -77,10 +76,13 @@ CREATE TABLE invoices_tasks (
     state TEXT NOT NULL,
     -- The time at which one that waits is tried again, in nanoseconds.
     retry_at INTEGER,
+    -- Counts entries in the order in which the ledger has confirmed them.
+    booked INTEGER,
     body TEXT NOT NULL
 ) STRICT;
 CREATE INDEX invoices_tasks_by_invoice ON invoices_tasks (place);
 CREATE INDEX invoices_tasks_left ON invoices_tasks (state) WHERE state <> 'done';
+CREATE INDEX invoices_tasks_booked ON invoices_tasks (booked) WHERE booked IS NOT NULL;
 CREATE INDEX invoices_tasks_by_retry ON invoices_tasks (retry_at) WHERE retry_at IS NOT NULL;
 
 CREATE TABLE invoices_subscriptions (

@@ -499,7 +499,7 @@ pub struct Series {
     /// `{year}`, `{yy}` or `{month}` changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pattern: Option<String>,
-    /// The first number of its first counter, to go on from another system; 1 without it.
+    /// The number at which the counter goes on, after another system or a restore. It holds for the next invoice, and never lowers a counter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<u32>,
 }
@@ -567,7 +567,7 @@ impl Record for Series {
 pub struct Webhook {
     /// Its id.
     pub id: String,
-    /// The URL to which events are posted.
+    /// The URL to which events are posted. Lists show only its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// The events that it is told; all without it.
@@ -630,5 +630,12 @@ impl Record for Webhook {
 
     fn hide(&mut self) {
         self.secret = None;
+        // The password, the path or the query of a URL may be a secret, too.
+        let origin = self
+            .url
+            .as_deref()
+            .and_then(|url| url::Url::parse(url).ok())
+            .map(|url| url.origin());
+        self.url = origin.map(|origin| format!("{}/…", origin.ascii_serialization()));
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     Money, RateName,
     catalog::check_days,
-    input::{check_country, check_own_id, check_unit, tidy},
+    input::{check_country, check_own_id, check_unit, text_or_number, tidy},
 };
 use holdfast_invoice::{Address, Currency, Date, Language, Number, Period, Prices, sheet::Sheet};
 use schemars::JsonSchema;
@@ -14,13 +14,17 @@ pub const MAX_LINES: usize = 10_000;
 /// The most discounts, or charges, of a line or a document.
 const MAX_ADJUSTMENTS: usize = 100;
 
-/// An invoice to make. Members that are left out come from the customer, and then from the seller.
+/// An invoice to make, with prices and amounts as they are to stand on it. Members that are left out come from the customer, and then from the seller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceDraft")]
 pub struct Draft {
     /// An id of the client's choice, such as that of an order. The same request with the same id makes one invoice, however late.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "text_or_number"
+    )]
     pub id: Option<String>,
     /// The id of the customer.
     pub customer: String,
@@ -64,17 +68,25 @@ pub struct Draft {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<Period>,
     /// The buyer's own reference, such as a Leitweg-ID.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "text_or_number"
+    )]
     pub buyer_reference: Option<String>,
     /// The number of the buyer's order.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "text_or_number"
+    )]
     pub order_reference: Option<String>,
     /// A text for the buyer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The amount that was paid before.
+    /// The amount that was paid before, such as 50.00.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub prepaid: Option<Money>,
+    pub prepaid: Option<Number>,
     /// Rounds the amount to pay to a multiple of so many minor units, such as 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round_to: Option<u16>,
@@ -95,7 +107,11 @@ pub struct Draft {
 #[schemars(rename = "InvoiceDraftLine")]
 pub struct DraftLine {
     /// The id of a product. With a name and a price of its own, the line may have any article number here.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "text_or_number"
+    )]
     pub product: Option<String>,
     /// The name of the item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -137,9 +153,9 @@ pub struct DraftAdjustment {
     /// The percentage of the line, or of all lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub percent: Option<Number>,
-    /// The amount: minor units as a number, or a text such as "4.90".
+    /// The amount as it stands on the invoice, such as 4.90.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub amount: Option<Money>,
+    pub amount: Option<Number>,
     /// The VAT of one on the whole invoice. Without it, it is split between the rates of the lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tax: Option<RateName>,
@@ -152,14 +168,18 @@ pub struct CreditRequest {
     /// The id or the number of the invoice.
     pub invoice: String,
     /// An id of the client's choice. The same request with the same id makes one credit note.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "text_or_number"
+    )]
     pub id: Option<String>,
     /// The amount with VAT, such as "11.90", which is split between the invoice's rates. A JSON number is minor units.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Money>,
-    /// The lines to credit, with positive amounts. Prices include VAT if those of the invoice did.
+    /// The lines to credit, such as {"line": 2, "quantity": 1}.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lines: Vec<DraftLine>,
+    pub lines: Vec<CreditLine>,
     /// The reason, which the credit note shows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
@@ -172,6 +192,30 @@ pub struct CreditRequest {
     /// Mails it to the customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub send: bool,
+}
+
+/// A line of a credit note. If it names a line of the invoice, it has that line's price, discounts and VAT.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CreditLine {
+    /// The place of the invoice's line, from 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
+    /// Its product, in place of that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub product: Option<String>,
+    /// Its name, in place of that; or the name of something else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The quantity; without it, that of the invoice's line, or 1 if a price is given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quantity: Option<Number>,
+    /// Another price, with VAT if the invoice's prices had it. No discounts are taken from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<Number>,
+    /// The VAT of something else, if the invoice has several rates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tax: Option<RateName>,
 }
 
 impl Draft {
@@ -205,7 +249,7 @@ impl Draft {
                 .map(|percent| discount(Some(percent), None));
             let by_amount = row
                 .discount_amount
-                .map(|amount| discount(None, Some(Money::Major(amount))));
+                .map(|amount| discount(None, Some(amount)));
             DraftLine {
                 product: row.product,
                 name: row.name,
@@ -222,22 +266,17 @@ impl Draft {
 }
 
 impl CreditRequest {
-    pub(crate) fn tidy(&mut self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         self.id.as_deref().map(check_own_id).transpose()?;
         if self.amount.is_some() && !self.lines.is_empty() {
             return Err("give `amount` or `lines`, not both".to_owned());
         }
-        tidy_lines(&mut self.lines)
+        check_count(self.lines.len())
     }
 }
 
 pub(super) fn tidy_lines(lines: &mut [DraftLine]) -> Result<(), String> {
-    if lines.len() > MAX_LINES {
-        return Err(format!(
-            "`lines`: an invoice has at most {MAX_LINES}, not {}",
-            lines.len()
-        ));
-    }
+    check_count(lines.len())?;
     for (at, line) in lines.iter_mut().enumerate() {
         let path = format!("lines[{at}].");
         tidy(&format!("{path}unit"), &mut line.unit, check_unit)?;
@@ -255,6 +294,15 @@ pub(super) fn tidy_lines(lines: &mut [DraftLine]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+fn check_count(lines: usize) -> Result<(), String> {
+    match lines > MAX_LINES {
+        true => Err(format!(
+            "`lines`: there may be at most {MAX_LINES}, not {lines}"
+        )),
+        false => Ok(()),
+    }
 }
 
 fn check_period(member: &str, rule: &str, period: Option<Period>) -> Result<(), String> {

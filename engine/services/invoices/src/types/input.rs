@@ -9,8 +9,9 @@ use std::borrow::Cow;
 /// The longest id, in bytes.
 const MAX_ID: usize = 100;
 /// The paths below `/v1/invoices` that are no invoices.
-const TAKEN: [&str; 14] = [
+const TAKEN: [&str; 15] = [
     "bank-lines",
+    "billing",
     "customers",
     "events",
     "logo",
@@ -39,11 +40,16 @@ pub enum Money {
 impl Money {
     /// Returns the amount in minor units, which must not be negative. The error names the member.
     pub(crate) fn minor(self, currency: Currency, member: &str) -> Result<i64, String> {
-        let amount = match self {
-            Money::Minor(amount) => Some(amount),
-            Money::Major(number) => currency.exact(number),
-        };
-        let decimals = currency.exponent();
+        let (amount, decimals) = (
+            match self {
+                Money::Minor(amount) => Some(amount),
+                // 1.000 may be meant as a thousand.
+                Money::Major(number) => currency
+                    .exact(number)
+                    .filter(|_| number.0.scale() <= currency.exponent().max(2)),
+            },
+            currency.exponent(),
+        );
         amount.filter(|amount| (0..=MAX_AMOUNT).contains(amount)).ok_or_else(|| {
             format!("`{member}` must not be negative, and has at most 15 digits and {decimals} decimals in {currency}")
         })
@@ -53,7 +59,11 @@ impl Money {
 impl<'de> Deserialize<'de> for Money {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Money, D::Error> {
         match Value::deserialize(from)? {
-            Value::String(text) => text.parse().map(Money::Major).map_err(D::Error::custom),
+            Value::String(text) => {
+                let has_decimal_comma = text.rsplit_once(',').is_some_and(|(_, decimals)| decimals.len() < 3);
+                let number = text.replace(',', ".").parse().ok().filter(|_| has_decimal_comma);
+                number.map_or_else(|| text.parse(), Ok).map(Money::Major).map_err(D::Error::custom)
+            }
             other => other.as_i64().map(Money::Minor).ok_or_else(|| {
                 D::Error::custom("an amount is a whole number of minor units, such as 1990, or a text such as \"19.90\"")
             }),
@@ -103,6 +113,16 @@ impl JsonSchema for RateName {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({"type": ["string", "number"]})
+    }
+}
+
+/// Reads a text that programs may give as a whole number, such as the number of an order.
+pub(super) fn text_or_number<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<String>, D::Error> {
+    match Value::deserialize(from)? {
+        Value::Number(number) if number.is_u64() => Ok(Some(number.to_string())),
+        other => Option::deserialize(other).map_err(D::Error::custom),
     }
 }
 

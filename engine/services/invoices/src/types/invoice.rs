@@ -1,6 +1,6 @@
 //! An invoice as it stands, its payments, and its events.
 
-use super::Money;
+use super::{Draft, Money};
 use holdfast_invoice::{Currency, Date, Document, Kind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -110,6 +110,9 @@ pub struct Invoice {
     pub summary: Summary,
     /// Its document. That of a draft is computed again when it is finalised.
     pub document: Document,
+    /// The request of a draft, which can be changed and put in its place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub draft: Option<Draft>,
 }
 
 /// The way by which money came or went. Each has an account in the ledger.

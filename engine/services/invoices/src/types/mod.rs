@@ -9,7 +9,7 @@ mod subscription;
 mod task;
 
 pub use catalog::{Customer, Product, Record, Seller, Series, TaxRate, Webhook};
-pub use draft::{CreditRequest, Draft, DraftAdjustment, DraftLine, MAX_LINES};
+pub use draft::{CreditLine, CreditRequest, Draft, DraftAdjustment, DraftLine, MAX_LINES};
 pub use input::{Money, RateName};
 pub use invoice::{Event, EventKind, Invoice, Method, PayRequest, Payment, Status, Summary};
 pub use statement::{BankLine, LineState};

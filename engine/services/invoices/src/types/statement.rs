@@ -1,6 +1,6 @@
 //! Money that came in at the bank.
 
-use holdfast_invoice::{Currency, Date, Number};
+use holdfast_invoice::{Currency, Date, Number, statement};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ pub enum LineState {
     Dismissed,
 }
 
-/// A line of a bank statement by which money came in.
+/// A line of a bank statement by which money came in, or went back for an invoice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankLine {
     /// Its id, which is the same whenever the line is imported.
@@ -45,4 +45,31 @@ pub struct BankLine {
     /// The reason why it is unmatched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+}
+
+impl BankLine {
+    pub(crate) fn unmatched(
+        statement::Line {
+            id,
+            date,
+            amount,
+            currency,
+            payer,
+            iban,
+            text,
+        }: statement::Line,
+    ) -> BankLine {
+        BankLine {
+            id,
+            state: LineState::Unmatched,
+            date,
+            amount,
+            currency,
+            payer,
+            iban,
+            text,
+            invoices: Vec::new(),
+            reason: None,
+        }
+    }
 }

@@ -100,6 +100,9 @@ pub struct Subscription {
     /// The lines at the prices of a whole period, by which unused time is credited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub billed: Vec<Line>,
+    /// The id of the invoice that has charged them, unless a change has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billed_by: Option<String>,
     /// The lines that changes have left for the next invoice.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<Line>,

@@ -17,7 +17,11 @@ pub struct Task {
     pub work: Work,
     /// The number of times that it was put off.
     pub delays: u32,
-    /// The reason why it waits or has failed.
+    /// The time at which it was last put into the outbox, or made.
+    #[serde(with = "holdfast_api::time::instant")]
+    #[schemars(with = "String", extend("format" = "date-time"))]
+    pub since: u64,
+    /// The reason why it waits, has failed, or has ended without its effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -35,9 +39,9 @@ pub enum TaskState {
     Waiting,
     /// It is an entry, and waits until the cluster has a ledger.
     Held,
-    /// It is done.
+    /// It is done. If it has a reason, it was declined or dropped.
     Done,
-    /// It was given up.
+    /// It was given up, and is kept for `retry` or `drop-tasks`.
     Failed,
 }
 

@@ -2,17 +2,19 @@
 
 mod mime;
 mod provider;
+mod review;
+mod scheduler;
 mod smtp;
 mod stripe;
 mod webhook;
 
 pub use stripe::signature as stripe_signature;
-pub(crate) use stripe::{is_signed_by_stripe, reported_payment};
+pub(crate) use stripe::{check_signature, reported_payment};
 
 use crate::{
     Invoices, InvoicesSection, Mutant,
-    command::{Command, Order, Report},
-    query,
+    command::Report,
+    course::Bearing,
     render::{Format, Printer},
     store::{self, TaskRow},
     types::{Entry, Mail, Status, Webhook, Work},
@@ -25,12 +27,12 @@ use holdfast_tables::{
     CallError, Effect, End, Performer, Pool, PoolSettings, Reader, Service, SqlError, TablesHandle,
 };
 use provider::Provider;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
-/// The time between two looks of the leader at what has come due.
-const LOOK: Duration = Duration::from_secs(1);
-/// The pause between two commands of the scheduler, in which those of clients have their turn.
-const BREATH: Duration = Duration::from_millis(10);
 /// The pauses before the outbox tries a task again. After the last one, the task waits in the service's tables.
 const QUICK_RETRIES: [Duration; 3] = [
     Duration::from_millis(250),
@@ -45,11 +47,12 @@ pub trait Books: Send + Sync + 'static {
     /// Books an entry, and opens the accounts that it needs. An id that was booked before has no second effect.
     fn book<'a>(&'a self, id: &'a str, entry: &'a Entry) -> BoxFuture<'a, Result<(), NotBooked>>;
 
-    /// Reads the postings that were booked under an id, debits as positive amounts. There are none if it was not booked.
+    /// Reads the postings that were booked under an id, debits as positive amounts. Returns `None` if it was not booked, and no
+    /// postings if it was reversed.
     fn postings<'a>(
         &'a self,
         id: &'a str,
-    ) -> BoxFuture<'a, Result<BTreeMap<String, i64>, NotBooked>>;
+    ) -> BoxFuture<'a, Result<Option<BTreeMap<String, i64>>, NotBooked>>;
 }
 
 /// The reason why the ledger has not confirmed something. An entry may have been booked all the same.
@@ -57,7 +60,6 @@ pub trait Books: Send + Sync + 'static {
 pub struct NotBooked(pub String);
 
 /// Everything beyond the tables that the service uses at one node.
-#[derive(Clone)]
 pub struct Outside {
     /// The configuration.
     pub section: InvoicesSection,
@@ -69,6 +71,8 @@ pub struct Outside {
     pub roots: Roots,
     /// The reader of invoices that are to be written.
     pub printer: Printer,
+    /// The last minute in which an event with a wrong signature was logged.
+    pub warned_in: AtomicU64,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
@@ -76,7 +80,7 @@ pub struct Outside {
 /// The worker of one node. It acts while the node leads, and stops when it is dropped.
 pub struct Worker {
     _pool: Pool,
-    scheduler: TaskHandle,
+    tasks: Vec<TaskHandle>,
 }
 
 impl Worker {
@@ -106,11 +110,19 @@ impl Worker {
             printer: outside.printer.clone(),
             mutant: outside.mutant,
         };
-        let scheduler = Scheduler {
+        let scheduler = scheduler::Scheduler {
+            mutant: outside.mutant,
             host: host.clone(),
             tables: tables.clone(),
             has_ledger: outside.books.is_some(),
         };
+        let mut tasks = vec![host.spawn("invoices-scheduler", scheduler.run())];
+        if let Some(books) = outside.books.clone() {
+            tasks.push(host.spawn(
+                "invoices-review",
+                review::run(host.clone(), tables.clone(), books),
+            ));
+        }
         Ok(Worker {
             _pool: Pool::start(
                 host,
@@ -118,61 +130,14 @@ impl Worker {
                 Arc::new(Performing(Arc::new(hands))),
                 PoolSettings::default(),
             ),
-            scheduler: host.spawn("invoices-scheduler", scheduler.run()),
+            tasks,
         })
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        self.scheduler.abort();
-    }
-}
-
-struct Scheduler {
-    host: Host,
-    tables: TablesHandle,
-    has_ledger: bool,
-}
-
-impl Scheduler {
-    async fn run(self) {
-        let mut standing = self.tables.standing();
-        while standing.wait_for(|standing| standing.leads).await.is_ok() {
-            // A new leader may have another configuration, or another clock, than the one for which tasks wait.
-            let mut is_new = true;
-            let mut pause = LOOK;
-            while standing.borrow().leads {
-                self.host.sleep(pause).await;
-                let has_worked = self.look(&mut is_new).await.unwrap_or(false);
-                pause = if has_worked { BREATH } else { LOOK };
-            }
-        }
-    }
-
-    /// Proposes one command if there is work. Returns true if it has done any.
-    async fn look(&self, is_new: &mut bool) -> Result<bool, CallError> {
-        let now = self.host.unix_time().as_nanos();
-        let due = self
-            .tables
-            .read(Consistency::Stale, move |tables| query::due(tables, now))
-            .await?;
-        let order = match due {
-            _ if *is_new && due.has_waiting => Some(Order::Retry { invoice: None }),
-            _ if due.is_due => Some(Order::Tick),
-            _ if due.has_held && self.has_ledger => Some(Order::Release),
-            _ => None,
-        };
-        let mut done = 0;
-        if let Some(order) = order {
-            let proposed = self
-                .tables
-                .propose::<Invoices>(None, &Command { now, order })
-                .await?;
-            done = proposed.outcome.map_or(0, |outcome| outcome.done);
-        }
-        *is_new = false;
-        Ok(done > 0)
+        self.tasks.iter().for_each(TaskHandle::abort);
     }
 }
 
@@ -222,7 +187,17 @@ impl Hands {
 
     async fn perform(&self, effect: &Effect) -> Result<Report, CallError> {
         let row = store::task_of(&effect.payload);
-        let TaskRow { place, task, .. } = self.read(move |tables| store::task(tables, row)).await?;
+        let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
+        let read = self.read(move |tables| {
+            Ok((
+                store::task(tables, row)?,
+                Bearing::read(tables, now, mutant)?.brake,
+            ))
+        });
+        let (TaskRow { place, task, .. }, brake) = read.await?;
+        if let (Work::Mail(_) | Work::Charge(_), Some(brake)) = (&task.work, brake) {
+            return Ok(Report::Braked(brake));
+        }
         let report = match &task.work {
             Work::Entry(entry) => self.book(&task.id, entry).await,
             Work::Mail(mail) => self.mail(&task.id, place, mail).await?,
@@ -294,7 +269,8 @@ impl Hands {
                 store::seller(tables)?.email,
             ))
         });
-        let (printable, invoice, from) = read.await?;
+        let (mut printable, invoice, from) = read.await?;
+        printable.open = Some(invoice.open);
         let occasion = match mail.reminder {
             // It was paid or cancelled while the mail waited.
             Some(_) if invoice.open == 0 => return Ok(Report::Done),
@@ -305,6 +281,7 @@ impl Hands {
                 level,
                 open: invoice.open,
             },
+            None if invoice.open < invoice.payable => Occasion::Copy { open: invoice.open },
             None => Occasion::Issued,
         };
         let (Some(mailer), Some(from)) = (&self.mailer, from) else {

@@ -235,8 +235,13 @@ pub fn signature(secret: &str, seconds: u64, body: &[u8]) -> String {
     )
 }
 
-/// Checks that header. `now` is in seconds.
-pub(crate) fn is_signed_by_stripe(secret: &str, header: &str, body: &[u8], now: u64) -> bool {
+/// Checks that header. `now` is in seconds. The error names the likely cause.
+pub(crate) fn check_signature(
+    secret: &str,
+    header: &str,
+    body: &[u8],
+    now: u64,
+) -> Result<(), &'static str> {
     let values = |name: &'static str| {
         header
             .split(',')
@@ -244,14 +249,17 @@ pub(crate) fn is_signed_by_stripe(secret: &str, header: &str, body: &[u8], now: 
     };
     let seconds = values("t=")
         .next()
-        .and_then(|seconds| seconds.parse::<u64>().ok());
-    seconds
-        .filter(|seconds| seconds.abs_diff(now) <= TOLERANCE)
-        .is_some_and(|seconds| {
-            let (key, text) = signed(secret, seconds, body);
-            let mut tags = values("v1=").filter_map(|tag| HEXLOWER.decode(tag.as_bytes()).ok());
-            tags.any(|tag| hmac::verify(&key, &text, &tag).is_ok())
-        })
+        .and_then(|seconds| seconds.parse::<u64>().ok())
+        .ok_or("it has no Stripe-Signature")?;
+    let (key, text) = signed(secret, seconds, body);
+    let mut tags = values("v1=").filter_map(|tag| HEXLOWER.decode(tag.as_bytes()).ok());
+    match tags.any(|tag| hmac::verify(&key, &text, &tag).is_ok()) {
+        false => Err("it is not signed with invoices.stripe_webhook_secret"),
+        true if seconds.abs_diff(now) > TOLERANCE => {
+            Err("it was not signed within five minutes of this node's clock")
+        }
+        true => Ok(()),
+    }
 }
 
 /// Reads an event that reports a payment for one of our invoices.
@@ -276,6 +284,9 @@ mod tests {
 
     #[test]
     fn only_a_fresh_signature_of_the_same_bytes_counts() {
+        let is_signed_by_stripe = |secret, header: &str, body: &[u8], now| {
+            check_signature(secret, header, body, now).is_ok()
+        };
         let header = signature("whsec_a", 1_000, b"{}");
         assert!(is_signed_by_stripe(
             "whsec_a",

@@ -1,0 +1,87 @@
+//! Keeps the [course](crate::course), and does what has come due unless billing is paused.
+
+use super::{Desk, Invoices};
+use crate::{
+    command::{Applied, conflict},
+    course::{COURSE, Course, Pause},
+    types::SELLER,
+};
+use holdfast_tables::{Change, SqlError};
+
+impl Invoices {
+    /// Pauses billing in tables that were restored from a backup, if they have invoices.
+    ///
+    /// # Errors
+    /// The error of the tables.
+    pub fn restored(change: &mut Change<'_>) -> Result<(), SqlError> {
+        let desk = Desk::new(change, 0, None)?;
+        desk.bearing
+            .course
+            .map_or(Ok(()), |_| desk.pause(Pause::Restore))
+    }
+}
+
+impl Desk<'_, '_> {
+    /// The course as it stands, or as it begins now.
+    fn course(&self) -> Course {
+        self.bearing.course.unwrap_or(Course {
+            day: self.today,
+            pause: None,
+        })
+    }
+
+    pub(super) fn begin_course(&self) -> Result<(), SqlError> {
+        match self.bearing.course {
+            Some(_) => Ok(()),
+            None => self.write_record(COURSE, SELLER, &self.course()),
+        }
+    }
+
+    pub(super) fn check_brake(&self) -> Applied {
+        self.bearing
+            .brake
+            .as_ref()
+            .map_or(Ok(()), |brake| Err(conflict(brake)))
+    }
+
+    pub(super) fn pause(&self, cause: Pause) -> Result<(), SqlError> {
+        self.write_record(
+            COURSE,
+            SELLER,
+            &Course {
+                pause: Some(cause),
+                ..self.course()
+            },
+        )
+    }
+
+    pub(super) fn resume(&self) -> Result<(), SqlError> {
+        self.write_record(
+            COURSE,
+            SELLER,
+            &Course {
+                day: self.seller.day(self.now),
+                pause: None,
+            },
+        )?;
+        self.wake_all().map(drop)
+    }
+
+    /// Does a bounded part of what has come due. Returns the number of things that it did.
+    pub(super) fn tick(&mut self) -> Result<usize, SqlError> {
+        if self.today > self.course().day {
+            self.write_record(
+                COURSE,
+                SELLER,
+                &Course {
+                    day: self.today,
+                    ..self.course()
+                },
+            )?;
+        }
+        match self.bearing.brake {
+            Some(_) => self.wake_due(),
+            None => Ok(self.wake_due()? + self.dun_due()? + self.bill_due()?),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The lines of a credit note, from those of its invoice.
+
+use super::{
+    Desk,
+    compose::{PIECES, said},
+};
+use crate::{
+    command::{Applied, invalid},
+    types::CreditLine,
+};
+use holdfast_invoice::{Adjustment, Document, Item, Line, Number, Reduction, Size, Tax};
+
+/// The amount of a line as its prices were given: with VAT or without.
+pub(super) fn as_given(line: &Line) -> i64 {
+    line.gross.map_or(line.amount, |gross| gross.amount)
+}
+
+/// The VAT of a line with the reason for its exemption, which only the totals have.
+pub(super) fn whole_tax(document: &Document, tax: &Tax) -> Tax {
+    let rate = document
+        .taxes
+        .iter()
+        .find(|rate| rate.tax.key() == tax.key());
+    rate.map_or(tax, |rate| &rate.tax).clone()
+}
+
+/// Finds the line of the invoice that is meant, if any is.
+fn meant<'a>(original: &'a Document, path: &str, asked: &CreditLine) -> Applied<Option<&'a Line>> {
+    let lines = &original.lines;
+    if let Some(place) = asked.line {
+        let line = place.checked_sub(1).and_then(|at| lines.get(at as usize));
+        return line
+            .map(Some)
+            .ok_or_else(|| invalid(format!("`{path}line` must be from 1 to {}", lines.len())));
+    }
+    let name = said(&asked.name).map(|name| name.to_lowercase());
+    let mut found = lines.iter().filter(|line| match &asked.product {
+        Some(product) => line.product.as_ref() == Some(product),
+        None => Some(line.name.to_lowercase()) == name,
+    });
+    match (found.next(), found.next()) {
+        (Some(_), Some(_)) => Err(invalid(format!(
+            "`{path}line` must say which is meant: the invoice has several such lines"
+        ))),
+        (None, _) if asked.product.is_some() => {
+            Err(invalid(format!("`{path}product` is not on the invoice")))
+        }
+        (one, _) => Ok(one),
+    }
+}
+
+/// The part of a line's discounts and charges, and of the invoice's discounts, that goes with some of its quantity.
+fn shares(original: &Document, line: &Line, quantity: Number) -> Option<Vec<Reduction>> {
+    let at_rate = |tax: &Tax| tax.key() == line.tax.key();
+    let all_lines: i64 = original
+        .lines
+        .iter()
+        .filter(|other| at_rate(&other.tax))
+        .map(as_given)
+        .sum();
+    let share = |one: &Adjustment, part: i64, whole: i64| {
+        let amount = original
+            .currency
+            .major(one.gross.unwrap_or(one.amount))
+            .share(part, whole, 10)?;
+        let amount = original.currency.round(Number(
+            amount
+                .0
+                .checked_mul(quantity.0)?
+                .checked_div(line.quantity.0)?,
+        ))?;
+        Some(Reduction {
+            is_charge: one.is_charge,
+            reason: one.reason.clone(),
+            size: Size::Amount(amount),
+            tax: None,
+        })
+    };
+    let discounts = original
+        .adjustments
+        .iter()
+        .filter(|one| !one.is_charge && one.tax.as_ref().is_some_and(at_rate));
+    let own = line.adjustments.iter().map(|one| share(one, 1, 1));
+    own.chain(discounts.map(|one| share(one, as_given(line), all_lines)))
+        .collect()
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn credit_item(
+        &self,
+        original: &Document,
+        at: usize,
+        asked: &CreditLine,
+    ) -> Applied<Item> {
+        let path = format!("lines[{at}].");
+        let Some(line) = meant(original, &path, asked)? else {
+            return self.other_item(original, &path, asked);
+        };
+        let quantity = asked.quantity.unwrap_or(if asked.price.is_some() {
+            Number::ONE
+        } else {
+            line.quantity
+        });
+        if asked.price.is_none() && quantity.0.abs() > line.quantity.0.abs() {
+            return Err(invalid(format!(
+                "`{path}quantity`: the invoice has only {}",
+                line.quantity
+            )));
+        }
+        let reductions = if asked.price.is_some() {
+            Some(Vec::new())
+        } else {
+            shares(original, line, quantity)
+        };
+        Ok(Item {
+            reductions: reductions.ok_or_else(|| {
+                invalid(format!(
+                    "`{path}price` is needed, since the line's discounts cannot be split"
+                ))
+            })?,
+            line: Line {
+                quantity,
+                price: asked
+                    .price
+                    .unwrap_or(line.gross.map_or(line.price, |gross| gross.price)),
+                tax: whole_tax(original, &line.tax),
+                ..line.clone()
+            },
+        })
+    }
+
+    /// Makes a line that the invoice does not have, such as an allowance for a delay.
+    fn other_item(&self, original: &Document, path: &str, asked: &CreditLine) -> Applied<Item> {
+        let (Some(name), Some(price)) = (said(&asked.name), asked.price) else {
+            return Err(invalid(format!(
+                "`{path}line` must name a line of the invoice. Anything else needs a `name` and a `price`"
+            )));
+        };
+        let day = original
+            .delivery_date
+            .or(original.period.map(|period| period.end))
+            .unwrap_or(original.issue_date);
+        let tax = match (&asked.tax, &original.taxes[..]) {
+            (Some(rate), _) => whole_tax(
+                original,
+                &self.tax(rate, &format!("{path}tax"), day, original.language)?,
+            ),
+            (None, [only]) => only.tax.clone(),
+            (None, _) => {
+                return Err(invalid(format!(
+                    "`{path}tax` is needed, since the invoice has several rates"
+                )));
+            }
+        };
+        let (quantity, unit) = (asked.quantity.unwrap_or(Number::ONE), PIECES.to_owned());
+        Ok(Item {
+            line: Line {
+                name,
+                quantity,
+                unit,
+                price,
+                tax,
+                ..Line::default()
+            },
+            reductions: Vec::new(),
+        })
+    }
+}

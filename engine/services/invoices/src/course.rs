@@ -1,0 +1,69 @@
+//! The brake on billing. Numbers, mail and charges cannot be taken back, so they stop when a clock has jumped or a backup was restored,
+//! until an operator has looked.
+
+use crate::{Mutant, store, types::SELLER};
+use holdfast_invoice::Date;
+use holdfast_tables::{Reader, SqlError};
+use serde::{Deserialize, Serialize};
+
+/// The kind of its record.
+pub(crate) const COURSE: &str = "course";
+/// The most days by which a clock may be ahead of the last day that a leader has seen, and behind it.
+const AHEAD: i64 = 31;
+const BEHIND: i64 = 2;
+
+/// The state of billing. It is there from the first invoice on.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Course {
+    /// The last day that a leader has seen.
+    pub day: Date,
+    pub pause: Option<Pause>,
+}
+
+/// The cause of a pause.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Pause {
+    Operator,
+    Restore,
+}
+
+/// The result of comparing a node's clock with the course.
+#[derive(Clone, Debug)]
+pub(crate) struct Bearing {
+    pub course: Option<Course>,
+    /// The day by the node's clock, or the course's if the clock is in doubt.
+    pub today: Date,
+    pub is_clock_in_doubt: bool,
+    /// The reason why billing stands still, with the remedy.
+    pub brake: Option<String>,
+}
+
+impl Bearing {
+    pub fn read(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Bearing, SqlError> {
+        let course: Option<Course> = store::any_record(tables, COURSE, SELLER)?;
+        let today = store::seller(tables)?.day(now);
+        let is_near = |day: &Date| (day.plus(-BEHIND)..=day.plus(AHEAD)).contains(&today);
+        let last = course
+            .map(|course| course.day)
+            .filter(|day| !is_near(day) && !Mutant::ClockBelieved.is_in(mutant));
+        let cause = match (course.and_then(|course| course.pause), last) {
+            (Some(Pause::Restore), _) => Some(
+                "a backup was restored. Look at what was issued and charged after it".to_owned(),
+            ),
+            (_, Some(last)) => Some(format!(
+                "this node's clock says {today}, and invoices were last worked on {last}. Mend the clock, unless it is right"
+            )),
+            (Some(Pause::Operator), None) => Some("an operator has said so".to_owned()),
+            (None, None) => None,
+        };
+        Ok(Bearing {
+            course,
+            today: last.unwrap_or(today),
+            is_clock_in_doubt: last.is_some(),
+            brake: cause.map(|cause| {
+                format!("billing is paused: {cause}. `engine invoices resume` lets it go on")
+            }),
+        })
+    }
+}
