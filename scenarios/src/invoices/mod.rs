@@ -17,7 +17,7 @@ use crate::{
     record::{full_plan, in_full_lane, own_bug},
     zoo::zoo,
 };
-use holdfast_invoices::{Mutant, Secret};
+use holdfast_invoices::{Mutant, Secret, render::Format};
 use holdfast_node::Rig;
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
@@ -184,6 +184,8 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         let invoices = &mut config.invoices;
         (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
             (true, Some(outside::MAIL.to_owned()), true);
+        // So that a seed is the same run in builds with and without PDF.
+        invoices.attachment = Format::Cii;
         invoices.stripe_url = outside::WEB.to_owned();
         invoices.stripe_key = Some(Secret(SECRET.to_owned()));
         invoices.stripe_webhook_secret = invoices.stripe_key.clone();

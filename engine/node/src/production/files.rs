@@ -27,10 +27,12 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Reads a file, or standard input for `-`, unless it has more than `most` bytes.
 pub fn read_input(path: &Path, most: u64) -> io::Result<Vec<u8>> {
-    let (mut bytes, input) = (Vec::new(), open_input(path)?);
-    if path.metadata().is_ok_and(|file| file.len() > most)
-        || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most
-    {
+    let (input, size) = (
+        open_input(path)?,
+        path.metadata().map_or(0, |file| file.len()),
+    );
+    let mut bytes = Vec::with_capacity(size.min(most) as usize + 1);
+    if size > most || input.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
         return Err(io::Error::other(format!(
             "it has more than {most} bytes, which is the limit; split it"
         )));

@@ -94,7 +94,7 @@ impl Report {
 pub struct Finding {
     /// The official id of the rule, or `XSD` for a value that is malformed or wrongly repeated.
     pub rule: &'static str,
-    /// Whether the finding makes the invoice invalid. Otherwise it is a warning.
+    /// True if the finding makes the invoice invalid. Otherwise it is a warning.
     pub is_fatal: bool,
     /// The element at fault, or the one that lacks something, such as `/Invoice/InvoiceLine[2]/Price`.
     pub path: String,

@@ -62,7 +62,7 @@ pub struct Item {
 pub struct Basis {
     /// The currency.
     pub currency: Currency,
-    /// Whether prices include VAT.
+    /// The kind of its prices: with VAT or without.
     pub prices: Prices,
     /// The lines.
     pub items: Vec<Item>,

@@ -13,7 +13,8 @@ use std::{
 };
 
 /// A format in which an invoice is written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Format {
     /// PDF/A-3 with the CII attached: Factur-X, or ZUGFeRD.
     Pdf,
@@ -168,10 +169,9 @@ pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
 
 /// Returns the XML of a file: the file itself, or the attachment of a PDF.
 fn xml_of(file: &[u8]) -> Result<Cow<'_, [u8]>, String> {
-    match file[..file.len().min(1024)]
-        .windows(5)
-        .any(|bytes| bytes == b"%PDF-")
-    {
+    // A PDF may have other bytes before its header.
+    let mut beginning = file.windows(5).take(1024);
+    match !file.starts_with(b"<") && beginning.any(|bytes| bytes == b"%PDF-") {
         true => holdfast_paper::attachment(file)
             .map(Cow::Owned)
             .map_err(|error| error.to_string()),

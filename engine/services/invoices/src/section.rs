@@ -1,5 +1,6 @@
 //! The section `[invoices]` of a node's configuration.
 
+use crate::render::Format;
 use serde::Deserialize;
 use std::fmt;
 use url::Url;
@@ -18,6 +19,8 @@ pub struct InvoicesSection {
     pub smtp_password: Option<Secret>,
     /// Sends mail without TLS. A server on loopback never needs TLS.
     pub smtp_plain: bool,
+    /// The format of the file in a mail.
+    pub attachment: Format,
     /// The secret key for Stripe's API.
     pub stripe_key: Option<Secret>,
     /// The secret with which Stripe signs its events.
@@ -34,6 +37,7 @@ impl Default for InvoicesSection {
             smtp_user: None,
             smtp_password: None,
             smtp_plain: false,
+            attachment: Format::Pdf,
             stripe_key: None,
             stripe_webhook_secret: None,
             stripe_url: "https://api.stripe.com".to_owned(),

@@ -10,8 +10,8 @@ use crate::{
     },
 };
 use holdfast_invoice::{
-    Basis, Category, Currency, Date, Document, Item, Kind, Language, Line, Number, Payment, Prices,
-    Reduction, Size, Tax, compute,
+    Basis, Category, Computed, Currency, Date, Document, Item, Kind, Language, Line, Number,
+    Payment, Prices, Reduction, Size, Tax, compute,
 };
 
 const DUE_DAYS: u32 = 30;
@@ -79,27 +79,7 @@ impl Desk<'_, '_> {
                 .unwrap_or(issue_date),
             tax: draft.tax.as_ref().or(customer.tax.as_ref()),
         };
-        let mut items = self.items(&draft.lines, &setting)?;
-        items.extend(more.iter().cloned().map(|line| Item {
-            line,
-            reductions: Vec::new(),
-        }));
-        let prepaid = draft
-            .prepaid
-            .map(|prepaid| Money::Major(prepaid.trimmed()).minor(setting.currency, "prepaid"));
-        let basis = Basis {
-            currency: setting.currency,
-            prices: if draft.prices_include_tax {
-                Prices::Gross
-            } else {
-                Prices::Net
-            },
-            items,
-            reductions: self.reductions("", [&draft.discounts, &draft.charges], &setting)?,
-            prepaid: prepaid.transpose().map_err(invalid)?.unwrap_or(0),
-            round_to: draft.round_to.unwrap_or(0).into(),
-        };
-        let computed = compute(basis).map_err(|error| invalid(error.to_string()))?;
+        let computed = self.amounts(draft, more, &setting)?;
         let due_days = draft
             .due_days
             .or(customer.due_days)
@@ -145,6 +125,30 @@ impl Desk<'_, '_> {
             taxes: computed.taxes,
             totals: computed.totals,
         })
+    }
+
+    fn amounts(&self, draft: &Draft, more: &[Line], setting: &Setting<'_>) -> Applied<Computed> {
+        let mut items = self.items(&draft.lines, setting)?;
+        items.extend(more.iter().cloned().map(|line| Item {
+            line,
+            reductions: Vec::new(),
+        }));
+        let prepaid = draft
+            .prepaid
+            .map(|prepaid| Money::Major(prepaid.trimmed()).minor(setting.currency, "prepaid"));
+        let basis = Basis {
+            currency: setting.currency,
+            prices: if draft.prices_include_tax {
+                Prices::Gross
+            } else {
+                Prices::Net
+            },
+            items,
+            reductions: self.reductions("", [&draft.discounts, &draft.charges], setting)?,
+            prepaid: prepaid.transpose().map_err(invalid)?.unwrap_or(0),
+            round_to: draft.round_to.unwrap_or(0).into(),
+        };
+        compute(basis).map_err(|error| invalid(error.to_string()))
     }
 
     fn items(&self, lines: &[DraftLine], setting: &Setting<'_>) -> Applied<Vec<Item>> {

@@ -61,7 +61,7 @@ fn of_category(document: &Document, category: Category) -> Option<String> {
             "`lines`: BR-O-11: items outside the scope of VAT need an invoice of their own, without other rates".to_owned()
         }
         OutsideScope if seller.registration.is_none() && seller.tax_number.is_none() => {
-            "`seller.registration`: BR-CO-26: an invoice outside the scope of VAT has no VAT ids, so the seller needs a `registration` or a `tax_number`".to_owned()
+            "`seller.registration`: BR-CO-26: outside the scope of VAT, the seller needs a `registration` or a `tax_number`".to_owned()
         }
         OutsideScope => return None,
         IntraCommunity | Export if seller.vat_id.is_none() => format!("`seller.vat_id`: BR-{rules}-02: the seller needs a VAT id"),

@@ -108,6 +108,7 @@ impl Worker {
                 .map(|stripe| Box::new(stripe) as _),
             webhooks: client(outside.addresses)?,
             printer: outside.printer.clone(),
+            attachment: outside.section.attachment,
             mutant: outside.mutant,
         };
         let scheduler = scheduler::Scheduler {
@@ -147,6 +148,7 @@ struct Hands {
     tables: TablesHandle,
     books: Option<Arc<dyn Books>>,
     mailer: Option<smtp::Mailer>,
+    attachment: Format,
     provider: Option<Box<dyn Provider>>,
     webhooks: Client,
     printer: Printer,
@@ -290,12 +292,7 @@ impl Hands {
                     .to_owned(),
             ));
         };
-        // A build without PDF attaches the e-invoice alone.
-        let format = if cfg!(feature = "pdf") {
-            Format::Pdf
-        } else {
-            Format::Cii
-        };
+        let format = self.attachment;
         let file = match printable.write(format) {
             Ok(file) => file,
             Err(why) => return Ok(Report::Failed(why)),
