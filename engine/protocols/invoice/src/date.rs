@@ -60,8 +60,12 @@ impl FromStr for Date {
 
     fn from_str(text: &str) -> Result<Date, String> {
         let read = || {
-            let mut parts = text.trim().splitn(3, '-');
-            let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
+            let mut parts = text.trim().splitn(3, ['-', '/', '.']);
+            let (mut year, month, mut day) = (parts.next()?, parts.next()?, parts.next()?);
+            // With slashes and the year last, the order of day and month is not known.
+            if text.contains('.') && year.len() < 4 {
+                (year, day) = (day, year);
+            }
             Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
         };
         read().ok_or_else(|| format!("`{text}` is no date such as 2027-01-31"))
@@ -144,6 +148,17 @@ mod tests {
             ["2028-01-31", "2028-02-29", "2028-03-31", "2028-04-30"]
         );
         assert_eq!((period(0).end, period(0).days()), (date("2028-02-28"), 29));
+    }
+
+    #[test]
+    fn only_dates_with_a_clear_order_are_read() {
+        assert_eq!(
+            [date("4.3.2027"), date("2027/03/04")],
+            [date("2027-03-04"); 2]
+        );
+        for unclear in ["04/03/2027", "04-03-2027", "04.03.27"] {
+            assert!(unclear.parse::<Date>().is_err(), "{unclear}");
+        }
     }
 
     #[test]

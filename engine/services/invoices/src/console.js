@@ -22,7 +22,7 @@ function money(amount, { currency, decimals }) {
 
 function list(main, leaving) {
   const found = make("div", { "aria-live": "polite" });
-  const search = make("input", { id: "search", type: "search", autocomplete: "off", placeholder: "Number, customer or reference" });
+  const search = make("input", { id: "search", type: "search", size: 32, autocomplete: "off", placeholder: "Number, customer or reference" });
   const only = make("select", { id: "status", change: () => look() },
     make("option", { value: "" }, "any"), STATUSES.map((one) => make("option", { value: one }, one.replace("-", " "))));
   let latest;
@@ -95,6 +95,8 @@ function show(main, leaving, id) {
       await post("send", { to: to.value ? [to.value] : [] }, "The mail is on its way.");
     };
     const amounts = ["total", "paid", "refunded", "credited", "written_off", "open", "overpaid"].filter((name) => it[name]);
+    const paper = make("pre", {}, text);
+    paper.style.maxHeight = "none";
     whole.replaceChildren(
       make("h1", {}, it.number ?? "Draft", " ", make("small", {}, status(it))),
       members({ customer: it.customer_name, ...Object.fromEntries(amounts.map((name) => [name, money(it[name], it)])), sent_on: it.sent_on }),
@@ -104,7 +106,7 @@ function show(main, leaving, id) {
         button("PDF", () => download(id, "pdf")),
         isDraft || it.status === "void" ? null : [button("UBL", () => download(id, "ubl")), button("CII", () => download(id, "cii"))]),
       told,
-      make("pre", { tabindex: "0" }, text),
+      paper,
       ...history(proof));
     const isBusy = [...proof.tasks, ...proof.entries].some(({ state }) => state === "running");
     if (isBusy) again = setTimeout(() => leaving.aborted || attempt(draw)(), 1000);
