@@ -276,6 +276,10 @@ impl Judge<'_> {
                 assert!(response["description"].is_string() && response["content"].is_null());
                 self.seen.insert(id.to_owned());
             }
+            // A file in one of several formats.
+            Some(_) if self.response(id, answer.status)["content"]["*/*"].is_object() => {
+                self.seen.insert(id.to_owned());
+            }
             Some(media_type) => {
                 let value = match media_type.starts_with("text/plain") {
                     true => String::from_utf8(answer.body.clone()).expect("text").into(),
@@ -413,6 +417,7 @@ fn answers_are_as_described() {
     see_keys(&node, &mut judge);
     see_dht(&node, &mut judge);
     see_blobs(&node, &mut judge);
+    see_invoices(&node, &mut judge);
     let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
     judge.see(
         "columnsImport",
@@ -471,6 +476,39 @@ fn answers_are_as_described() {
 }
 
 /// What the link checker answers, and what is remembered of it.
+fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
+    let send = |method: &str, path: &str, body: &[u8]| {
+        node.request(
+            method,
+            &format!("/v1/invoices{path}"),
+            &["Content-Type: application/json"],
+            body,
+        )
+    };
+    let party =
+        br#"{"name": "Nordlicht GmbH", "country": "DE", "vat_id": "DE123456789", "tax": 19}"#;
+    judge.see("invoicesSetSeller", &send("PATCH", "/seller", party));
+    judge.see("invoicesSetCustomer", &send("PATCH", "/customers/c", party));
+    let draft = br#"{"id": "a", "customer": "c", "lines": [{"name": "Desk", "price": 100}], "finalize": true}"#;
+    judge.see("invoicesCreate", &send("POST", "", draft));
+    let file = node.get("/v1/invoices/a/file?format=ubl");
+    judge.see("invoicesFile", &file);
+    judge.see("invoicesFile", &node.get("/v1/invoices/b/file"));
+    judge.see("invoicesValidate", &send("POST", "/validation", &file.body));
+    judge.see("invoicesValidate", &send("POST", "/validation", b"<html/>"));
+    judge.see(
+        "invoicesReadSheet",
+        &send("POST", "/sheets", b"Name,Price\nDesk,100.00\n"),
+    );
+    let statement = b"Date,Amount,Description\n2027-01-04,5.00,thanks\n";
+    judge.see(
+        "invoicesImportStatement",
+        &send("POST", "/statements", statement),
+    );
+    judge.see("invoicesSetLogo", &send("PUT", "/logo", b""));
+    judge.see("invoicesSetLogo", &send("PUT", "/logo", b"<svg/>"));
+}
+
 fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     let site = Site::start();
     // So that there is a run to be compared with.
