@@ -125,7 +125,8 @@ fn fill(reader: &mut Reader<'_>, head: &Head, target: &Target) -> Result<(), Box
         .unwrap_or((head.cluster.clone(), before));
     let mut keys = copy_parts(reader, head, target, (before, cluster))?;
     keys.skip(target.skipped_revisions);
-    if head.data_version >= Invoices::SINCE {
+    // SQLite would sync the tables, and so hide the planted bug.
+    if head.data_version >= Invoices::SINCE && !Mutant::RestoreUnsynced.is_in(target.mutant) {
         pause_billing(reader.disk, &replica_of(folder).join(ARRIVED), head)?;
     }
     let (disk, first, mut groups) = (
