@@ -13,6 +13,7 @@ enum Room {
     Http,
     Fixtures,
     Fuzz,
+    Money,
     Paper,
     Protocols,
     Storage,
@@ -31,12 +32,13 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 18] = [
+    const FOLDERS: [(&str, Room); 19] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
         ("engine/protocols/invoice/paper", Room::Paper),
+        ("engine/protocols/money", Room::Money),
         ("engine/protocols", Room::Protocols),
         ("engine/storage", Room::Storage),
         ("engine/replication", Room::Replication),
@@ -63,16 +65,18 @@ impl Room {
     fn below(self) -> &'static [Room] {
         use Room::*;
         match self {
-            Host | Protocols | Record | Fixtures => &[],
+            Host | Money | Record | Fixtures => &[],
+            Protocols => &[Money],
             Fuzz | Paper => &[Protocols],
             Http => &[Host, Protocols],
             Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],
             Api => &[Host, Http, Protocols, Storage, Replication],
-            Services => &[Host, Http, Protocols, Paper, Storage, Replication, Api],
+            Services => &[Host, Http, Money, Protocols, Paper, Storage, Replication, Api],
             Node => &[
                 Host,
                 Http,
+                Money,
                 Protocols,
                 Paper,
                 Storage,
@@ -83,6 +87,7 @@ impl Room {
             Sim => &[
                 Host,
                 Http,
+                Money,
                 Protocols,
                 Storage,
                 Replication,
@@ -93,6 +98,7 @@ impl Room {
             Scenarios => &[
                 Host,
                 Http,
+                Money,
                 Protocols,
                 Storage,
                 Replication,
@@ -106,6 +112,7 @@ impl Room {
             Benches => &[
                 Host,
                 Http,
+                Money,
                 Protocols,
                 Paper,
                 Storage,
@@ -145,7 +152,7 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Paper | Protocols | Storage | Replication | Api
+            Host | Http | Fixtures | Fuzz | Money | Paper | Protocols | Storage | Replication | Api
             | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],

@@ -13,24 +13,19 @@ pub mod statement;
 pub mod ubl;
 
 mod compute;
-mod date;
 mod document;
-mod iban;
-mod money;
 mod syntax;
-mod table;
-mod text;
 mod unit;
 mod xml;
 
+use holdfast_money::{self as money, table, text};
+
 pub use compute::{Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute};
-pub use date::{Date, Interval, Period};
 pub use document::{
     Address, Adjustment, Category, DirectDebit, Document, Foreign, Gross, Kind, Language, Line,
     Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
-pub use iban::iban;
-pub use money::{Currency, MAX_AMOUNT, Number, allocate};
+pub use holdfast_money::{Currency, Date, Interval, MAX_AMOUNT, Number, Period, allocate, iban};
 pub use syntax::read;
 pub use unit::unit_code;
 pub use xml::ReadError;

@@ -15,6 +15,8 @@ pub struct Currency(iso_currency::Currency);
 impl Currency {
     /// The euro.
     pub const EUR: Currency = Currency(iso_currency::Currency::EUR);
+    /// The US dollar.
+    pub const USD: Currency = Currency(iso_currency::Currency::USD);
 
     /// Its three letters.
     pub fn code(self) -> &'static str {
@@ -215,12 +217,13 @@ impl JsonSchema for Number {
     }
 }
 
-pub(crate) fn rounded(number: Decimal, decimals: u32) -> Decimal {
+/// Rounds to so many decimals, with halves away from zero.
+pub fn rounded(number: Decimal, decimals: u32) -> Decimal {
     number.round_dp_with_strategy(decimals, RoundingStrategy::MidpointAwayFromZero)
 }
 
 /// Rounds to an amount. Returns `None` beyond [`MAX_AMOUNT`].
-pub(crate) fn whole(number: Decimal) -> Option<i64> {
+pub fn whole(number: Decimal) -> Option<i64> {
     let amount = rounded(number, 0).to_i64();
     amount.filter(|amount| amount.unsigned_abs() <= MAX_AMOUNT.unsigned_abs())
 }

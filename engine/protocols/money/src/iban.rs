@@ -1,5 +1,7 @@
 //! International bank account numbers (ISO 13616).
 
+use crate::text::is_invisible;
+
 /// The countries of the IBAN registry, by the length of their numbers.
 const LENGTHS: [(usize, &str); 18] = [
     (15, "NO"),
@@ -22,15 +24,15 @@ const LENGTHS: [(usize, &str); 18] = [
     (33, "RU"),
 ];
 
-/// Checks an IBAN, and returns it in capitals without spaces.
+/// Checks an IBAN, and returns it in capitals without spaces. Hyphens, points and invisible characters are dropped, too.
 ///
 /// # Errors
 /// A message that says whether its characters, its country, its length or its check digits are wrong.
 pub fn iban(text: &str) -> Result<String, String> {
-    let compact = text
-        .split_whitespace()
-        .collect::<String>()
-        .to_ascii_uppercase();
+    let is_gap =
+        |c: char| c.is_whitespace() || is_invisible(c) || matches!(c, '-' | '.' | '‐'..='—');
+    let mut compact = text.to_ascii_uppercase();
+    compact.retain(|c| !is_gap(c));
     let compact = compact.trim_start_matches("IBAN").trim_start_matches(':');
     let wrong = |cause: &str| Err(format!("`{text}` is no IBAN: {cause}"));
     let bytes = compact.as_bytes();
@@ -77,6 +79,7 @@ mod tests {
                 "de89 3704 0044\u{A0}0532 0130 00 ",
                 "DE89370400440532013000",
             ),
+            ("\u{202A}NO93-8601.1117\u{200B}947", "NO9386011117947"),
             ("IBAN: NO93 8601 1117 947", "NO9386011117947"),
             (
                 "FR14 2004 1010 0505 0001 3m02 606",

@@ -20,7 +20,7 @@ const SIGNS: [(&[&str], &str); 10] = [
 
 /// The currencies that a sign may stand for. It is never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Currencies(Vec<Currency>);
+pub struct Currencies(Vec<Currency>);
 
 impl Currencies {
     /// Reads a code such as `EUR`, or a sign such as `$`.
@@ -66,6 +66,11 @@ impl Currencies {
         (!both.is_empty()).then_some(Currencies(both))
     }
 
+    /// Returns true if the sign may stand for this currency.
+    pub fn allows(&self, currency: Currency) -> bool {
+        self.0.contains(&currency)
+    }
+
     /// Returns the currency, if only one is possible.
     pub fn only(&self) -> Option<Currency> {
         (self.0.len() == 1).then(|| self.0[0])
@@ -74,14 +79,16 @@ impl Currencies {
 
 /// A decimal mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mark {
+pub enum Mark {
+    /// As in 1,234.50.
     Point,
+    /// As in 1.234,50.
     Comma,
 }
 
 /// A cell with a number, whose decimal mark may still be open.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Figure {
+pub struct Figure {
     with_point: Option<Number>,
     with_comma: Option<Number>,
     /// The text around the number, such as `%`, `EUR` or `hours`.
@@ -187,12 +194,14 @@ fn plain(digits: &str, mark: char, group: char) -> Option<Number> {
 }
 
 /// The decimal mark of each column with numbers: its own if its cells agree on one, or else that of the whole file.
-pub(crate) struct Marks {
+pub struct Marks {
     columns: Vec<(usize, Option<Mark>)>,
+    /// The mark on which all cells agree, if there is one.
     pub of_file: Option<Mark>,
 }
 
 impl Marks {
+    /// Finds the marks of these columns.
     pub fn of(table: &Table, columns: impl IntoIterator<Item = usize>) -> Marks {
         let seen = |column| {
             let marks = table

@@ -1,6 +1,6 @@
 //! Days of the calendar, and the periods of subscriptions.
 
-use crate::money::as_text;
+use crate::amount::as_text;
 use jiff::{Span, Timestamp, civil, tz::TimeZone};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -4,8 +4,8 @@ mod cells;
 mod dates;
 mod numbers;
 
-pub(crate) use dates::{DateOrder, Day};
-pub(crate) use numbers::{Currencies, Figure, Mark, Marks};
+pub use dates::{DateOrder, Day};
+pub use numbers::{Currencies, Figure, Mark, Marks};
 
 use crate::text::decode;
 use cells::Records;
@@ -31,7 +31,8 @@ pub struct SheetError {
 }
 
 impl SheetError {
-    pub(crate) fn of_file(cause: impl Into<String>) -> SheetError {
+    /// An error of the whole file.
+    pub fn of_file(cause: impl Into<String>) -> SheetError {
         SheetError {
             row: None,
             column: None,
@@ -39,7 +40,8 @@ impl SheetError {
         }
     }
 
-    pub(crate) fn of_row(row: usize, cause: impl Into<String>) -> SheetError {
+    /// An error of a whole row.
+    pub fn of_row(row: usize, cause: impl Into<String>) -> SheetError {
         SheetError {
             row: Some(row),
             ..SheetError::of_file(cause)
@@ -56,13 +58,13 @@ impl SheetError {
 }
 
 /// A row that is not empty.
-pub(crate) struct Record {
+pub struct Record {
     /// Its number as a spreadsheet counts it.
     pub number: usize,
     /// Its cells, trimmed, up to the last one that is not empty.
     pub cells: Vec<String>,
     /// The number of its cells, with the empty ones at its end.
-    width: usize,
+    pub width: usize,
 }
 
 impl Record {
@@ -72,23 +74,26 @@ impl Record {
         cell.filter(|cell| !matches!(*cell, "" | "-" | "–" | "—"))
     }
 
+    /// Returns the cells that are not empty.
     pub fn filled(&self) -> impl Iterator<Item = &str> {
         (0..self.cells.len()).filter_map(|column| self.get(column))
     }
 }
 
 /// The things that a reader expects of a table.
-pub(crate) struct Shape {
+pub struct Shape {
     /// Counts the known columns of a row. It returns 0 unless the row has those that a header needs.
     pub score: fn(&[String]) -> usize,
     /// Names the column that a row lacks to be a header, if the row has other known ones.
     pub missing: fn(&[String]) -> Option<&'static str>,
     /// The header that it needs, in words.
     pub header: &'static str,
+    /// The largest number of lines.
     pub max_lines: usize,
 }
 
 impl Shape {
+    /// The error for a file with too many lines.
     pub fn too_long(&self) -> SheetError {
         let max = self.max_lines;
         SheetError::of_file(format!("the file has more than {max} lines: split it"))
@@ -96,10 +101,15 @@ impl Shape {
 }
 
 /// A file's rows, divided at the header.
-pub(crate) struct Table {
+pub struct Table {
+    /// The rows above the header.
     pub titles: Vec<Record>,
+    /// The row that names the columns.
     pub header: Record,
+    /// The rows below the header, without comments and repeated headers.
     pub rows: Vec<Record>,
+    /// The character between the cells.
+    pub separator: char,
 }
 
 impl Table {
@@ -141,6 +151,7 @@ impl Table {
             titles,
             header,
             rows,
+            separator,
         })
     }
 
@@ -180,7 +191,7 @@ impl Table {
 }
 
 /// Splits a header into its name and the text in its brackets: `Price (EUR)` into `Price` and `EUR`.
-pub(crate) fn split_brackets(header: &str) -> (&str, &str) {
+pub fn split_brackets(header: &str) -> (&str, &str) {
     header.split_once(['(', '[']).unwrap_or((header, ""))
 }
 

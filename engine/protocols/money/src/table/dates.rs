@@ -8,18 +8,21 @@ use std::{ops::RangeInclusive, sync::LazyLock};
 
 static MONTHS: LazyLock<Vocabulary<i8>> = LazyLock::new(|| {
     Vocabulary::new(&[
-        (1, "jan|january|januar|jänner|janv|janvier"),
-        (2, "feb|february|februar|fév|févr|février"),
-        (3, "mar|march|mrz|märz|mars"),
-        (4, "apr|april|avr|avril"),
-        (5, "may|mai"),
-        (6, "jun|june|juni|juin"),
-        (7, "jul|july|juli|juil|juillet"),
-        (8, "aug|august|août"),
-        (9, "sep|sept|september|septembre"),
-        (10, "oct|october|okt|oktober|octobre"),
-        (11, "nov|november|novembre"),
-        (12, "dec|december|dez|dezember|décembre"),
+        (
+            1,
+            "jan|january|januar|jänner|janv|janvier|januari|ene|enero",
+        ),
+        (2, "feb|february|februar|fév|févr|février|februari|febrero"),
+        (3, "mar|march|mrz|märz|mars|mrt|maart|marzo"),
+        (4, "apr|april|avr|avril|abr|abril"),
+        (5, "may|mai|mei|mayo"),
+        (6, "jun|june|juni|juin|junio"),
+        (7, "jul|july|juli|juil|juillet|julio"),
+        (8, "aug|august|août|augustus|ago|agosto"),
+        (9, "sep|sept|september|septembre|septiembre"),
+        (10, "oct|october|okt|oktober|octobre|octubre"),
+        (11, "nov|november|novembre|noviembre"),
+        (12, "dec|december|dez|dezember|décembre|dic|diciembre"),
     ])
 });
 
@@ -29,20 +32,27 @@ const SERIAL_OF_1970: i64 = 25_569;
 
 /// The order of the day and the month in a date that ends with its year.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DateOrder {
+pub enum DateOrder {
+    /// As in 31/01/2027.
     DayFirst,
+    /// As in 01/31/2027.
     MonthFirst,
 }
 
 /// A cell with a date, whose order may still be open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Day {
+pub enum Day {
     /// A date whose spelling allows one reading.
     Plain(Date),
     /// A date that exists in only one of the orders, such as 31/01/2027.
     Ordered(Date, DateOrder),
     /// A date that exists in both orders, such as 01/02/2027.
-    Open { day_first: Date, month_first: Date },
+    Open {
+        /// The date if the day is first.
+        day_first: Date,
+        /// The date if the month is first.
+        month_first: Date,
+    },
 }
 
 impl Day {

@@ -101,7 +101,10 @@ fn closing_quote(text: &str) -> Option<usize> {
 /// Trims a cell, and joins letters with the accents that follow them, as macOS writes them.
 fn trim(cell: &str) -> String {
     let is_invisible = |c: char| c.is_whitespace() || matches!(c, '\0' | '\u{200B}'..='\u{200F}');
-    cell.trim_matches(is_invisible).nfc().collect()
+    match cell.trim_matches(is_invisible) {
+        ascii if ascii.is_ascii() => ascii.to_owned(),
+        other => other.nfc().collect(),
+    }
 }
 
 #[cfg(test)]
