@@ -1,32 +1,20 @@
-//! ACH files in the format of Nacha.
-#![allow(missing_docs)]
-use holdfast_money::Date;
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Order { pub destination: String, pub destination_name: String, pub origin: String, pub company_name: String, pub company_id: String, pub description: String, pub created: (Date, u8, u8), pub modifier: u32, pub reference: String, pub effective: Date, pub same_day: Option<(u8,u8)>, pub credits: Vec<Credit> }
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Credit { pub class: Class, pub routing: String, pub account: String, pub savings: bool, pub amount: i64, pub id: String, pub name: String, pub sequence: u32, pub text: Option<String> }
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class { Ppd, Ccd }
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{field}: {rule}")]
-pub struct WriteError { pub credit: Option<usize>, pub field: &'static str, pub rule: String }
-pub fn write(_: &Order) -> Result<Vec<u8>, WriteError> { Ok(vec![]) }
-pub fn is_nacha(_: &[u8]) -> bool { false }
-pub fn is_routing_number(_: &str) -> bool { false }
-pub fn read(_: &[u8]) -> Result<File, Fault> { Ok(File { faults: vec![] }) }
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct File { pub faults: Vec<Fault> }
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{rule}")]
-pub struct Fault { pub line: usize, pub record: &'static str, pub field: Option<&'static str>, pub rule: String }
-impl File { pub fn notices(&self) -> Vec<Notice> { vec![] } pub fn reference(&self) -> &str { "" } }
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Notice { pub line: usize, pub trace: u64, pub id: String, pub account: String, pub name: String, pub amount: i64, pub is_credit: bool, pub date: Option<Date>, pub kind: NoticeKind }
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NoticeKind { Forward, Return { code: String, information: String }, Dishonored { code: String }, Contested { code: String }, Change { code: String, correction: Correction }, RefusedChange { code: String } }
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Correction { pub routing: Option<String>, pub account: Option<String>, pub savings: Option<bool>, pub name: Option<String>, pub other: Option<String> }
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reason { pub meaning: &'static str, pub account_is_unusable: bool }
-pub fn return_reason(_: &str) -> Option<Reason> { None }
-pub fn change_meaning(_: &str) -> Option<&'static str> { None }
+//! ACH files in the format of Nacha: payments, returns and notifications of change.
+//!
+//! [`write()`] turns an [`Order`] of credits into a file. [`read()`] checks a file and gives its [`Record`]s, and [`File::notices`]
+//! says what each entry means. A fault rejects the file, one batch or one entry, as it does at an ACH operator.
+
+mod codes;
+mod layout;
+mod lines;
+mod notice;
+mod read;
+mod record;
+mod rules;
+mod totals;
+mod write;
+
+pub use codes::{Reason, change_meaning, is_routing_number, return_reason};
+pub use notice::{Correction, Notice, NoticeKind};
+pub use read::{Batch, Entry, File, is_nacha, read};
+pub use record::{Fault, Record};
+pub use write::{Class, Credit, MAX_AMOUNT, MAX_SEQUENCE, Order, WriteError, write};

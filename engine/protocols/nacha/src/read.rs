@@ -1,0 +1,267 @@
+//! The structure of a file, and the three levels at which a fault rejects a part of it.
+
+use crate::{
+    layout, lines,
+    record::{BLOCK, Fault, Record, is_digits},
+    rules,
+    totals::Totals,
+};
+use holdfast_money::text;
+
+/// A file whose structure, header and control are sound.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct File {
+    /// The file header.
+    pub header: Record,
+    /// The accepted batches, including those of joined files.
+    pub batches: Vec<Batch>,
+    /// The file control that belongs to `header`.
+    pub control: Record,
+    /// The header and the control of each further file in the same bytes.
+    pub joined: Vec<(Record, Record)>,
+    /// The faults for which batches and entries were left out, by line.
+    pub faults: Vec<Fault>,
+}
+
+/// Entries of one company, entry class and effective date.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Batch {
+    /// The batch header.
+    pub header: Record,
+    /// The accepted entries.
+    pub entries: Vec<Entry>,
+    /// The batch control, whose totals include rejected entries.
+    pub control: Record,
+}
+
+/// One payment, return or notification of change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The entry detail.
+    pub detail: Record,
+    /// The addenda, in the order of the file.
+    pub addenda: Vec<Record>,
+}
+
+impl File {
+    /// The reference code in the file header, which may be empty.
+    pub fn reference(&self) -> &str {
+        self.header.text("reference_code")
+    }
+}
+
+impl Entry {
+    /// The addenda that make it a return or a notification of change.
+    pub(crate) fn answers(&self) -> impl Iterator<Item = &Record> {
+        self.addenda
+            .iter()
+            .filter(|addenda| matches!(addenda.text("addenda_type_code"), "98" | "99"))
+    }
+
+    pub(crate) fn is_forward(&self) -> bool {
+        self.answers().next().is_none()
+    }
+
+    pub(crate) fn is_credit(&self) -> bool {
+        !self
+            .detail
+            .text("transaction_code")
+            .ends_with(['5', '6', '7', '8', '9'])
+    }
+
+    pub(crate) fn amount_field(&self) -> &'static str {
+        if self.detail.is(&layout::CTX_ENTRY) {
+            "total_amount"
+        } else {
+            "amount"
+        }
+    }
+
+    /// Its share of the batch's totals. An unreadable field counts as 0.
+    fn totals(&self) -> Totals {
+        let number = |field| self.detail.number(field).unwrap_or(0);
+        let amount = number(self.amount_field());
+        let (debit, credit) = if self.is_credit() {
+            (0, amount)
+        } else {
+            (amount, 0)
+        };
+        Totals {
+            records: 1 + self.addenda.len() as u64,
+            hash: number("receiving_dfi_identification"),
+            debit,
+            credit,
+        }
+    }
+}
+
+/// Tells from the first record whether the bytes are meant as an ACH file, sound or not.
+pub fn is_nacha(bytes: &[u8]) -> bool {
+    let start = text::decode(&bytes[..bytes.len().min(1024)]);
+    lines::split(&start).next().is_some_and(|(line, text)| {
+        let record = Record::new(line, text, "");
+        let digits = |first, last| is_digits(record.columns(first, last));
+        match record.kind() {
+            b'1' => {
+                record.columns(35, 40) == "094101"
+                    || digits(1, 3) && digits(5, 13) && digits(24, 29)
+            }
+            b'5' | b'6' => digits(1, 4) && digits(80, 94) && record.check_width().is_ok(),
+            _ => false,
+        }
+    })
+}
+
+/// Reads a file, or several that were joined. Faulty batches and entries are left out and named in [`File::faults`].
+///
+/// # Errors
+/// The first fault in the order of records, in a file header or in a file control. Nothing of such a file may be used.
+pub fn read(bytes: &[u8]) -> Result<File, Fault> {
+    let text = text::decode(bytes);
+    let mut reader = Reader {
+        lines: lines::split(&text),
+        line: 1,
+        records: 0,
+    };
+    let header = reader.expect("", "file header")?;
+    let (mut file, mut next) = reader.file(header)?;
+    while let Some(header) = next {
+        let (other, following) = reader.file(header)?;
+        file.batches.extend(other.batches);
+        file.faults.extend(other.faults);
+        file.joined.push((other.header, other.control));
+        next = following;
+    }
+    file.faults.sort_by_key(|fault| fault.line);
+    Ok(file)
+}
+
+struct Reader<I> {
+    lines: I,
+    /// The line of the last record.
+    line: usize,
+    /// The number of records so far.
+    records: u64,
+}
+
+impl<'a, I: Iterator<Item = (usize, &'a str)>> Reader<I> {
+    fn next(&mut self, class: &str) -> Option<Record> {
+        let (line, text) = self.lines.next()?;
+        self.line = line;
+        self.records += 1;
+        Some(Record::new(line, text, class))
+    }
+
+    /// Takes the next record of a file that cannot end before the named record.
+    fn expect(&mut self, class: &str, missing: &'static str) -> Result<Record, Fault> {
+        let record = self.next(class).filter(|record| !record.is_filler());
+        record.ok_or_else(|| Fault {
+            line: self.line,
+            record: missing,
+            field: None,
+            rule: "the file ends without this record".into(),
+        })
+    }
+
+    /// Reads one file with its filler. Also returns the record after it.
+    fn file(&mut self, header: Record) -> Result<(File, Option<Record>), Fault> {
+        if header.kind() != b'1' {
+            return Err(header.fault(None, "a file must begin with a file header"));
+        }
+        rules::file_header(&header)?;
+        let before = self.records - 1;
+        let (mut batches, mut faults) = (Vec::new(), Vec::new());
+        let (mut count, mut stated, mut counted) = (0, Totals::default(), Totals::default());
+        let control = loop {
+            let record = self.expect("", "file control")?;
+            let batch = match record.kind() {
+                b'5' => self.batch(record)?,
+                b'9' => break record,
+                _ => {
+                    return Err(
+                        record.fault(None, "a batch header or the file control must stand here")
+                    );
+                }
+            };
+            let mut totals = Totals::default();
+            batch
+                .entries
+                .iter()
+                .for_each(|entry| totals.add(entry.totals()));
+            count += 1;
+            stated.add(Totals::stated(&batch.control));
+            counted.add(totals);
+            batches.extend(accept(batch, totals, &mut faults));
+        };
+        let blocks = (self.records - before).div_ceil(BLOCK);
+        let next = std::iter::from_fn(|| self.next("")).find(|record| !record.is_filler());
+        let filled = (self.records - before - u64::from(next.is_some())).div_ceil(BLOCK);
+
+        control.check_width()?;
+        rules::total(&control, "batch_count", &[count])?;
+        // A fault in one batch changes either its entries or its control, and the other still agrees with the file control.
+        for ((field, counted), (_, stated)) in counted.fields().into_iter().zip(stated.fields()) {
+            rules::total(&control, field, &[counted, stated])?;
+        }
+        rules::total(&control, "block_count", &[blocks, filled])?;
+        Ok((
+            File {
+                header,
+                batches,
+                control,
+                joined: Vec::new(),
+                faults,
+            },
+            next,
+        ))
+    }
+
+    fn batch(&mut self, header: Record) -> Result<Batch, Fault> {
+        let class = header.class();
+        if class == "ADV" {
+            return Err(header.fault(
+                Some("standard_entry_class_code"),
+                "files of accounting advices (ADV) are not supported",
+            ));
+        }
+        let mut entries: Vec<Entry> = Vec::new();
+        loop {
+            let record = self.expect(class, "batch control")?;
+            match (record.kind(), entries.last_mut()) {
+                (b'6', _) => entries.push(Entry {
+                    detail: record,
+                    addenda: Vec::new(),
+                }),
+                (b'7', Some(entry)) => entry.addenda.push(record),
+                (b'7', None) => {
+                    return Err(record.fault(None, "addenda must follow an entry detail"));
+                }
+                (b'8', _) => {
+                    return Ok(Batch {
+                        header,
+                        entries,
+                        control: record,
+                    });
+                }
+                _ => {
+                    return Err(record.fault(
+                        None,
+                        "an entry detail, addenda or the batch control must stand here",
+                    ));
+                }
+            }
+        }
+    }
+}
+
+/// Returns the batch without its faulty entries, or nothing if the batch itself has a fault.
+fn accept(mut batch: Batch, totals: Totals, faults: &mut Vec<Fault>) -> Option<Batch> {
+    let mut passes = |result: Result<(), Fault>| result.map_err(|fault| faults.push(fault)).is_ok();
+    if !passes(rules::batch_header(&batch.header)) {
+        return None;
+    }
+    batch
+        .entries
+        .retain(|entry| passes(rules::entry(&batch.header, entry)));
+    passes(rules::batch(&batch, totals)).then_some(batch)
+}
