@@ -1,0 +1,136 @@
+//! Reads messages of any version in one pass.
+
+mod answers;
+mod payments;
+mod statements;
+mod values;
+mod xml;
+
+use crate::{Body, Fault, Message};
+use holdfast_money::text::decode;
+use xml::{Element, Fate};
+
+/// The element below `Document`, and the name of its message. The oldest versions have that name as the element.
+const MESSAGES: [(&str, &str); 10] = [
+    ("CstmrCdtTrfInitn", "pain.001"),
+    ("CstmrPmtStsRpt", "pain.002"),
+    ("FIToFIPmtStsRpt", "pacs.002"),
+    ("PmtRtr", "pacs.004"),
+    ("FIToFICstmrCdtTrf", "pacs.008"),
+    ("RsltnOfInvstgtn", "camt.029"),
+    ("BkToCstmrAcctRpt", "camt.052"),
+    ("BkToCstmrStmt", "camt.053"),
+    ("BkToCstmrDbtCdtNtfctn", "camt.054"),
+    ("FIToFIPmtCxlReq", "camt.056"),
+];
+
+/// Tells whether bytes begin like XML, in UTF-8 or UTF-16.
+pub fn is_xml(bytes: &[u8]) -> bool {
+    let start = decode(&bytes[..bytes.len().min(1024)]);
+    start.trim_start().starts_with('<')
+}
+
+/// Reads a message, with or without an envelope around it.
+///
+/// # Errors
+/// The whole message is refused if it is damaged, or if a count, a sum or a balance is wrong.
+pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
+    let mut reading = Reading::default();
+    xml::parse(&decode(bytes), |element| reading.visit(element))?;
+    reading.message.ok_or_else(|| Fault {
+        line: 1,
+        path: String::new(),
+        rule: format!(
+            "the file holds none of the messages {}",
+            MESSAGES.map(|(_, name)| name).join(", ")
+        ),
+    })
+}
+
+/// Lists all values of a message with their paths, in the order of the file. An attribute follows its element, as `Amt/@Ccy`.
+///
+/// # Errors
+/// The XML is damaged. Counts and sums are not checked.
+pub fn fields(bytes: &[u8]) -> Result<Vec<(String, String)>, Fault> {
+    let mut fields = Vec::new();
+    xml::parse(&decode(bytes), |element| {
+        if element.last_child().is_none() {
+            let path = element.path();
+            fields.push((path.clone(), element.content().to_owned()));
+            let attributes = element.attributes();
+            for (name, value) in attributes.filter(|(name, _)| !name.starts_with("xmlns")) {
+                fields.push((format!("{path}/@{name}"), value.into_owned()));
+            }
+        }
+        Ok(Fate::Drop)
+    })?;
+    Ok(fields)
+}
+
+fn message_name(element: Element) -> Option<&'static str> {
+    let tag = element.name();
+    let is_it = |(root, name): &(&str, &str)| tag == *root || tag.starts_with(name);
+    MESSAGES.into_iter().find(is_it).map(|(_, name)| name)
+}
+
+/// The reader of one kind of message.
+trait Collector {
+    /// Takes an element that has ended, at most four levels below the message's own. Drops it if it is read and may repeat.
+    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault>;
+
+    /// Checks the totals, and gives up what was read.
+    fn finish(&mut self, message: Element) -> Result<Body, Fault>;
+}
+
+fn collector(name: &str) -> Box<dyn Collector> {
+    match name {
+        "pain.001" | "pacs.008" => Box::<payments::Payments>::default(),
+        "pacs.004" => Box::<payments::Returns>::default(),
+        "pain.002" | "pacs.002" => Box::<answers::Statuses>::default(),
+        "camt.056" => Box::<answers::Recalls>::default(),
+        "camt.029" => Box::<answers::Resolutions>::default(),
+        _ => Box::<statements::Statements>::default(),
+    }
+}
+
+#[derive(Default)]
+struct Reading {
+    /// The depth and the name of the message's element, with its reader, from the end of its first child.
+    current: Option<(usize, &'static str, Box<dyn Collector>)>,
+    message: Option<Message>,
+}
+
+impl Reading {
+    fn visit(&mut self, element: Element) -> Result<Fate, Fault> {
+        if self.current.is_none() {
+            let mut lineage = element.lineage();
+            let Some((root, name)) = lineage.find_map(|one| Some((one, message_name(one)?))) else {
+                return Ok(Fate::Keep);
+            };
+            if self.message.is_some() {
+                return Err(root.fault("the file holds a second message"));
+            }
+            self.current = Some((root.depth(), name, collector(name)));
+        }
+        let Some((depth, name, collector)) = &mut self.current else {
+            return Ok(Fate::Keep);
+        };
+        match element.depth() - *depth {
+            0 => {
+                let id = element.need(&["GrpHdr/MsgId", "Assgnmt/Id"])?;
+                self.message = Some(Message {
+                    name: (*name).to_owned(),
+                    id: id.content().to_owned(),
+                    body: collector.finish(element)?,
+                });
+                self.current = None;
+                Ok(Fate::Drop)
+            }
+            below @ 1..=4 => {
+                let message = (0..below).fold(element, |inner, _| inner.parent());
+                collector.visit(element, message)
+            }
+            _ => Ok(Fate::Keep),
+        }
+    }
+}

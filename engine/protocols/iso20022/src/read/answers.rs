@@ -1,0 +1,189 @@
+//! Reads the messages about earlier payments: pain.002, pacs.002, camt.056 and camt.029.
+//!
+//! They speak of a transaction, its batch and its group. Such `levels` are listed from the inside out, and the nearest value counts.
+
+use super::{
+    Collector,
+    values::{check_count, check_sum, money, reason, reference},
+    xml::{Element, Fate},
+};
+use crate::{Body, Fault, Level, Money, Reason, Recalled, Refs, Resolution, Status, Verdict};
+use std::mem::take;
+
+const MESSAGE_ID: [&str; 2] = ["OrgnlGrpInf/OrgnlMsgId", "OrgnlMsgId"];
+const STATUS: [&str; 3] = ["TxSts", "PmtInfSts", "GrpSts"];
+
+/// Lists a transaction or a batch with the levels above it. `groups` is the name of the elements for the original messages.
+fn levels<'a>(element: Element<'a>, groups: &str) -> Vec<Element<'a>> {
+    let mut levels = vec![element];
+    let mut outer = element.parent();
+    if outer.name() == "OrgnlPmtInfAndSts" {
+        levels.push(outer);
+        outer = outer.parent();
+    }
+    let mut groups = outer.all(groups);
+    levels.extend(match levels.iter().find_map(|one| one.value(&MESSAGE_ID)) {
+        Some(id) => groups.find(|group| group.value(&MESSAGE_ID) == Some(id)),
+        None => groups.next().filter(|_| groups.next().is_none()),
+    });
+    levels
+}
+
+pub(super) fn original_refs(levels: &[Element]) -> Refs {
+    let nearest = |paths: &[&str]| levels.iter().find_map(|level| reference(*level, paths));
+    Refs {
+        message: nearest(&MESSAGE_ID),
+        batch: nearest(&["OrgnlPmtInfId"]),
+        instruction: nearest(&["OrgnlInstrId"]),
+        end_to_end: nearest(&["OrgnlEndToEndId"]),
+        transaction: nearest(&["OrgnlTxId"]),
+        uetr: nearest(&["OrgnlUETR", "UETR"]).map(|uetr| uetr.to_ascii_lowercase()),
+    }
+}
+
+pub(super) fn original_money(transaction: Element) -> Result<Option<Money>, Fault> {
+    let amounts = [
+        "OrgnlIntrBkSttlmAmt",
+        "OrgnlTxRef/IntrBkSttlmAmt",
+        "OrgnlTxRef/Amt/InstdAmt",
+        "OrgnlTxRef/Amt/EqvtAmt/Amt",
+    ];
+    transaction.optional(&amounts, money)
+}
+
+pub(super) fn nearest_reason(levels: &[Element], name: &str) -> Reason {
+    let mut reasons = levels.iter().map(|level| reason(*level, name));
+    let found = reasons.find(|reason| *reason != Reason::default());
+    found.unwrap_or_default()
+}
+
+#[derive(Default)]
+pub(super) struct Statuses(Vec<Status>);
+
+impl Statuses {
+    /// Adds the status of the first of the levels, if it has or inherits one.
+    fn add(&mut self, level: Level, levels: &[Element]) -> Result<(), Fault> {
+        let code_of = |one: &Element| one.value(&STATUS).map(str::to_ascii_uppercase);
+        let mut reason = reason(levels[0], "StsRsnInf");
+        let has_reason = reason != Reason::default();
+        let above = levels[1..].iter().find_map(code_of);
+        let code = match (code_of(&levels[0]), above.as_deref()) {
+            (Some(code), _) => code,
+            (None, Some("RJCT")) => "RJCT".into(),
+            (None, Some("PART")) if has_reason && level == Level::Transaction => "RJCT".into(),
+            (None, _) => return Ok(()),
+        };
+        if !has_reason && code == "RJCT" && above.as_deref() == Some("RJCT") {
+            reason = nearest_reason(levels, "StsRsnInf");
+        }
+        let names = ["OrgnlGrpInf/OrgnlMsgNmId", "OrgnlMsgNmId"];
+        self.0.push(Status {
+            level,
+            refs: original_refs(levels),
+            original_name: levels.iter().find_map(|one| one.text(&names)),
+            code,
+            reason,
+            money: original_money(levels[0])?,
+        });
+        Ok(())
+    }
+}
+
+impl Collector for Statuses {
+    fn visit(&mut self, element: Element, _: Element) -> Result<Fate, Fault> {
+        let level = match element.name() {
+            "TxInfAndSts" => Level::Transaction,
+            "OrgnlPmtInfAndSts" => Level::Batch,
+            _ => return Ok(Fate::Keep),
+        };
+        self.add(level, &levels(element, "OrgnlGrpInfAndSts"))?;
+        Ok(Fate::Drop)
+    }
+
+    fn finish(&mut self, message: Element) -> Result<Body, Fault> {
+        for group in message.all("OrgnlGrpInfAndSts") {
+            self.add(Level::Group, &[group])?;
+        }
+        self.0.sort_by_key(|status| status.level);
+        Ok(Body::Statuses(take(&mut self.0)))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Recalls {
+    recalls: Vec<Recalled>,
+    /// A whole message is recalled, so the control data count transactions that are not listed.
+    has_group: bool,
+}
+
+impl Collector for Recalls {
+    fn visit(&mut self, element: Element, _: Element) -> Result<Fate, Fault> {
+        let levels = match element.name() {
+            "TxInf" => levels(element, "OrgnlGrpInfAndCxl"),
+            "Undrlyg" if element.last_child() == Some("TxInf") => return Ok(Fate::Drop),
+            "Undrlyg" => {
+                self.has_group = true;
+                vec![element.need(&["OrgnlGrpInfAndCxl/OrgnlMsgId"])?.parent()]
+            }
+            _ => return Ok(Fate::Keep),
+        };
+        self.recalls.push(Recalled {
+            refs: original_refs(&levels),
+            money: original_money(element)?,
+            reason: nearest_reason(&levels, "CxlRsnInf"),
+        });
+        Ok(Fate::Drop)
+    }
+
+    fn finish(&mut self, message: Element) -> Result<Body, Fault> {
+        if !self.has_group {
+            check_count(message.leaf(&["CtrlData/NbOfTxs"]), self.recalls.len())?;
+        }
+        if self.recalls.iter().all(|one| one.money.is_some()) {
+            let amounts = self.recalls.iter().filter_map(|one| one.money);
+            check_sum(message.leaf(&["CtrlData/CtrlSum"]), amounts)?;
+        }
+        Ok(Body::Recalls(take(&mut self.recalls)))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Resolutions(Vec<Resolution>);
+
+impl Collector for Resolutions {
+    fn visit(&mut self, element: Element, message: Element) -> Result<Fate, Fault> {
+        // A batch or a group is an answer of its own only if nothing is listed below it.
+        let mut levels = match (element.name(), element.last_child()) {
+            ("OrgnlPmtInfAndSts", Some("TxInfAndSts")) => return Ok(Fate::Drop),
+            ("TxInfAndSts" | "OrgnlPmtInfAndSts", _) => levels(element, "OrgnlGrpInfAndSts"),
+            ("CxlDtls", Some("OrgnlGrpInfAndSts")) => element.all("OrgnlGrpInfAndSts").collect(),
+            ("CxlDtls", _) => return Ok(Fate::Drop),
+            _ => return Ok(Fate::Keep),
+        };
+        levels.push(message);
+        self.0.push(resolution(&levels));
+        Ok(Fate::Drop)
+    }
+
+    fn finish(&mut self, message: Element) -> Result<Body, Fault> {
+        if self.0.is_empty() {
+            self.0.push(resolution(&[message]));
+        }
+        Ok(Body::Resolutions(take(&mut self.0)))
+    }
+}
+
+fn resolution(levels: &[Element]) -> Resolution {
+    let nearest = |paths: &[&str]| levels.iter().find_map(|level| level.text(paths));
+    let status = nearest(&["TxCxlSts", "PmtInfCxlSts", "GrpCxlSts", "Sts/Conf"]);
+    Resolution {
+        refs: original_refs(levels),
+        case: nearest(&["RslvdCase/Id"]),
+        verdict: match status.as_deref() {
+            Some("ACCR" | "CNCL") => Verdict::Accepted,
+            Some("RJCR") => Verdict::Refused,
+            _ => Verdict::Pending,
+        },
+        reason: nearest_reason(levels, "CxlStsRsnInf"),
+    }
+}

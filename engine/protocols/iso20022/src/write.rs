@@ -1,0 +1,405 @@
+//! Writes pain.001.001.09, pacs.008.001.08 and camt.056.001.08.
+
+use crate::{Order, Party, Recall, Service, Transfer, uetr};
+use holdfast_money::{Currency, Date, text::latin};
+use std::fmt::Write;
+
+const NOT_PROVIDED: &str = "NOTPROVIDED";
+const SECONDS_PER_DAY: u64 = 86_400;
+
+/// Writes a payer's order to its bank: pain.001.001.09 with one batch.
+pub fn write_order(order: &Order) -> Vec<u8> {
+    let mut xml = Xml::new(order.service, order.currency);
+    let (count, sum) = (order.transfers.len().to_string(), total(order));
+    xml.document("pain.001.001.09", "CstmrCdtTrfInitn", |xml| {
+        xml.group("GrpHdr", |xml| {
+            xml.id("MsgId", &order.id);
+            xml.leaf("CreDtTm", &time(order.created));
+            xml.leaf("NbOfTxs", &count);
+            xml.leaf("CtrlSum", &sum);
+            xml.name("InitgPty/Nm", &order.debtor);
+        });
+        xml.group("PmtInf", |xml| {
+            xml.id("PmtInfId", &order.id);
+            xml.leaf("PmtMtd", "TRF");
+            xml.leaf("BtchBookg", &order.batch_booking.to_string());
+            xml.leaf("NbOfTxs", &count);
+            xml.leaf("CtrlSum", &sum);
+            xml.payment_type();
+            xml.leaf("ReqdExctnDt/Dt", &order.date.to_string());
+            xml.party("Dbtr", &order.debtor);
+            xml.account("DbtrAcct", &order.debtor);
+            xml.required_bank("DbtrAgt", &order.debtor);
+            xml.charge_bearer();
+            for transfer in &order.transfers {
+                xml.out.push('\n');
+                xml.group("CdtTrfTxInf", |xml| {
+                    xml.group("PmtId", |xml| {
+                        xml.id("EndToEndId", &transfer.end_to_end);
+                        xml.uetr("UETR", transfer);
+                    });
+                    xml.group("Amt", |xml| xml.amount("InstdAmt", transfer));
+                    xml.bank("CdtrAgt", &transfer.creditor);
+                    xml.payee(transfer);
+                });
+            }
+        });
+    });
+    xml.out.into_bytes()
+}
+
+/// Writes the transfers of an order as a bank sends them to a clearing system: pacs.008.001.08. `TxId` repeats the end-to-end id.
+pub fn write_transfer(order: &Order) -> Vec<u8> {
+    let mut xml = Xml::new(order.service, order.currency);
+    let (created, date) = (time(order.created), order.date.to_string());
+    // SEPA wants the day and the total in the header. The other schemes want the day in each transaction, and no total.
+    let is_sepa = xml.is_sepa();
+    xml.document("pacs.008.001.08", "FIToFICstmrCdtTrf", |xml| {
+        xml.group("GrpHdr", |xml| {
+            xml.id("MsgId", &order.id);
+            xml.leaf("CreDtTm", &created);
+            xml.leaf("NbOfTxs", &order.transfers.len().to_string());
+            if is_sepa {
+                xml.money("TtlIntrBkSttlmAmt", &total(order));
+                xml.leaf("IntrBkSttlmDt", &date);
+            }
+            xml.leaf("SttlmInf/SttlmMtd", "CLRG");
+        });
+        for transfer in &order.transfers {
+            xml.out.push('\n');
+            xml.group("CdtTrfTxInf", |xml| {
+                xml.group("PmtId", |xml| {
+                    xml.id("InstrId", &transfer.end_to_end);
+                    xml.id("EndToEndId", &transfer.end_to_end);
+                    xml.id("TxId", &transfer.end_to_end);
+                    xml.uetr("UETR", transfer);
+                });
+                xml.payment_type();
+                xml.amount("IntrBkSttlmAmt", transfer);
+                if !is_sepa {
+                    xml.leaf("IntrBkSttlmDt", &date);
+                }
+                match order.service {
+                    Service::SepaInstant | Service::Instant => xml.leaf("AccptncDtTm", &created),
+                    Service::Wire => xml.amount("InstdAmt", transfer),
+                    Service::Sepa => {}
+                }
+                xml.charge_bearer();
+                xml.bank("InstgAgt", &order.debtor);
+                xml.bank("InstdAgt", &transfer.creditor);
+                xml.party("Dbtr", &order.debtor);
+                xml.account("DbtrAcct", &order.debtor);
+                xml.required_bank("DbtrAgt", &order.debtor);
+                xml.required_bank("CdtrAgt", &transfer.creditor);
+                xml.payee(transfer);
+            });
+        }
+    });
+    xml.out.into_bytes()
+}
+
+/// Writes a recall: camt.056.001.08. That of a pacs.008 goes from bank to bank, any other from the payer to its bank.
+pub fn write_recall(recall: &Recall) -> Vec<u8> {
+    // A recall does not know its scheme, and the characters of SEPA pass in all.
+    let mut xml = Xml::new(Service::Sepa, recall.currency);
+    let (debtor, transfer) = (&recall.debtor, &recall.transfer);
+    let is_between_banks = recall.original_name.starts_with("pacs");
+    xml.document("camt.056.001.08", "FIToFIPmtCxlReq", |xml| {
+        xml.group("Assgnmt", |xml| {
+            xml.id("Id", &recall.id);
+            if is_between_banks {
+                xml.required_bank("Assgnr/Agt", debtor);
+                xml.required_bank("Assgne/Agt", &transfer.creditor);
+            } else {
+                xml.name("Assgnr/Pty/Nm", debtor);
+                xml.required_bank("Assgne/Agt", debtor);
+            }
+            xml.leaf("CreDtTm", &time(recall.created));
+        });
+        xml.group("Undrlyg/TxInf", |xml| {
+            xml.id("CxlId", &recall.id);
+            xml.group("Case", |xml| {
+                xml.id("Id", &recall.id);
+                xml.name("Cretr/Pty/Nm", debtor);
+            });
+            xml.group("OrgnlGrpInf", |xml| {
+                xml.id("OrgnlMsgId", &recall.original_id);
+                xml.id("OrgnlMsgNmId", recall.original_name);
+            });
+            if is_between_banks {
+                xml.id("OrgnlInstrId", &transfer.end_to_end);
+            }
+            xml.id("OrgnlEndToEndId", &transfer.end_to_end);
+            if is_between_banks {
+                xml.id("OrgnlTxId", &transfer.end_to_end);
+            }
+            xml.uetr("OrgnlUETR", transfer);
+            xml.amount("OrgnlIntrBkSttlmAmt", transfer);
+            xml.leaf("OrgnlIntrBkSttlmDt", &recall.date.to_string());
+            xml.group("CxlRsnInf", |xml| {
+                xml.name("Orgtr/Nm", debtor);
+                let is_code = recall.reason.len() <= 4;
+                xml.text(
+                    if is_code { "Rsn/Cd" } else { "Rsn/Prtry" },
+                    &recall.reason,
+                    35,
+                );
+            });
+            xml.group("OrgnlTxRef", |xml| {
+                xml.party("Dbtr/Pty", debtor);
+                xml.account("DbtrAcct", debtor);
+                xml.bank("DbtrAgt", debtor);
+                xml.bank("CdtrAgt", &transfer.creditor);
+                xml.party("Cdtr/Pty", &transfer.creditor);
+                xml.account("CdtrAcct", &transfer.creditor);
+            });
+        });
+    });
+    xml.out.into_bytes()
+}
+
+fn total(order: &Order) -> String {
+    let amounts = order.transfers.iter().map(|transfer| transfer.amount);
+    decimal(amounts.map(i128::from).sum(), order.currency)
+}
+
+fn decimal(amount: i128, currency: Currency) -> String {
+    let decimals = currency.exponent() as usize;
+    let mut digits = format!("{amount:0width$}", width = decimals + 1);
+    if decimals > 0 {
+        digits.insert(digits.len() - decimals, '.');
+    }
+    digits
+}
+
+/// Writes a time in UTC with an offset, since Swift refuses `Z`.
+fn time(seconds: u64) -> String {
+    let epoch = Date::new(1970, 1, 1).expect("a day of the calendar");
+    let day = epoch.plus((seconds / SECONDS_PER_DAY) as i64);
+    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
+    format!("{day}T{hour:02}:{minute:02}:{second:02}+00:00")
+}
+
+/// Removes the spaces from an IBAN, a BIC or a reference, and writes it in capitals.
+fn compact(text: &str) -> String {
+    let mut compact: String = text.split_whitespace().collect();
+    compact.make_ascii_uppercase();
+    compact
+}
+
+/// Returns the electronic form of a creditor reference of ISO 11649, if the text is one.
+fn creditor_reference(text: &str) -> Option<String> {
+    let start = text.trim_start().get(..2)?;
+    let reference = start.eq_ignore_ascii_case("RF").then(|| compact(text))?;
+    let (head, body) = reference.split_at_checked(4)?;
+    let remainder = body.chars().chain(head.chars()).try_fold(0, |rest, c| {
+        let value = c.to_digit(36)?;
+        Some((rest * if value < 10 { 10 } else { 100 } + value) % 97)
+    })?;
+    let has_digits = head.bytes().skip(2).all(|byte| byte.is_ascii_digit());
+    (remainder == 1 && has_digits && (1..=21).contains(&body.len())).then_some(reference)
+}
+
+/// Replaces a character of ASCII by the nearest one in the EPC's basic Latin set.
+fn sepa_character(c: char) -> char {
+    match c {
+        '/' | '-' | '?' | ':' | '(' | ')' | '.' | ',' | '\'' | '+' | ' ' => c,
+        c if c.is_ascii_alphanumeric() => c,
+        '&' => '+',
+        '"' | '`' => '\'',
+        '[' | '{' | '<' => '(',
+        ']' | '}' | '>' => ')',
+        '\\' | '|' => '/',
+        '_' | '~' | '=' => '-',
+        ';' => ',',
+        _ => '.',
+    }
+}
+
+fn cut(text: &str, length: usize) -> &str {
+    let end = text.char_indices().nth(length);
+    end.map_or(text, |(end, _)| &text[..end]).trim_end()
+}
+
+/// A message that is being written. Its methods take a path such as `Id/IBAN`, and write nothing for an empty value.
+struct Xml {
+    out: String,
+    service: Service,
+    currency: Currency,
+}
+
+impl Xml {
+    fn new(service: Service, currency: Currency) -> Xml {
+        Xml {
+            out: String::new(),
+            service,
+            currency,
+        }
+    }
+
+    fn is_sepa(&self) -> bool {
+        matches!(self.service, Service::Sepa | Service::SepaInstant)
+    }
+
+    fn document(&mut self, name: &str, root: &str, fill: impl FnOnce(&mut Xml)) {
+        self.out += "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+        let namespace = "<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:";
+        self.out.extend([namespace, name, "\">"]);
+        self.group(root, fill);
+        self.out += "</Document>\n";
+    }
+
+    fn group(&mut self, path: &str, fill: impl FnOnce(&mut Xml)) {
+        let before = self.out.len();
+        for name in path.split('/') {
+            self.out.extend(["<", name, ">"]);
+        }
+        let start = self.out.len();
+        fill(self);
+        if self.out.len() == start {
+            return self.out.truncate(before);
+        }
+        for name in path.rsplit('/') {
+            self.out.extend(["</", name, ">"]);
+        }
+    }
+
+    fn leaf(&mut self, path: &str, value: &str) {
+        self.group(path, |xml| {
+            for c in value.chars() {
+                match c {
+                    '&' => xml.out += "&amp;",
+                    '<' => xml.out += "&lt;",
+                    '>' => xml.out += "&gt;",
+                    '\0'..' ' | '\u{fffe}' | '\u{ffff}' => {}
+                    c => xml.out.push(c),
+                }
+            }
+        });
+    }
+
+    /// Writes a reference. It is not respelled, since answers are matched by it.
+    fn id(&mut self, path: &str, id: &str) {
+        let id = cut(id.trim(), 35);
+        self.leaf(path, if id.is_empty() { NOT_PROVIDED } else { id });
+    }
+
+    fn code(&mut self, path: &str, code: Option<&str>) {
+        self.leaf(path, &compact(code.unwrap_or_default()));
+    }
+
+    /// Writes a text for people in the characters of the scheme.
+    fn text(&mut self, path: &str, text: &str, length: usize) {
+        let mut text = latin(text);
+        if self.is_sepa() {
+            text = text.chars().map(sepa_character).collect();
+        }
+        self.leaf(path, cut(&text, length));
+    }
+
+    fn money(&mut self, name: &str, number: &str) {
+        let code = self.currency.code();
+        write!(self.out, "<{name} Ccy=\"{code}\">{number}</{name}>").expect("a string grows");
+    }
+
+    fn amount(&mut self, name: &str, transfer: &Transfer) {
+        self.money(name, &decimal(transfer.amount.into(), self.currency));
+    }
+
+    fn uetr(&mut self, path: &str, transfer: &Transfer) {
+        if let Some(bits) = transfer.uetr {
+            self.leaf(path, &uetr(bits));
+        }
+    }
+
+    fn payment_type(&mut self) {
+        let (level, instrument) = match self.service {
+            Service::Sepa => ("SEPA", ""),
+            Service::SepaInstant => ("SEPA", "INST"),
+            Service::Wire => ("URGP", ""),
+            Service::Instant => ("SDVA", "INST"),
+        };
+        self.group("PmtTpInf", |xml| {
+            xml.leaf("SvcLvl/Cd", level);
+            xml.leaf("LclInstrm/Cd", instrument);
+        });
+    }
+
+    fn charge_bearer(&mut self) {
+        let is_shared = self.service == Service::Wire;
+        self.leaf("ChrgBr", if is_shared { "SHAR" } else { "SLEV" });
+    }
+
+    fn name(&mut self, path: &str, party: &Party) {
+        let before = self.out.len();
+        self.text(path, &party.name, if self.is_sepa() { 70 } else { 140 });
+        if self.out.len() == before {
+            self.leaf(path, NOT_PROVIDED);
+        }
+    }
+
+    fn party(&mut self, path: &str, party: &Party) {
+        self.group(path, |xml| {
+            xml.name("Nm", party);
+            let Some(address) = &party.address else {
+                return;
+            };
+            xml.group("PstlAdr", |xml| {
+                xml.text("StrtNm", address.street.as_deref().unwrap_or(""), 70);
+                xml.text("PstCd", address.postcode.as_deref().unwrap_or(""), 16);
+                xml.text("TwnNm", &address.town, 35);
+                xml.text("CtrySubDvsn", address.region.as_deref().unwrap_or(""), 35);
+                xml.code("Ctry", Some(&address.country));
+            });
+        });
+    }
+
+    /// Writes an account's id, which is never cut: a shorter one might be another account.
+    fn account(&mut self, path: &str, party: &Party) {
+        self.group(path, |xml| match (&party.iban, &party.account) {
+            (Some(iban), _) if !iban.trim().is_empty() => xml.code("Id/IBAN", Some(iban)),
+            (_, Some(account)) => xml.leaf("Id/Othr/Id", account.trim()),
+            _ => {}
+        });
+    }
+
+    fn bank(&mut self, path: &str, party: &Party) {
+        self.group(path, |xml| {
+            xml.group("FinInstnId", |xml| {
+                xml.code("BICFI", party.bic.as_deref());
+                let routing = party.routing.as_deref();
+                if routing.is_some_and(|number| !number.trim().is_empty()) {
+                    xml.group("ClrSysMmbId", |xml| {
+                        xml.leaf("ClrSysId/Cd", "USABA");
+                        xml.code("MmbId", routing);
+                    });
+                }
+            });
+        });
+    }
+
+    fn required_bank(&mut self, path: &str, party: &Party) {
+        let before = self.out.len();
+        self.bank(path, party);
+        if self.out.len() == before {
+            self.group(path, |xml| xml.leaf("FinInstnId/Othr/Id", NOT_PROVIDED));
+        }
+    }
+
+    /// Writes the creditor, the account and the remittance information.
+    fn payee(&mut self, transfer: &Transfer) {
+        self.party("Cdtr", &transfer.creditor);
+        self.account("CdtrAcct", &transfer.creditor);
+        let text = transfer.text.as_deref().unwrap_or_default();
+        match creditor_reference(text) {
+            Some(reference) => self.group("RmtInf/Strd/CdtrRefInf", |xml| {
+                xml.group("Tp", |xml| {
+                    xml.leaf("CdOrPrtry/Cd", "SCOR");
+                    xml.leaf("Issr", "ISO");
+                });
+                xml.leaf("Ref", &reference);
+            }),
+            None => self.text("RmtInf/Ustrd", text, 140),
+        }
+    }
+}
