@@ -40,10 +40,12 @@ pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
     reading.message.ok_or_else(|| Fault {
         line: 1,
         path: String::new(),
-        rule: format!(
-            "the file holds none of the messages {}",
-            MESSAGES.map(|(_, name)| name).join(", ")
-        ),
+        rule: if bytes.trim_ascii().is_empty() {
+            "the file is empty".into()
+        } else {
+            let names = MESSAGES.map(|(_, name)| name).join(", ");
+            format!("the file holds none of the messages {names}")
+        },
     })
 }
 

@@ -182,8 +182,10 @@ fn time(seconds: u64) -> String {
 
 /// Removes the spaces from an IBAN, a BIC or a reference, and writes it in capitals.
 fn compact(text: &str) -> String {
-    let mut compact: String = text.split_whitespace().collect();
-    compact.make_ascii_uppercase();
+    let mut compact = text.to_ascii_uppercase();
+    if !compact.bytes().all(|byte| byte.is_ascii_graphic()) {
+        compact.retain(|c| !c.is_whitespace());
+    }
     compact
 }
 
@@ -217,6 +219,9 @@ fn sepa_character(c: char) -> char {
 }
 
 fn cut(text: &str, length: usize) -> &str {
+    if text.len() <= length {
+        return text;
+    }
     let end = text.char_indices().nth(length);
     end.map_or(text, |(end, _)| &text[..end]).trim_end()
 }
@@ -249,33 +254,56 @@ impl Xml {
         self.out += "</Document>\n";
     }
 
+    // Inlined, so that the compiler splits the constant paths and copies the names without calls.
+    #[inline(always)]
     fn group(&mut self, path: &str, fill: impl FnOnce(&mut Xml)) {
         let before = self.out.len();
-        for name in path.split('/') {
-            self.out.extend(["<", name, ">"]);
+        let mut rest = path;
+        while let Some(slash) = rest.bytes().position(|byte| byte == b'/') {
+            self.tag("<", &rest[..slash]);
+            rest = &rest[slash + 1..];
         }
+        self.tag("<", rest);
         let start = self.out.len();
         fill(self);
         if self.out.len() == start {
             return self.out.truncate(before);
         }
-        for name in path.rsplit('/') {
-            self.out.extend(["</", name, ">"]);
+        let mut rest = path;
+        while let Some(slash) = rest.bytes().rposition(|byte| byte == b'/') {
+            self.tag("</", &rest[slash + 1..]);
+            rest = &rest[..slash];
         }
+        self.tag("</", rest);
     }
 
+    #[inline(always)]
+    fn tag(&mut self, opening: &str, name: &str) {
+        self.out += opening;
+        self.out += name;
+        self.out.push('>');
+    }
+
+    #[inline(always)]
     fn leaf(&mut self, path: &str, value: &str) {
-        self.group(path, |xml| {
-            for c in value.chars() {
-                match c {
-                    '&' => xml.out += "&amp;",
-                    '<' => xml.out += "&lt;",
-                    '>' => xml.out += "&gt;",
-                    '\0'..' ' | '\u{fffe}' | '\u{ffff}' => {}
-                    c => xml.out.push(c),
-                }
+        self.group(path, |xml| xml.escaped(value));
+    }
+
+    /// Writes a value without the characters that XML forbids.
+    fn escaped(&mut self, value: &str) {
+        let is_plain = |byte| matches!(byte, b' '..=b'~') && !matches!(byte, b'&' | b'<' | b'>');
+        if value.bytes().all(is_plain) {
+            return self.out.push_str(value);
+        }
+        for c in value.chars() {
+            match c {
+                '&' => self.out += "&amp;",
+                '<' => self.out += "&lt;",
+                '>' => self.out += "&gt;",
+                '\0'..' ' | '\u{fffe}' | '\u{ffff}' => {}
+                c => self.out.push(c),
             }
-        });
+        }
     }
 
     /// Writes a reference. It is not respelled, since answers are matched by it.
@@ -291,7 +319,7 @@ impl Xml {
     /// Writes a text for people in the characters of the scheme.
     fn text(&mut self, path: &str, text: &str, length: usize) {
         let mut text = latin(text);
-        if self.is_sepa() {
+        if self.is_sepa() && text.chars().any(|c| sepa_character(c) != c) {
             text = text.chars().map(sepa_character).collect();
         }
         self.leaf(path, cut(&text, length));
