@@ -1,0 +1,209 @@
+//! The numbers of accounts and banks.
+
+use crate::countries::is_country;
+use holdfast_money::text::is_invisible;
+
+/// The places of digits (`n`), letters (`a`) and either (`c`) after an IBAN's check digits. The last sign holds for the rest.
+const PATTERNS: [(&str, &str); 12] = [
+    (
+        "n",
+        "AE AT BA BE CR CZ DE DK EE EG ES FI FO GL HR HU IL IS LT ME NO PL PT RS SE SI SK TN VA XK",
+    ),
+    ("aaaan", "GB IE NL VG"),
+    ("aaaac", "AZ BH GI KW LC LV PK PS QA RO"),
+    ("aaaannnnnnc", "BG"),
+    ("aaaannnnnc", "MT"),
+    ("annnnnnnnnnc", "IT SM"),
+    ("nnnc", "KZ LU MK"),
+    ("nnnnnc", "CH LI TR"),
+    ("nnnnnnnc", "GR"),
+    ("nnnnnnnnc", "AD AL CY"),
+    ("nnnnnnnnnncccccccccccn", "FR MC"),
+    ("nnnnnnc", "UA"),
+];
+
+/// Checks an IBAN, also by the rules of its country, and returns it in capitals without spaces.
+///
+/// # Errors
+/// A message that names the cause.
+pub fn iban(text: &str) -> Result<String, String> {
+    let iban = holdfast_money::iban(text)?;
+    let (country, account) = (&iban[..2], &iban.as_bytes()[4..]);
+    let wrong = |cause: String| Err(format!("`{text}` is no IBAN: {cause}"));
+    let pattern = PATTERNS.iter().find(|(_, all)| all.contains(country));
+    let pattern = pattern.map_or("c", |(pattern, _)| pattern).as_bytes();
+    for (at, c) in account.iter().enumerate() {
+        let needed = match pattern[at.min(pattern.len() - 1)] {
+            b'n' if !c.is_ascii_digit() => "a digit",
+            b'a' if c.is_ascii_digit() => "a letter",
+            _ => continue,
+        };
+        return wrong(format!(
+            "character {} of one from {country} must be {needed}",
+            at + 5
+        ));
+    }
+    if !fits_national_check(country, account) {
+        return wrong(format!(
+            "the check digits that {country} puts in the account number do not fit"
+        ));
+    }
+    Ok(iban)
+}
+
+/// Applies the check that all banks of a country share. `account` has the country's length and pattern.
+fn fits_national_check(country: &str, account: &[u8]) -> bool {
+    match country {
+        "BE" => (mod_97(&account[..10]) + 96) % 97 + 1 == weighted(&account[10..], &[10, 1]),
+        "FR" | "MC" => {
+            let digit = |c: &u8| match c {
+                b'A'..=b'Z' => b"12345678912345678923456789"[usize::from(c - b'A')],
+                _ => *c,
+            };
+            mod_97(&account.iter().map(digit).collect::<Vec<_>>()) == 0
+        }
+        "PT" | "SI" | "ME" | "RS" => mod_97(account) == 1,
+        "ES" => {
+            const WEIGHTS: [u32; 10] = [1, 2, 4, 8, 5, 10, 9, 7, 3, 6];
+            let digit = |digits: &[u8]| match weighted(digits, &WEIGHTS[10 - digits.len()..]) % 11 {
+                rest @ (0 | 1) => b'0' + rest as u8,
+                rest => b'0' + 11 - rest as u8,
+            };
+            account[8..10] == [digit(&account[..8]), digit(&account[10..])]
+        }
+        "IT" | "SM" => {
+            // The values of A to Z, and of 0 to 9, in odd places.
+            const ODD: &[u8] = b"BAFHJNPRTVCESULDGIMOQKWZYX";
+            let value = |(at, c): (usize, &u8)| {
+                let plain = c - if c.is_ascii_digit() { b'0' } else { b'A' };
+                u32::from([ODD[usize::from(plain)] - b'A', plain][at % 2])
+            };
+            account[1..].iter().enumerate().map(value).sum::<u32>() % 26
+                == u32::from(account[0] - b'A')
+        }
+        "FI" => {
+            let products = account
+                .iter()
+                .zip([2, 1].iter().cycle())
+                .map(|(c, weight)| u32::from(c - b'0') * weight);
+            products
+                .map(|product| product / 10 + product % 10)
+                .sum::<u32>()
+                .is_multiple_of(10)
+        }
+        // Old postal accounts and those of group 00 follow other rules.
+        "NO" if account.starts_with(b"0000") || account[4..6] == *b"00" => true,
+        "NO" => weighted(account, &[5, 4, 3, 2, 7, 6, 5, 4, 3, 2, 1]).is_multiple_of(11),
+        _ => true,
+    }
+}
+
+fn mod_97(digits: &[u8]) -> u32 {
+    digits
+        .iter()
+        .fold(0, |rest, c| (rest * 10 + u32::from(c - b'0')) % 97)
+}
+
+fn weighted(digits: &[u8], weights: &[u32]) -> u32 {
+    digits
+        .iter()
+        .zip(weights.iter().cycle())
+        .map(|(c, weight)| u32::from(c - b'0') * weight)
+        .sum()
+}
+
+/// Checks a BIC (ISO 9362), and returns it in capitals without spaces.
+///
+/// # Errors
+/// A message that names the cause.
+pub fn bic(text: &str) -> Result<String, String> {
+    let bic = compact(text);
+    let cause = if !bic.bytes().all(|c| c.is_ascii_alphanumeric()) {
+        "it may have only letters and digits".to_owned()
+    } else if !matches!(bic.len(), 8 | 11) {
+        format!("it must have 8 or 11 characters, not {}", bic.len())
+    } else if !is_country(&bic[4..6]) {
+        format!(
+            "its characters 5 and 6 must be a country, and {} is none",
+            &bic[4..6]
+        )
+    } else {
+        return Ok(bic);
+    };
+    Err(format!("`{text}` is no BIC: {cause}"))
+}
+
+/// Checks the routing number of a US bank, and returns its nine digits.
+///
+/// # Errors
+/// A message that names the cause.
+pub fn routing(text: &str) -> Result<String, String> {
+    let number = compact(text);
+    let digits = number.as_bytes();
+    let cause = if !digits.iter().all(u8::is_ascii_digit) {
+        "it may have only digits".to_owned()
+    } else if digits.len() != 9 {
+        format!("it must have 9 digits, not {}", digits.len())
+    } else if number == "000000000" {
+        "it has only zeros".to_owned()
+    } else if !matches!(weighted(&digits[..2], &[10, 1]), 0..=12 | 21..=32 | 61..=72 | 80) {
+        format!("none begins with {}", &number[..2])
+    } else if !weighted(digits, &[3, 7, 1]).is_multiple_of(10) {
+        "its check digit does not fit, so a digit is mistyped".to_owned()
+    } else {
+        return Ok(number);
+    };
+    Err(format!("`{text}` is no routing number: {cause}"))
+}
+
+/// Checks the number of a US account, and returns it in capitals without spaces and hyphens.
+///
+/// # Errors
+/// A message that names the cause.
+pub fn account_number(text: &str) -> Result<String, String> {
+    let number = compact(text);
+    let cause = if is_scientific(text) {
+        LOST_DIGITS
+    } else if number.contains(['*', '•', '●', '…'])
+        || number.contains("XX")
+        || number.contains("..")
+        || number.starts_with('X')
+    {
+        "it is masked, and a payment needs all its digits"
+    } else if !number.bytes().all(|c| c.is_ascii_alphanumeric()) {
+        "it may have only letters, digits, spaces and hyphens"
+    } else if number.len() > 17 {
+        "it may have at most 17 characters"
+    } else if !number.contains(|c| matches!(c, '1'..='9')) {
+        "it must have a digit other than 0"
+    } else {
+        return Ok(number);
+    };
+    Err(format!("`{text}` is no account number: {cause}"))
+}
+
+/// The cause for a number such as `1.23457E+11`.
+pub(crate) const LOST_DIGITS: &str = "a spreadsheet has put it in scientific notation, which loses digits: format the column as text, and enter it again";
+
+/// Returns true for a number such as `1.23457E+11`. `12E45` may be a real number of an account or an invoice.
+pub(crate) fn is_scientific(text: &str) -> bool {
+    let only = |part: &str, signs: &str| {
+        part.ends_with(|c: char| c.is_ascii_digit())
+            && part
+                .chars()
+                .all(|c| c.is_ascii_digit() || signs.contains(c))
+    };
+    text.trim()
+        .split_once(['E', 'e'])
+        .is_some_and(|(digits, power)| {
+            only(digits, ".,")
+                && only(power, "+")
+                && (digits.contains(['.', ',']) || power.starts_with('+'))
+        })
+}
+
+fn compact(text: &str) -> String {
+    let mut compact = text.to_ascii_uppercase();
+    compact.retain(|c| !(c.is_whitespace() || is_invisible(c) || matches!(c, '-' | '‐'..='—')));
+    compact
+}

@@ -1,0 +1,267 @@
+//! Lists of payments in CSV, as people save them.
+//!
+//! Money leaves by such a file, so anything with two possible meanings is refused.
+
+mod columns;
+mod rows;
+mod words;
+
+use columns::{SHAPE, cell};
+use holdfast_money::{
+    Currency, Date, Number,
+    table::{Record, SheetError, Table},
+};
+use rows::Reader;
+use std::collections::BTreeMap;
+use words::{Role, Word};
+
+/// The largest number of payments in a list.
+pub const MAX_ROWS: usize = 200_000;
+const MAX_ERRORS: usize = 20;
+
+/// One payment. It has an IBAN and a name, or a routing number, an account number and a name, or a stored recipient.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Row {
+    /// The row's number as a spreadsheet counts it.
+    pub number: usize,
+    /// The payment's own id. No other row has it.
+    pub id: Option<String>,
+    /// The id of a stored recipient, if the row has no bank details.
+    pub recipient: Option<String>,
+    /// The recipient's name.
+    pub name: Option<String>,
+    /// The IBAN, checked and in its normal form.
+    pub iban: Option<String>,
+    /// The BIC, checked and in its normal form.
+    pub bic: Option<String>,
+    /// The US routing number, checked and in its normal form.
+    pub routing: Option<String>,
+    /// The US account number, checked and in its normal form.
+    pub account: Option<String>,
+    /// True for a savings account, and false for a checking account.
+    pub savings: Option<bool>,
+    /// True for a company, and false for a person.
+    pub is_company: Option<bool>,
+    /// The street with the house number.
+    pub street: Option<String>,
+    /// The postcode.
+    pub postcode: Option<String>,
+    /// The town.
+    pub town: Option<String>,
+    /// The state or province.
+    pub region: Option<String>,
+    /// The country's two letters of ISO 3166.
+    pub country: Option<String>,
+    /// The amount in minor units. It is above 0.
+    pub amount: i64,
+    /// The amount's currency.
+    pub currency: Currency,
+    /// The text for the recipient, with the invoice's number.
+    pub reference: Option<String>,
+    /// The day of the payment.
+    pub date: Option<Date>,
+    /// The rail that the row asks for, as it is written.
+    pub rail: Option<String>,
+}
+
+/// The payments of a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct List {
+    /// The payments, of which there is at least one.
+    pub rows: Vec<Row>,
+    /// The headers of the columns that were not read.
+    pub ignored: Vec<String>,
+}
+
+/// Reads a list. `usual` has the payer's currencies, which decide if the file names none or only a sign such as `$`.
+///
+/// # Errors
+/// One error for each faulty row, up to 20, or one for the whole file.
+pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
+    let table = Table::read(bytes, &SHAPE).map_err(|error| vec![error])?;
+    let reader = Reader::new(&table, usual).map_err(|error| vec![error])?;
+    let (mut rows, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+    let mut is_named = Vec::new();
+    for (at, record) in table.rows.iter().enumerate() {
+        let above = at
+            .checked_sub(1)
+            .map_or(&table.header, |above| &table.rows[above]);
+        let follows_total = totals.last().is_some_and(|(_, count)| *count == rows.len());
+        match purpose(&reader, record) {
+            Purpose::Blank => {}
+            Purpose::Text if follows_total || above.number + 1 < record.number => {}
+            Purpose::Total => totals.push((record, rows.len())),
+            Purpose::Payment | Purpose::Text => match reader.payment(record) {
+                Ok((row, named)) => {
+                    rows.push(row);
+                    is_named.push(named);
+                }
+                Err(error) => errors.push(error),
+            },
+        }
+        if errors.len() == MAX_ERRORS {
+            break;
+        }
+    }
+    if errors.is_empty() {
+        errors.extend(wrong_totals(&reader, &rows, &totals));
+    }
+    errors.extend(repeated_ids(&rows).chain(unclear_currencies(&rows, &is_named)));
+    errors.sort_by_key(|error| error.row);
+    errors.dedup_by_key(|error| error.row);
+    errors.truncate(MAX_ERRORS);
+    match rows.len() {
+        _ if !errors.is_empty() => Err(errors),
+        0 => Err(vec![SheetError::of_file(
+            "the file has a header, but no payments",
+        )]),
+        1..=MAX_ROWS => Ok(List {
+            rows,
+            ignored: reader.columns.ignored(),
+        }),
+        _ => Err(vec![SHAPE.too_long()]),
+    }
+}
+
+enum Purpose {
+    Payment,
+    Total,
+    /// A single text, which is a heading, a footnote, or a recipient without the rest.
+    Text,
+    /// A row with neither a recipient nor an amount, such as an unused row of a template.
+    Blank,
+}
+
+fn purpose(reader: &Reader, row: &Record) -> Purpose {
+    use Role::*;
+    let texts = |roles: &'static [Role]| {
+        roles
+            .iter()
+            .flat_map(|role| reader.cells(row, *role))
+            .map(|(_, text)| text)
+    };
+    let has_digit = |text: &str| text.contains(|c: char| c.is_ascii_digit());
+    let is_total = |text: &str| Word::all_in(text).contains(&Word::Total);
+    let amount = cell(row, reader.columns.amount);
+    let is_alone = row.filled().nth(1).is_none();
+    if texts(&[Iban, Account, Routing, BankCode]).any(has_digit) {
+        return if is_alone
+            && amount.is_none()
+            && texts(&[Iban, Account]).any(|text| text.contains(':'))
+        {
+            Purpose::Blank
+        } else {
+            Purpose::Payment
+        };
+    }
+    let mut names = texts(&[Recipient, Holder, Name, Company, FirstName, LastName]).peekable();
+    let has_name = names.peek().is_some();
+    if amount.is_none_or(|amount| {
+        !has_name && !amount.contains(|c| matches!(c, '1'..='9')) && has_digit(amount)
+    }) {
+        return match names.next() {
+            Some(name) if is_alone && !name.contains(':') => Purpose::Text,
+            Some(name) if !is_alone && !name.ends_with(':') && !is_total(name) => Purpose::Payment,
+            _ => Purpose::Blank,
+        };
+    }
+    // `Total Energies` with a reference is a supplier, and `total-energies` is the id of one.
+    let is_label = |text: &str| Word::of(text) == Some(Word::Total);
+    let is_id = texts(&[Recipient]).any(|id| !is_label(id) && !id.contains(' '));
+    let has_details = is_id || texts(&[Id, Reference, Invoice, Date]).any(|text| !is_total(text));
+    match row.filled().any(is_total) {
+        true if !has_details || names.any(is_label) => Purpose::Total,
+        false if !has_details && !has_name => Purpose::Total,
+        _ => Purpose::Payment,
+    }
+}
+
+/// Checks each total, which comes with the number of payments above it. It must be the sum of all payments, or of those since an
+/// earlier total, in one currency.
+fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> Vec<SheetError> {
+    let sums = |rows: &[Row]| {
+        let mut sums: BTreeMap<&str, (Currency, i64)> = BTreeMap::new();
+        for row in rows {
+            let (_, sum) = sums.entry(row.currency.code()).or_insert((row.currency, 0));
+            *sum = sum.saturating_add(row.amount);
+        }
+        sums.into_values().collect::<Vec<_>>()
+    };
+    let (whole, mut part, mut end) = (sums(rows), Vec::new(), 0);
+    let mixed = whole.iter().fold(Number::ZERO, |all, (currency, sum)| {
+        Number(all.0 + currency.major(*sum).0)
+    });
+    let check = |&(record, count): &(&Record, usize)| {
+        if count > end {
+            (part, end) = (sums(&rows[end..count]), count);
+        }
+        let (total, named) = match reader.amount(record) {
+            Ok(found) => found,
+            Err(error) => return Some(error),
+        };
+        let fits = |(currency, sum): &(Currency, i64)| {
+            currency.major(*sum) == total
+                && named.as_ref().is_none_or(|named| named.allows(*currency))
+        };
+        if part.iter().chain(&whole).any(fits) || total == mixed {
+            return None;
+        }
+        let shown = if part.is_empty()
+            || totals
+                .last()
+                .is_some_and(|(last, _)| last.number == record.number)
+        {
+            &whole
+        } else {
+            &part
+        };
+        let shown: Vec<_> = shown
+            .iter()
+            .map(|(currency, sum)| currency.show(*sum))
+            .collect();
+        let cause = format!(
+            "has no account, and is not the total of the payments, which is {}",
+            shown.join(" and ")
+        );
+        Some(reader.table.error(record, reader.columns.amount, cause))
+    };
+    totals
+        .iter()
+        .filter(|_| !rows.is_empty())
+        .filter_map(check)
+        .take(MAX_ERRORS)
+        .collect()
+}
+
+fn repeated_ids(rows: &[Row]) -> impl Iterator<Item = SheetError> {
+    let mut seen = BTreeMap::new();
+    let errors = rows.iter().filter_map(move |row| {
+        let first = *seen.entry(row.id.as_deref()?).or_insert(row.number);
+        (first != row.number).then(|| {
+            SheetError::of_row(
+                row.number,
+                format!("row {first} has the same id: each payment needs its own"),
+            )
+        })
+    });
+    errors.take(MAX_ERRORS)
+}
+
+/// Refuses a row without a currency below a row that names another one, since the empty cell may mean "as above".
+fn unclear_currencies<'a>(
+    rows: &'a [Row],
+    is_named: &'a [bool],
+) -> impl Iterator<Item = SheetError> {
+    let mut above = None;
+    let check = move |(row, is_named): (&Row, &bool)| {
+        if *is_named {
+            above = Some(row.currency);
+        }
+        let other = above.filter(|above| *above != row.currency)?;
+        Some(SheetError::of_row(
+            row.number,
+            format!("it names no currency, and a row above is in {other}: enter its currency"),
+        ))
+    };
+    rows.iter().zip(is_named).filter_map(check).take(MAX_ERRORS)
+}

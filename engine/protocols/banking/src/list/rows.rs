@@ -1,0 +1,476 @@
+//! Reads the cells of one row.
+
+use super::{
+    Row,
+    columns::{Columns, cell},
+    words::{Role, Word},
+};
+use crate::{
+    account_number,
+    accounts::{LOST_DIGITS, is_scientific},
+    bic, country, iban, routing,
+};
+use holdfast_money::{
+    Currency, Date, Number,
+    table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Record, SheetError, Table},
+};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
+
+type Result<T> = std::result::Result<T, SheetError>;
+
+/// The currencies that count in a title. Other codes, such as ALL and TOP, are also words.
+const COMMON: [&str; 14] = [
+    "EUR", "USD", "GBP", "CHF", "CAD", "AUD", "JPY", "SEK", "NOK", "DKK", "PLN", "CZK", "€", "£",
+];
+
+/// A table with all that its rows have in common.
+pub(super) struct Reader<'a> {
+    pub table: &'a Table,
+    pub columns: Columns<'a>,
+    usual: &'a [Currency],
+    /// The one currency that the titles name.
+    titled: Option<Currencies>,
+    marks: OnceCell<Marks>,
+    days: BTreeMap<&'a str, Option<Day>>,
+    order: Option<DateOrder>,
+}
+
+impl<'a> Reader<'a> {
+    pub fn new(table: &'a Table, usual: &'a [Currency]) -> Result<Reader<'a>> {
+        let titles = table.titles.iter().flat_map(Record::filled);
+        let words = titles.flat_map(|title| title.split([' ', '(', ')', ':', ',', '.']));
+        let named: BTreeSet<&str> = words.filter(|word| COMMON.contains(word)).collect();
+        let mut reader = Reader {
+            table,
+            columns: Columns::choose(table)?,
+            usual,
+            titled: named
+                .first()
+                .filter(|_| named.len() == 1)
+                .and_then(|sign| Currencies::of_sign(sign)),
+            marks: OnceCell::new(),
+            days: BTreeMap::new(),
+            order: None,
+        };
+        if let Some(&column) = reader.columns.all(Role::Date).first() {
+            for text in table.rows.iter().filter_map(|row| cell(row, column)) {
+                reader.days.entry(text).or_insert_with(|| Day::parse(text));
+            }
+            reader.order = reader.date_order(column);
+        }
+        Ok(reader)
+    }
+
+    /// Returns the order that the dates prove, or else the one that the file's language and accounts suggest.
+    fn date_order(&self, column: usize) -> Option<DateOrder> {
+        let mut proved = self.days.values().filter_map(|day| day.as_ref()?.order());
+        if let Some(first) = proved.next() {
+            return proved.all(|order| order == first).then_some(first);
+        }
+        let is_local = self
+            .columns
+            .header(column)
+            .is_some_and(|header| header.role == Role::LocalDate);
+        if is_local || self.marks().of_file == Some(Mark::Comma) {
+            return Some(DateOrder::DayFirst);
+        }
+        let is_american = self.columns.has(Role::Routing)
+            && !self.columns.has(Role::Iban)
+            && self.table.separator != ';';
+        is_american.then_some(DateOrder::MonthFirst)
+    }
+
+    fn marks(&self) -> &Marks {
+        self.marks
+            .get_or_init(|| Marks::of(self.table, [self.columns.amount]))
+    }
+
+    /// Returns the filled cells of a role, each after its column.
+    pub fn cells<'r>(&self, row: &'r Record, role: Role) -> impl Iterator<Item = (usize, &'r str)> {
+        self.columns
+            .all(role)
+            .iter()
+            .filter_map(|column| Some((*column, cell(row, *column)?)))
+    }
+
+    /// Applies a check whose message quotes the cell.
+    fn checked(
+        &self,
+        row: &Record,
+        (column, text): (usize, &str),
+        check: fn(&str) -> std::result::Result<String, String>,
+    ) -> Result<String> {
+        check(text).map_err(|cause| {
+            let cause = cause.strip_prefix(&format!("`{text}` ")).unwrap_or(&cause);
+            self.table.error(row, column, cause)
+        })
+    }
+
+    /// Returns the best cell of a role on one line, unless a spreadsheet has spoilt it.
+    fn text(&self, row: &Record, role: Role) -> Result<Option<String>> {
+        self.cells(row, role)
+            .next()
+            .map(|found| self.line(row, found))
+            .transpose()
+    }
+
+    fn line(&self, row: &Record, (column, text): (usize, &str)) -> Result<String> {
+        if is_scientific(text) {
+            return Err(self
+                .table
+                .error(row, column, format!("is spoilt: {LOST_DIGITS}")));
+        }
+        if matches!(
+            text,
+            "#N/A" | "#NV" | "#NAME?" | "#REF!" | "#BEZUG!" | "#VALUE!" | "#WERT!" | "#ERROR!"
+        ) {
+            return Err(self.table.error(row, column, "is the error of a formula"));
+        }
+        Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
+    }
+
+    /// Joins the cells of these roles. A text that is already there as whole words is left out.
+    fn joined(&self, row: &Record, roles: &[Role]) -> Result<Option<String>> {
+        let mut all: Option<String> = None;
+        for found in roles.iter().flat_map(|role| self.cells(row, *role)) {
+            let next = self.line(row, found)?;
+            let has = |long: &str, short: &str| format!(" {long} ").contains(&format!(" {short} "));
+            all = Some(match all {
+                Some(all) if has(&next, &all) && next != all => next,
+                Some(all) if has(&all, &next) && next != all => all,
+                Some(all) if next == all && roles.contains(&Role::Invoice) => all,
+                Some(all) => format!("{all} {next}"),
+                None => next,
+            });
+        }
+        Ok(all)
+    }
+
+    /// Reads a payment. The flag is true if the file names its currency.
+    pub fn payment(&self, row: &Record) -> Result<(Row, bool)> {
+        use Role::*;
+        self.refuse_by_status(row)?;
+        let (number, named) = self.amount(row)?;
+        let mut payment = Row {
+            number: row.number,
+            id: self.text(row, Id)?,
+            recipient: None,
+            name: self.name(row)?,
+            iban: None,
+            bic: None,
+            routing: None,
+            account: None,
+            savings: None,
+            is_company: None,
+            street: self.joined(row, &[Street, House])?,
+            postcode: self.text(row, Postcode)?,
+            town: self.text(row, Town)?,
+            region: self.text(row, Region)?,
+            country: self
+                .cells(row, Country)
+                .next()
+                .map(|found| self.checked(row, found, country))
+                .transpose()?,
+            amount: 0,
+            currency: holdfast_money::Currency::EUR,
+            reference: self.joined(row, &[Reference, MoreReference, Invoice])?,
+            date: self.date(row)?,
+            rail: self.rail(row)?,
+        };
+        self.read_account(row, &mut payment)?;
+        self.read_kinds(row, &mut payment)?;
+        payment.currency = self.currency(named.as_ref(), &payment)?;
+        payment.amount = payment
+            .currency
+            .exact(number)
+            .filter(|amount| *amount > 0)
+            .ok_or_else(|| {
+                let (currency, decimals) = (payment.currency, payment.currency.exponent());
+                let cause = if number <= Number::ZERO {
+                    "is not above 0: remove the row if nothing is to be paid".to_owned()
+                } else if currency.round(number).is_none() {
+                    "is too large".to_owned()
+                } else {
+                    format!("has more decimals than the {decimals} of {currency}: round it")
+                };
+                self.table.error(row, self.columns.amount, cause)
+            })?;
+        Ok((payment, named.is_some()))
+    }
+
+    fn name(&self, row: &Record) -> Result<Option<String>> {
+        use Role::*;
+        for roles in [
+            &[Holder][..],
+            &[Name],
+            &[FirstName, Infix, LastName],
+            &[Company],
+        ] {
+            if let Some(name) = self.joined(row, roles)? {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    }
+
+    fn refuse_by_status(&self, row: &Record) -> Result<()> {
+        let is_go = |text: &str| {
+            matches!(Word::of(text), Some(Word::Yes | Word::Open)) || matches!(text, "✓" | "✔")
+        };
+        let is_zero = |text: &str| text.chars().all(|c| "0.,".contains(c));
+        let status = self.cells(row, Role::Status).find(|(_, text)| {
+            Word::of(text) != Some(Word::Open) && !text.eq_ignore_ascii_case("ok")
+        });
+        let stop = self
+            .cells(row, Role::Stop)
+            .find(|(_, text)| Word::of(text) != Some(Word::No) && !is_zero(text));
+        let go = self
+            .columns
+            .all(Role::Go)
+            .iter()
+            .copied()
+            .find(|column| !cell(row, *column).is_some_and(is_go));
+        if let Some(column) = status.or(stop).map(|(column, _)| column).or(go) {
+            return Err(self.table.error(
+                row,
+                column,
+                "does not say that the row is to be paid: remove the row, or the column",
+            ));
+        }
+        match self
+            .cells(row, Role::Direction)
+            .find(|(column, _)| self.table.column(*column).next() != row.get(*column))
+        {
+            Some((column, _)) => Err(self.table.error(
+                row,
+                column,
+                "differs from the first row, so one of them is no payment",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the amount, and the currencies that the row, the header or a title allows.
+    pub fn amount(&self, row: &Record) -> Result<(Number, Option<Currencies>)> {
+        let column = self.columns.amount;
+        let wrong = |cause: &str| self.table.error(row, column, cause);
+        let text =
+            cell(row, column).ok_or_else(|| wrong("is no amount: enter one, or remove the row"))?;
+        let figure =
+            Figure::parse(text).ok_or_else(|| wrong("is no amount such as 1234.50 or 1.234,50"))?;
+        if is_scientific(text) {
+            return Err(wrong(
+                "is in scientific notation, which may have lost digits: format the column as a number",
+            ));
+        }
+        if self.is_split(row, text) {
+            return Err(wrong(
+                "seems to go on in the next cell: put quotes around an amount with a comma",
+            ));
+        }
+        let number = match figure.value(None) {
+            Some(number) => number,
+            None if text.starts_with(['$', '£']) && text.contains(',') => {
+                figure.value(Some(Mark::Point)).unwrap_or_default()
+            }
+            None => {
+                self.marks()
+                    .read(self.table, row, column)?
+                    .unwrap_or_default()
+                    .0
+            }
+        };
+        let mut named = self
+            .columns
+            .header(column)
+            .and_then(|header| header.currency.clone());
+        let label = Some((column, figure.label.as_str())).filter(|(_, label)| !label.is_empty());
+        for (column, sign) in self.cells(row, Role::Currency).chain(label) {
+            // Wise says in which of two columns the amount's currency is.
+            let sign = match sign {
+                _ if sign.eq_ignore_ascii_case("target") => continue,
+                _ if sign.eq_ignore_ascii_case("source") => self
+                    .cells(row, Role::SourceCurrency)
+                    .next()
+                    .map_or(sign, |(_, sign)| sign),
+                _ => sign,
+            };
+            let wrong = |cause| self.table.error(row, column, cause);
+            let own = Currencies::of_sign(sign)
+                .ok_or_else(|| wrong("names no currency such as EUR or USD"))?;
+            let both = named.map_or(Some(own.clone()), |named| named.and(&own));
+            named = Some(both.ok_or_else(|| wrong("contradicts another currency of the row or the header, and nothing is converted"))?);
+        }
+        let has_mills = named
+            .as_ref()
+            .and_then(Currencies::only)
+            .is_some_and(|currency| currency.exponent() >= 3);
+        if number.0.scale() == 3 && figure.value(None).is_none() && !has_mills {
+            return Err(wrong(
+                "has three decimals, or its thousands are marked unlike those of the other rows: write it with two decimals",
+            ));
+        }
+        Ok((number, named.or_else(|| self.titled.clone())))
+    }
+
+    /// Returns true if a comma without quotes has cut the amount in two, as in `12,50` or `1,250.00`.
+    fn is_split(&self, row: &Record, amount: &str) -> bool {
+        let next = row.get(self.columns.amount + 1).unwrap_or_default();
+        let is_cut = self.table.separator == ','
+            && !amount.contains(',')
+            && next.starts_with(|c: char| c.is_ascii_digit());
+        let has_thousands = || {
+            let is_text = self
+                .columns
+                .all(Role::Reference)
+                .contains(&(self.columns.amount + 1));
+            is_text && !amount.contains('.') && next.len() == 6 && next.find('.') == Some(3)
+        };
+        is_cut && (row.width > self.table.header.width || has_thousands())
+    }
+
+    fn currency(&self, named: Option<&Currencies>, payment: &Row) -> Result<Currency> {
+        if let Some(only) = named.and_then(Currencies::only) {
+            return Ok(only);
+        }
+        let possible = || {
+            self.usual
+                .iter()
+                .copied()
+                .filter(|usual| named.is_none_or(|named| named.allows(*usual)))
+        };
+        let of_account = match (&payment.iban, &payment.routing) {
+            (Some(_), None) => Some(Currency::EUR),
+            (None, Some(_)) => Some(Currency::USD),
+            _ => None,
+        };
+        let only = possible()
+            .next()
+            .filter(|first| possible().all(|other| other == *first));
+        let found = only.or_else(|| possible().find(|usual| Some(*usual) == of_account));
+        let cause =
+            "the currency is not clear: add a column `Currency` with a code such as EUR or USD";
+        found.ok_or_else(|| SheetError::of_row(payment.number, cause))
+    }
+
+    fn read_account(&self, row: &Record, payment: &mut Row) -> Result<()> {
+        use Role::*;
+        let begins_with_letter = |(_, text): &(usize, &str)| text.starts_with(char::is_alphabetic);
+        let (bics, codes): (Vec<_>, Vec<_>) =
+            self.cells(row, BankCode).partition(begins_with_letter);
+        let check = |found: Option<_>, check| {
+            found
+                .map(|found| self.checked(row, found, check))
+                .transpose()
+        };
+        payment.bic = check(self.cells(row, Bic).chain(bics).next(), bic)?;
+        payment.routing = check(
+            self.cells(row, Routing).chain(codes).next(),
+            routing_with_zero,
+        )?;
+        payment.iban = check(self.cells(row, Iban).next(), iban)?;
+        if let Some(found @ (column, text)) = self.cells(row, Account).next() {
+            let wrong = |cause| Err(self.table.error(row, column, cause));
+            if payment.routing.is_some() && iban(text).is_err() {
+                payment.account = check(Some(found), account_number)?;
+            } else if text.contains(char::is_alphabetic) && !is_scientific(text) {
+                let own = check(Some(found), iban)?;
+                if payment.iban.is_some() && payment.iban != own {
+                    return wrong(
+                        "is a second IBAN: remove one column, or name the right one `Recipient IBAN`",
+                    );
+                }
+                payment.iban = own;
+            } else if payment.iban.is_none() {
+                return wrong("is no IBAN, and a US account needs a routing number");
+            }
+        }
+        let cause = match (&payment.iban, &payment.routing, &payment.account) {
+            (_, Some(_), None) => "it has a routing number, but no US account number",
+            (None, None, _) => {
+                payment.recipient = self.text(row, Recipient)?;
+                if payment.recipient.is_some() && payment.bic.is_none() {
+                    return Ok(());
+                }
+                "it has no account: enter an IBAN, or a routing number and an account number"
+            }
+            _ if payment.name.is_none() => {
+                "it has no name: banks need one, in a column such as `Name`"
+            }
+            _ => return Ok(()),
+        };
+        Err(SheetError::of_row(row.number, cause))
+    }
+
+    /// Reads whether the account is for savings, and whether the recipient is a company.
+    fn read_kinds(&self, row: &Record, payment: &mut Row) -> Result<()> {
+        for role in [Role::AccountKind, Role::Kind] {
+            for (column, text) in self.cells(row, role) {
+                if Word::of(text) == Some(Word::Other) {
+                    return Err(self.table.error(row, column, NO_TRANSFER));
+                }
+                // A single letter under `Type` may stand for anything.
+                let words = Word::all_in(text);
+                let has =
+                    |word| words.contains(&word) && (role == Role::AccountKind || text.len() > 2);
+                let either = |yes, no| (has(yes) != has(no)).then(|| has(yes));
+                let savings = either(Word::Savings, Word::Checking);
+                let is_company = either(Word::Company, Word::Person);
+                if role == Role::AccountKind
+                    && payment.routing.is_some()
+                    && savings.or(is_company).is_none()
+                {
+                    return Err(self.table.error(
+                        row,
+                        column,
+                        "is neither `checking` nor `savings`",
+                    ));
+                }
+                payment.savings = payment.savings.or(savings);
+                payment.is_company = payment.is_company.or(is_company);
+            }
+        }
+        Ok(())
+    }
+
+    fn rail(&self, row: &Record) -> Result<Option<String>> {
+        let method = match self.cells(row, Role::Method).next() {
+            Some((column, text)) => match Word::of(text) {
+                Some(Word::Other) => return Err(self.table.error(row, column, NO_TRANSFER)),
+                Some(Word::Transfer) => None,
+                _ => Some(text.to_owned()),
+            },
+            None => None,
+        };
+        Ok(self.text(row, Role::Rail)?.or(method))
+    }
+
+    fn date(&self, row: &Record) -> Result<Option<Date>> {
+        let Some((column, text)) = self.cells(row, Role::Date).next() else {
+            return Ok(None);
+        };
+        let cause = match self
+            .days
+            .get(text)
+            .copied()
+            .flatten()
+            .map(|day| day.date(self.order))
+        {
+            Some(Some(date)) => return Ok(Some(date)),
+            Some(None) => "may begin with the day or with the month: write dates as 2027-01-31",
+            None if Word::of(text) == Some(Word::Now) => return Ok(None),
+            None => "is no date such as 2027-01-31",
+        };
+        Err(self.table.error(row, column, cause))
+    }
+}
+
+const NO_TRANSFER: &str = "is not paid by a transfer: remove the row";
+
+/// Checks a routing number, and restores the leading zero that spreadsheets drop.
+fn routing_with_zero(text: &str) -> std::result::Result<String, String> {
+    routing(text).or_else(|cause| routing(&format!("0{text}")).map_err(|_| cause))
+}
