@@ -193,13 +193,11 @@ pub(crate) fn is_scientific(text: &str) -> bool {
                 .chars()
                 .all(|c| c.is_ascii_digit() || signs.contains(c))
     };
-    text.trim()
-        .split_once(['E', 'e'])
-        .is_some_and(|(digits, power)| {
-            only(digits, ".,")
-                && only(power, "+")
-                && (digits.contains(['.', ',']) || power.starts_with('+'))
-        })
+    text.contains(['+', '.', ','])
+        && text
+            .trim()
+            .split_once(['E', 'e'])
+            .is_some_and(|(digits, power)| only(digits, ".,") && only(power, "+"))
 }
 
 fn compact(text: &str) -> String {

@@ -80,8 +80,8 @@ pub struct List {
 pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
     let table = Table::read(bytes, &SHAPE).map_err(|error| vec![error])?;
     let reader = Reader::new(&table, usual).map_err(|error| vec![error])?;
-    let (mut rows, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-    let mut is_named = Vec::new();
+    let mut rows = Vec::with_capacity(table.rows.len());
+    let (mut is_named, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for (at, record) in table.rows.iter().enumerate() {
         let above = at
             .checked_sub(1)
@@ -106,7 +106,8 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
     if errors.is_empty() {
         errors.extend(wrong_totals(&reader, &rows, &totals));
     }
-    errors.extend(repeated_ids(&rows).chain(unclear_currencies(&rows, &is_named)));
+    errors.extend(repeated_ids(&rows));
+    errors.extend(unclear_currencies(&rows, &is_named));
     errors.sort_by_key(|error| error.row);
     errors.dedup_by_key(|error| error.row);
     errors.truncate(MAX_ERRORS);
@@ -145,11 +146,12 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
     let amount = cell(row, reader.columns.amount);
     let is_alone = row.filled().nth(1).is_none();
     if texts(&[Iban, Account, Routing, BankCode]).any(has_digit) {
-        return if is_alone
-            && amount.is_none()
-            && texts(&[Iban, Account]).any(|text| text.contains(':'))
-        {
-            Purpose::Blank
+        let is_note = is_alone
+            && row
+                .filled()
+                .any(|text| text.split(' ').count() > 1 && text.contains(char::is_lowercase));
+        return if is_note {
+            Purpose::Text
         } else {
             Purpose::Payment
         };
@@ -160,7 +162,11 @@ fn purpose(reader: &Reader, row: &Record) -> Purpose {
         !has_name && !amount.contains(|c| matches!(c, '1'..='9')) && has_digit(amount)
     }) {
         return match names.next() {
-            Some(name) if is_alone && !name.contains(':') => Purpose::Text,
+            Some(name)
+                if is_alone && name.contains(char::is_alphanumeric) && !name.contains(':') =>
+            {
+                Purpose::Text
+            }
             Some(name) if !is_alone && !name.ends_with(':') && !is_total(name) => Purpose::Payment,
             _ => Purpose::Blank,
         };
@@ -233,18 +239,21 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
         .collect()
 }
 
-fn repeated_ids(rows: &[Row]) -> impl Iterator<Item = SheetError> {
-    let mut seen = BTreeMap::new();
-    let errors = rows.iter().filter_map(move |row| {
-        let first = *seen.entry(row.id.as_deref()?).or_insert(row.number);
-        (first != row.number).then(|| {
-            SheetError::of_row(
-                row.number,
-                format!("row {first} has the same id: each payment needs its own"),
-            )
-        })
-    });
-    errors.take(MAX_ERRORS)
+fn repeated_ids(rows: &[Row]) -> Vec<SheetError> {
+    let mut ids: Vec<_> = rows
+        .iter()
+        .filter_map(|row| Some((row.id.as_deref()?, row.number)))
+        .collect();
+    ids.sort();
+    let twins = ids.windows(2).filter(|pair| pair[0].0 == pair[1].0);
+    let error = |pair: &[(&str, usize)]| {
+        let cause = format!(
+            "row {} has the same id: each payment needs its own",
+            pair[0].1
+        );
+        SheetError::of_row(pair[1].1, cause)
+    };
+    twins.map(error).take(MAX_ERRORS).collect()
 }
 
 /// Refuses a row without a currency below a row that names another one, since the empty cell may mean "as above".

@@ -2,14 +2,13 @@
 
 use super::{
     MAX_ROWS,
-    words::{Header, Role, is_of_payroll, names_amount},
+    words::{Header, Role, Word, is_of_payroll, names_amount},
 };
 use holdfast_money::{
     iban,
     table::{Figure, Record, Shape, SheetError, Table},
     text::key,
 };
-use std::collections::BTreeMap;
 
 pub(super) const SHAPE: Shape = Shape {
     score,
@@ -67,7 +66,7 @@ pub(super) struct Columns<'a> {
     table: &'a Table,
     headers: Vec<Option<Header>>,
     /// The columns of each role, the best first.
-    by_role: BTreeMap<Role, Vec<usize>>,
+    by_role: Vec<Vec<usize>>,
     pub amount: usize,
 }
 
@@ -85,9 +84,9 @@ impl<'a> Columns<'a> {
             .filter_map(|(column, header)| Some((column, header.as_ref()?)))
             .collect();
         known.sort_by_key(|(_, header)| (!header.names_payee, header.rank));
-        let mut by_role: BTreeMap<Role, Vec<usize>> = BTreeMap::new();
+        let mut by_role = vec![Vec::new(); Role::Own as usize + 1];
         for (column, header) in known {
-            by_role.entry(header.role).or_default().push(column);
+            by_role[header.role as usize].push(column);
         }
         let mut columns = Columns {
             table,
@@ -103,7 +102,7 @@ impl<'a> Columns<'a> {
     }
 
     pub fn all(&self, role: Role) -> &[usize] {
-        self.by_role.get(&role).map_or(&[], Vec::as_slice)
+        &self.by_role[role as usize]
     }
 
     pub fn has(&self, role: Role) -> bool {
@@ -117,7 +116,7 @@ impl<'a> Columns<'a> {
     /// Returns the headers of the columns that are not read.
     pub fn ignored(&self) -> Vec<String> {
         let is_read = |column: &usize| {
-            *column == self.amount || self.by_role.values().any(|all| all.contains(column))
+            *column == self.amount || self.by_role.iter().any(|all| all.contains(column))
         };
         let others = (0..self.headers.len()).filter(|column| !is_read(column));
         others
@@ -127,19 +126,19 @@ impl<'a> Columns<'a> {
     }
 
     fn take(&mut self, role: Role) -> Vec<usize> {
-        self.by_role.remove(&role).unwrap_or_default()
+        std::mem::take(&mut self.by_role[role as usize])
     }
 
     fn retain(&mut self, role: Role, keep: impl Fn(&Self, usize) -> bool) {
         let mut columns = self.take(role);
         columns.retain(|column| keep(self, *column));
-        self.by_role.insert(role, columns);
+        self.by_role[role as usize] = columns;
     }
 
     /// Gives the columns of one role to another.
     fn recast(&mut self, from: Role, to: Role) {
         let columns = self.take(from);
-        self.by_role.entry(to).or_default().extend(columns);
+        self.by_role[to as usize].extend(columns);
     }
 
     fn names_payee(&self, column: usize) -> bool {
@@ -188,21 +187,13 @@ impl<'a> Columns<'a> {
         }
         let has_vat = self.take(Vat).iter().any(has_numbers);
         let is_payroll = table.header.filled().any(is_of_payroll);
-        let has = |role| found.iter().any(|(own, _)| *own == role);
-        let is_outranked = |role| match role {
-            ToPay => false,
-            _ if has(ToPay) => true,
-            Total => has(Due) || has(NetPay),
-            Gross => has(Due) || has(NetPay) || is_payroll && !has_vat && has(Net),
-            Net => has(Due) || has_vat && !is_payroll && (has(Gross) || has(Total)),
-            Part => has(Due) || has(NetPay) || has(Total) || has(Net),
-            _ => false,
-        };
-        let left: Vec<_> = found
-            .iter()
-            .copied()
-            .filter(|(role, _)| !is_outranked(*role))
-            .collect();
+        let left = contenders(
+            &found,
+            Taxes {
+                has_vat,
+                is_payroll,
+            },
+        );
         let (role, amount) = left[0];
         let mut rivals: Vec<usize> = left[1..].iter().map(|(_, column)| *column).collect();
         let deductions = self.take(Deduction);
@@ -218,7 +209,8 @@ impl<'a> Columns<'a> {
                 .and_then(|header| header.currency.as_ref())
         };
         let differs = |other: &usize| {
-            currency(*other).is_some_and(|own| currency(amount) != Some(own))
+            left.contains(&(Part, *other))
+                || currency(*other).is_some_and(|own| currency(amount) != Some(own))
                 || table
                     .rows
                     .iter()
@@ -290,11 +282,6 @@ impl<'a> Columns<'a> {
     fn choose_name(&mut self) {
         use Role::*;
         let has_accounts = self.has(Iban) || self.has(Account);
-        let is_named = self.has(Party) && has_accounts
-            || self
-                .all(Name)
-                .iter()
-                .any(|column| self.names_payee(*column));
         // A name that is the same in all rows may be the payer's.
         let has_name = [Party, Name, LastName].iter().any(|role| self.has(*role));
         for role in [Holder, Company] {
@@ -302,15 +289,12 @@ impl<'a> Columns<'a> {
                 !has_name || columns.names_payee(column) || !columns.is_constant(column)
             });
         }
-        let has_ids = self
-            .all(Party)
-            .iter()
-            .all(|column| self.table.column(*column).all(|cell| !cell.contains(' ')));
-        let has_other_name = self
-            .all(Name)
-            .iter()
-            .any(|column| self.names_payee(*column) || !self.is_constant(*column));
-        if !self.has(Recipient) && (!has_accounts || has_ids && has_other_name) {
+        let is_id = |column: &usize| {
+            key(&self.table.header.cells[*column]) == "recipient"
+                && self.table.column(*column).all(|cell| !cell.contains(' '))
+        };
+        let has_ids = self.all(Party).iter().all(is_id) && (self.has(Name) || self.has(LastName));
+        if !self.has(Recipient) && (!has_accounts || has_ids) {
             if !has_accounts && self.has(StaffNumber) {
                 self.recast(StaffNumber, Recipient);
             } else {
@@ -318,12 +302,11 @@ impl<'a> Columns<'a> {
             }
         }
         self.take(StaffNumber);
-        if is_named
-            && (self.has(Party)
-                || self
-                    .all(Name)
-                    .iter()
-                    .any(|column| self.names_payee(*column)))
+        if self.has(Party)
+            || self
+                .all(Name)
+                .iter()
+                .any(|column| self.names_payee(*column))
         {
             let is_split = self.has(FirstName) != self.has(LastName);
             self.retain(Name, |columns, column| {
@@ -343,6 +326,19 @@ impl<'a> Columns<'a> {
     fn choose_rest(&mut self) -> Result<(), SheetError> {
         use Role::*;
         self.take(Own);
+        // `State` without an address is the payment's.
+        if ![Street, Postcode, Town, Country]
+            .iter()
+            .any(|role| self.has(*role))
+        {
+            let is_status = |columns: &Self, column| {
+                columns.table.column(column).any(|cell| {
+                    Word::of(cell).is_some_and(|word| matches!(word, Word::Open | Word::Closed))
+                })
+            };
+            self.retain(Region, is_status);
+            self.recast(Region, Status);
+        }
         self.recast(LocalDate, Date);
         // A bare `Date` beside an invoice's number is the invoice's.
         let is_bare = |columns: &Self, column: usize| {
@@ -384,4 +380,34 @@ impl<'a> Columns<'a> {
         }
         Ok(())
     }
+}
+
+/// The signs that tell whether `Gross` or `Net` is paid.
+struct Taxes {
+    has_vat: bool,
+    is_payroll: bool,
+}
+
+/// Returns the columns of amounts over which no other surely wins. At least one remains.
+fn contenders(found: &[(Role, usize)], taxes: Taxes) -> Vec<(Role, usize)> {
+    use Role::*;
+    let Taxes {
+        has_vat,
+        is_payroll,
+    } = taxes;
+    let has = |role| found.iter().any(|(own, _)| *own == role);
+    let loses = |role| match role {
+        ToPay => false,
+        _ if has(ToPay) => true,
+        Total => has(Due) || has(NetPay),
+        Gross => has(Due) || has(NetPay) || is_payroll && !has_vat && has(Net),
+        Net => has(Due) || has_vat && !is_payroll && (has(Gross) || has(Total)),
+        Part => has(Due) || has(NetPay) || has(Total) || has(Net),
+        _ => false,
+    };
+    found
+        .iter()
+        .copied()
+        .filter(|(role, _)| !loses(*role))
+        .collect()
 }

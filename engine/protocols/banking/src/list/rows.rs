@@ -21,6 +21,7 @@ use std::{
 
 type Result<T> = std::result::Result<T, SheetError>;
 
+const NO_TRANSFER: &str = "is not paid by a transfer: remove the row";
 /// The currencies that count in a title. Other codes, such as ALL and TOP, are also words.
 const COMMON: [&str; 14] = [
     "EUR", "USD", "GBP", "CHF", "CAD", "AUD", "JPY", "SEK", "NOK", "DKK", "PLN", "CZK", "€", "£",
@@ -34,8 +35,13 @@ pub(super) struct Reader<'a> {
     /// The one currency that the titles name.
     titled: Option<Currencies>,
     marks: OnceCell<Marks>,
+    /// The distinct cells of the columns of currencies.
+    signs: BTreeMap<&'a str, Option<Currencies>>,
+    /// The distinct cells of the column of dates.
     days: BTreeMap<&'a str, Option<Day>>,
     order: Option<DateOrder>,
+    /// True if some rows leave out their last cells, so that a row's width proves nothing.
+    is_ragged: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -52,9 +58,25 @@ impl<'a> Reader<'a> {
                 .filter(|_| named.len() == 1)
                 .and_then(|sign| Currencies::of_sign(sign)),
             marks: OnceCell::new(),
+            signs: BTreeMap::new(),
             days: BTreeMap::new(),
             order: None,
+            is_ragged: table
+                .rows
+                .iter()
+                .any(|row| (2..table.header.width).contains(&row.width)),
         };
+        for sign in reader
+            .columns
+            .all(Role::Currency)
+            .iter()
+            .flat_map(|column| table.column(*column))
+        {
+            reader
+                .signs
+                .entry(sign)
+                .or_insert_with(|| Currencies::of_sign(sign));
+        }
         if let Some(&column) = reader.columns.all(Role::Date).first() {
             for text in table.rows.iter().filter_map(|row| cell(row, column)) {
                 reader.days.entry(text).or_insert_with(|| Day::parse(text));
@@ -129,7 +151,13 @@ impl<'a> Reader<'a> {
         ) {
             return Err(self.table.error(row, column, "is the error of a formula"));
         }
-        Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
+        let is_tidy =
+            !text.contains(|c: char| c != ' ' && c.is_whitespace()) && !text.contains("  ");
+        Ok(if is_tidy {
+            text.to_owned()
+        } else {
+            text.split_whitespace().collect::<Vec<_>>().join(" ")
+        })
     }
 
     /// Joins the cells of these roles. A text that is already there as whole words is left out.
@@ -261,7 +289,7 @@ impl<'a> Reader<'a> {
             cell(row, column).ok_or_else(|| wrong("is no amount: enter one, or remove the row"))?;
         let figure =
             Figure::parse(text).ok_or_else(|| wrong("is no amount such as 1234.50 or 1.234,50"))?;
-        if is_scientific(text) {
+        if is_scientific(text) && !has_cents(text) {
             return Err(wrong(
                 "is in scientific notation, which may have lost digits: format the column as a number",
             ));
@@ -271,11 +299,16 @@ impl<'a> Reader<'a> {
                 "seems to go on in the next cell: put quotes around an amount with a comma",
             ));
         }
-        let number = match figure.value(None) {
-            Some(number) => number,
-            None if text.starts_with(['$', '£']) && text.contains(',') => {
-                figure.value(Some(Mark::Point)).unwrap_or_default()
+        let mark = match (is_scientific(text), text.contains(',')) {
+            (true, true) => Some(Mark::Comma),
+            (true, false) => Some(Mark::Point),
+            (false, has_comma) => {
+                (has_comma && text.starts_with(['$', '£'])).then_some(Mark::Point)
             }
+        };
+        let sure = figure.value(None).or(figure.value(mark));
+        let number = match sure {
+            Some(number) => number,
             None => {
                 self.marks()
                     .read(self.table, row, column)?
@@ -283,11 +316,26 @@ impl<'a> Reader<'a> {
                     .0
             }
         };
+        let named = self.named_currencies(row, &figure.label)?;
+        let has_mills = named
+            .as_ref()
+            .and_then(Currencies::only)
+            .is_some_and(|currency| currency.exponent() >= 3);
+        if number.0.scale() == 3 && sure.is_none() && !has_mills {
+            return Err(wrong(
+                "has three decimals, or its thousands are marked unlike those of the other rows: write it with two decimals",
+            ));
+        }
+        Ok((number, named.or_else(|| self.titled.clone())))
+    }
+
+    /// Returns the currencies on which the header, the cells of currencies and the label of the amount agree.
+    fn named_currencies(&self, row: &Record, label: &str) -> Result<Option<Currencies>> {
         let mut named = self
             .columns
-            .header(column)
+            .header(self.columns.amount)
             .and_then(|header| header.currency.clone());
-        let label = Some((column, figure.label.as_str())).filter(|(_, label)| !label.is_empty());
+        let label = Some((self.columns.amount, label)).filter(|(_, label)| !label.is_empty());
         for (column, sign) in self.cells(row, Role::Currency).chain(label) {
             // Wise says in which of two columns the amount's currency is.
             let sign = match sign {
@@ -299,21 +347,21 @@ impl<'a> Reader<'a> {
                 _ => sign,
             };
             let wrong = |cause| self.table.error(row, column, cause);
-            let own = Currencies::of_sign(sign)
-                .ok_or_else(|| wrong("names no currency such as EUR or USD"))?;
-            let both = named.map_or(Some(own.clone()), |named| named.and(&own));
+            let own = self
+                .signs
+                .get(sign)
+                .cloned()
+                .flatten()
+                .or_else(|| Currencies::of_sign(sign));
+            let own =
+                own.ok_or_else(|| wrong("has text that is no currency such as EUR or USD"))?;
+            let both = match named {
+                Some(named) => named.and(&own),
+                None => Some(own),
+            };
             named = Some(both.ok_or_else(|| wrong("contradicts another currency of the row or the header, and nothing is converted"))?);
         }
-        let has_mills = named
-            .as_ref()
-            .and_then(Currencies::only)
-            .is_some_and(|currency| currency.exponent() >= 3);
-        if number.0.scale() == 3 && figure.value(None).is_none() && !has_mills {
-            return Err(wrong(
-                "has three decimals, or its thousands are marked unlike those of the other rows: write it with two decimals",
-            ));
-        }
-        Ok((number, named.or_else(|| self.titled.clone())))
+        Ok(named)
     }
 
     /// Returns true if a comma without quotes has cut the amount in two, as in `12,50` or `1,250.00`.
@@ -322,14 +370,17 @@ impl<'a> Reader<'a> {
         let is_cut = self.table.separator == ','
             && !amount.contains(',')
             && next.starts_with(|c: char| c.is_ascii_digit());
-        let has_thousands = || {
+        let is_rest = || {
             let is_text = self
                 .columns
                 .all(Role::Reference)
                 .contains(&(self.columns.amount + 1));
-            is_text && !amount.contains('.') && next.len() == 6 && next.find('.') == Some(3)
+            let is_short = self.is_ragged && next.len() <= 3;
+            is_text
+                && !amount.contains('.')
+                && (is_short || next.len() == 6 && next.find('.') == Some(3))
         };
-        is_cut && (row.width > self.table.header.width || has_thousands())
+        is_cut && (row.width > self.table.header.width || is_rest())
     }
 
     fn currency(&self, named: Option<&Currencies>, payment: &Row) -> Result<Currency> {
@@ -468,7 +519,11 @@ impl<'a> Reader<'a> {
     }
 }
 
-const NO_TRANSFER: &str = "is not paid by a transfer: remove the row";
+/// Returns true if a number in scientific notation shows all digits down to the cents, as `1.23450E+03` does.
+fn has_cents(text: &str) -> bool {
+    let parts: Vec<&str> = text.split(['.', ',', 'E', 'e']).collect();
+    matches!(parts[..], [_, decimals, power] if power.parse().is_ok_and(|power: u8| decimals.len() >= usize::from(power) + 2))
+}
 
 /// Checks a routing number, and restores the leading zero that spreadsheets drop.
 fn routing_with_zero(text: &str) -> std::result::Result<String, String> {

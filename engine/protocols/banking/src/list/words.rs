@@ -63,7 +63,7 @@ pub(super) enum Role {
     /// A mark on the rows that may be paid.
     Go,
     Direction,
-    /// Anything about the payer.
+    /// Anything about the payer. This is the last role.
     Own,
 }
 
@@ -259,7 +259,7 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Status,
-            "status|payment status|payout status|approval status|invoice status|zahlstatus|zahlungsstatus|statut|état|estado|\
+            "status|payment status|payment state|payout status|approval status|invoice status|zahlstatus|zahlungsstatus|statut|état|estado|\
             betaalstatus",
         ),
         (
@@ -280,7 +280,8 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
 
 // These lists have keys, which are separated by spaces.
 const PAYEES: &str = "recipient beneficiary payee receiver creditor counterparty vendor supplier contractor destination target to \
-    zahlungsempfanger zahlungsempfangers empfanger empfangers begunstigter begunstigten kreditor lieferanten lieferant gegen ziel beneficiaire destinataire \
+    zahlungsempfanger zahlungsempfangers empfanger empfangers begunstigter begunstigten \
+    kreditor lieferanten lieferant gegen ziel beneficiaire destinataire \
     fournisseur beneficiario destinatario provedor proveedor destino begunstigde ontvanger crediteur leverancier tegen";
 const STAFF: &str = "employee staff worker mitarbeiter mitarbeiters arbeitnehmer salarie employe empleado trabajador werknemer medewerker";
 const PAYERS: &str = "payer payor debtor sender source from our own my ordering originator originating funding employer auftraggeber \
@@ -298,16 +299,18 @@ pub(super) struct Header {
     pub rank: usize,
     /// True if it says that it is the recipient's, as `Payee IBAN` does.
     pub names_payee: bool,
+    /// The currency that it names, which counts only for an amount.
     pub currency: Option<Currencies>,
 }
 
 impl Header {
     pub fn read(text: &str) -> Option<Header> {
+        let (rest, currency) = Currencies::split_off(text);
         let header = |(role, rank), names_payee| Header {
             role,
             rank,
             names_payee,
-            currency: None,
+            currency: currency.clone(),
         };
         let text = ["optional", "required"]
             .iter()
@@ -325,7 +328,7 @@ impl Header {
         if let Some(found) = of_payee(&whole) {
             return Some(header(found, true));
         }
-        if let (rest, currency @ Some(_)) = Currencies::split_off(&text) {
+        if currency.is_some() {
             let rest = key(&rest);
             let bare = [
                 Some(&*rest),
@@ -340,10 +343,7 @@ impl Header {
             if let Some(found) = found.filter(|(role, _)| {
                 role.is_payable() || matches!(role, Role::Vat | Role::Deduction)
             }) {
-                return Some(Header {
-                    currency,
-                    ..header(found, false)
-                });
+                return Some(header(found, false));
             }
         }
         // Brackets may change the meaning of an amount, as in `Amount (cents)`.
@@ -430,6 +430,8 @@ pub(super) enum Word {
     No,
     /// The status of something that is still to be paid.
     Open,
+    /// The status of something that must not be paid.
+    Closed,
     Checking,
     Savings,
     Company,
@@ -452,6 +454,10 @@ static WORDS: LazyLock<Vocabulary<Word>> = LazyLock::new(|| {
             "open|new|approved|ready|ready to pay|pay|to pay|unpaid|not paid|due|overdue|pending|outstanding|active|scheduled|\
             awaiting payment|offen|neu|freigegeben|genehmigt|fällig|überfällig|unbezahlt|aktiv|à payer|validé|approuvé|actif|\
             pendiente|aprobado|activo|te betalen|openstaand|goedgekeurd|actief",
+        ),
+        (
+            Closed,
+            "paid|completed|sent|cancelled|canceled|hold|on hold|rejected|declined|draft",
         ),
         (Checking, "checking|chk|ck|c|current|dda|22|giro|girokonto"),
         (Savings, "savings|saving|sav|sv|s|32|sparkonto"),

@@ -49,6 +49,14 @@ fn read(text: &str) -> Result<String, String> {
     }
 }
 
+fn assert_refused(text: &str, cause: &str) {
+    let result = read(text);
+    assert!(
+        result.as_ref().is_err_and(|error| error.contains(cause)),
+        "{text}: {result:?}"
+    );
+}
+
 #[test]
 fn ordinary_lists_are_read() {
     for (text, expected) in [
@@ -77,6 +85,14 @@ fn ordinary_lists_are_read() {
             "Ada Gil|@de|Sol 1|08001|Vic|ES|5.00 EUR",
         ),
         (
+            "Recipient,Name,IBAN,Amount (€)\nada,Ada,@de,5\nbo,,,6",
+            "Ada|@de|5.00 EUR\nbo|6.00 EUR",
+        ),
+        (
+            "Payee,Name,IBAN,Amount\nAcme,Ada,@de,5",
+            "Acme|@de|5.00 EUR",
+        ),
+        (
             "Rekening;Tegenrekening;Naam;Bedrag\n@de;@nl;'t Hart;5",
             "'t Hart|@nl|5.00 EUR",
         ),
@@ -98,7 +114,7 @@ fn ordinary_lists_are_read() {
 }
 
 #[test]
-fn doubt_is_refused_with_its_cause() {
+fn a_doubtful_header_is_refused_with_its_cause() {
     for (text, cause) in [
         ("Ada,@de,5", "no row is a header"),
         ("Name,IBAN,Amount", "no payments"),
@@ -123,9 +139,24 @@ fn doubt_is_refused_with_its_cause() {
             "Recipient id,Name,Account,Amount\na,A,@de,5\nb,B,@de,5",
             "may be yours",
         ),
+    ] {
+        assert_refused(text, cause);
+    }
+}
+
+#[test]
+fn a_doubtful_row_is_refused_with_its_cause() {
+    for (text, cause) in [
         ("Name,IBAN,Amount\nAda,@de,-5", "not above 0"),
+        ("Name,IBAN,Salary,Bonus\nAda,@de,5,5", "Amount to pay"),
+        ("Name,IBAN,Amount,State\nAda,@de,5,Paid", "does not say"),
+        (
+            "Name,IBAN,Amount,Memo\nAda,@de,12,50\nBo,@nl,6",
+            "next cell",
+        ),
         ("Name,IBAN,Amount\nAda,@de,0.125", "more decimals"),
         ("Name,IBAN,Amount\nAda,@de,5k", "no currency"),
+        ("Name,IBAN,Amount\nAda,@de,1.23E+03", "scientific"),
         ("Name,IBAN,Amount\nAda,@de,1.500", "do not tell"),
         (
             "Name,IBAN,Amount\nAda,@de,1.500\nBo,@nl,2.50",
@@ -169,11 +200,7 @@ fn doubt_is_refused_with_its_cause() {
             "needs a routing number",
         ),
     ] {
-        let result = read(text);
-        assert!(
-            result.as_ref().is_err_and(|error| error.contains(cause)),
-            "{text}: {result:?}"
-        );
+        assert_refused(text, cause);
     }
 }
 
