@@ -58,6 +58,28 @@ fn decode<P: DeserializeOwned>(list: u8, text: &str) -> Option<P> {
     rest.is_empty().then_some(position)
 }
 
+/// A page of a list.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "{T}Page")]
+pub struct Page<T> {
+    /// The items.
+    pub items: Vec<T>,
+    /// The cursor of the next page. A page may be short or empty although there is a next one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+impl<T> Page<T> {
+    /// Makes an answer of items and the next cursor.
+    pub fn answer((items, next): (Vec<T>, Option<String>)) -> crate::Answer<Page<T>> {
+        crate::Answer::from(Page {
+            items,
+            next: next.clone(),
+        })
+        .then(next)
+    }
+}
+
 /// The query of a paged list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -68,6 +68,33 @@ fn word(value: &Value) -> String {
     }
 }
 
+/// Writes a line for each item, with these members between tabs.
+pub fn columns<T: serde::Serialize>(items: &[T], names: &[&str]) -> String {
+    fn cell(value: &Value) -> String {
+        match value {
+            Value::Null => "-".to_owned(),
+            Value::String(text) => text.replace(char::is_control, " "),
+            Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(" "),
+            Value::Object(members) => members
+                .iter()
+                .map(|(name, one)| format!("{name}={}", cell(one)))
+                .collect::<Vec<_>>()
+                .join(" "),
+            other => other.to_string(),
+        }
+    }
+    let row = |item: &T| {
+        let item = serde_json::to_value(item).expect("a reply encodes");
+        names
+            .iter()
+            .map(|name| cell(&item[*name]))
+            .collect::<Vec<_>>()
+            .join("\t")
+            + "\n"
+    };
+    items.iter().map(row).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

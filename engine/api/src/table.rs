@@ -85,6 +85,29 @@ macro_rules! typed_paths {
     };
 }
 
+/// Puts two lists of paths together.
+pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N] {
+    let mut all = [const {
+        Path {
+            template: "",
+            label: "",
+            parameters: &[],
+            operations: &[],
+        }
+    }; N];
+    let mut at = 0;
+    while at < N {
+        let path = if at < first.len() {
+            &first[at]
+        } else {
+            &second[at - first.len()]
+        };
+        all[at] = Path { ..*path };
+        at += 1;
+    }
+    all
+}
+
 /// Returns the path of some operations.
 ///
 /// # Panics

@@ -22,6 +22,7 @@ mod request;
 mod response;
 pub mod rt;
 pub mod tls;
+pub mod webhook;
 
 pub use body::BodyPolicy;
 pub use chain::{Fetched, Gate, Hop, OpenGate, Refusal};

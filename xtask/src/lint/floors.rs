@@ -72,7 +72,16 @@ impl Room {
             Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],
             Api => &[Host, Http, Protocols, Storage, Replication],
-            Services => &[Host, Http, Money, Protocols, Paper, Storage, Replication, Api],
+            Services => &[
+                Host,
+                Http,
+                Money,
+                Protocols,
+                Paper,
+                Storage,
+                Replication,
+                Api,
+            ],
             Node => &[
                 Host,
                 Http,
@@ -152,8 +161,8 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Money | Paper | Protocols | Storage | Replication | Api
-            | Services | Node | Record => &[MADSIM, POLARS],
+            Host | Http | Fixtures | Fuzz | Money | Paper | Protocols | Storage | Replication
+            | Api | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],
         }

@@ -12,10 +12,9 @@ use crate::{
 use bytes::Bytes;
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
-use holdfast_invoices::Invoices;
 use holdfast_kv::Kv;
 use holdfast_replica::{DiskMachine, Founding, Restored, SegmentFiles, StateMachine};
-use holdfast_tables::{Service, Services, Tables, TablesOptions};
+use holdfast_tables::{Tables, TablesOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     collections::BTreeMap,
@@ -126,8 +125,8 @@ fn fill(reader: &mut Reader<'_>, head: &Head, target: &Target) -> Result<(), Box
     let mut keys = copy_parts(reader, head, target, (before, cluster))?;
     keys.skip(target.skipped_revisions);
     // SQLite would sync the tables, and so hide the planted bug.
-    if head.data_version >= Invoices::SINCE && !Mutant::RestoreUnsynced.is_in(target.mutant) {
-        pause_billing(reader.disk, &replica_of(folder).join(ARRIVED), head)?;
+    if !Mutant::RestoreUnsynced.is_in(target.mutant) {
+        tell_services(reader.disk, &replica_of(folder).join(ARRIVED), head)?;
     }
     let (disk, first, mut groups) = (
         &mut *reader.disk,
@@ -162,8 +161,8 @@ fn fill(reader: &mut Reader<'_>, head: &Head, target: &Target) -> Result<(), Box
     Ok(disk.sync_dir(folder)?)
 }
 
-/// Pauses billing in the restored tables, which do not know what was issued after the backup.
-fn pause_billing(disk: &mut dyn Disk, tables: &Path, head: &Head) -> Result<(), Box<dyn Error>> {
+/// Tells the services that their tables were restored. Those that move money then pause.
+fn tell_services(disk: &mut dyn Disk, tables: &Path, head: &Head) -> Result<(), Box<dyn Error>> {
     let options = TablesOptions {
         path: tables.to_owned(),
         cache_kib: 1 << 10,
@@ -172,10 +171,10 @@ fn pause_billing(disk: &mut dyn Disk, tables: &Path, head: &Head) -> Result<(), 
     };
     let (now, services) = (
         holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0)),
-        Services::new().with(Invoices::default()),
+        crate::services::in_tables(&Default::default()),
     );
     let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
-    tables.amend::<Invoices>(disk, now, Invoices::restored)?;
+    tables.restored(disk, now)?;
     Ok(Box::new(tables).close(disk, now)?)
 }
 

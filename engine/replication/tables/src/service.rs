@@ -47,6 +47,11 @@ pub trait Service: Send + Sync + 'static {
     ) -> Result<(), SqlError> {
         Ok(())
     }
+
+    /// Notes that the tables come from a backup, and so do not know what was done outside since. No replica has them yet.
+    fn restored(&self, _change: &mut Change<'_>) -> Result<(), SqlError> {
+        Ok(())
+    }
 }
 
 /// Why a command was not carried out.
@@ -82,6 +87,7 @@ pub(crate) trait AnyService: Send + Sync + 'static {
     ) -> Result<(), SqlError>;
     fn buried(&self, change: &mut Change<'_>, effect: Effect, reason: &str)
     -> Result<(), SqlError>;
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError>;
 }
 
 impl<V: Service> AnyService for V {
@@ -124,6 +130,10 @@ impl<V: Service> AnyService for V {
         reason: &str,
     ) -> Result<(), SqlError> {
         Service::buried(self, change, effect, reason)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        Service::restored(self, change)
     }
 }
 

@@ -173,22 +173,16 @@ impl Tables {
             .read(disk, now, |connection| read(Reader::new(connection)))
     }
 
-    /// Changes the tables of a service outside the log. That is right only for data that no replica has yet, as during a restore.
-    pub fn amend<V: Service>(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        amend: impl FnOnce(&mut Change<'_>) -> Result<(), SqlError>,
-    ) -> Result<(), Error> {
-        let (index, revoked) = (self.applied, Cell::new(0));
-        self.database().transaction(disk, now, |transaction| {
-            Ok(amend(&mut Change::new(
-                Reader::new(transaction),
-                V::SCHEMA.name,
-                index,
-                now,
-                &revoked,
-            ))?)
+    /// Tells all services that the tables come from a backup. That changes them outside the log, so no replica may have them yet.
+    pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
+        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services);
+        let database = self.database.as_mut().expect("open but while replaced");
+        database.transaction(disk, now, |transaction| {
+            for (name, service) in services {
+                let reader = Reader::new(transaction);
+                service.restored(&mut Change::new(reader, name, index, now, &revoked))?;
+            }
+            Ok(())
         })
     }
 

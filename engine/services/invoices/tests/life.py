@@ -2,12 +2,10 @@
 
 import datetime
 import json
-import os
 import shutil
-import subprocess
 from pathlib import Path
 
-from support import CUSTOMER, ENGINE, SELLER, Case, line
+from support import CUSTOMER, SELLER, Case, line
 
 
 def day(offset):
@@ -239,11 +237,5 @@ class Subscriptions(Case):
 
 class Manual(Case):
     def test_the_first_commands_work_as_written(self):
-        commands = (Path(__file__).parent.parent / "README.md").read_text().split("```")[1].strip().split("\n")
-        self.assertRegex(commands[0], "^engine serve --set ledger.enabled=true")
-        self.serve("ledger.enabled=true")
-        (self.folder / "engine").symlink_to(ENGINE)
-        environment = {**os.environ, "PATH": f"{self.folder}:{os.environ['PATH']}", "HOLDFAST_ENDPOINT": self.address}
-        done = subprocess.run(["bash", "-ec", "\n".join(commands[1:])], cwd=self.folder, env=environment, capture_output=True, text=True)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        self.follow(Path(__file__).parent.parent / "README.md")
         self.assertEqual(self.proof("order-1")["invoice"]["status"], "paid")

@@ -2,7 +2,7 @@
 
 use super::{
     AtId, Named, OF_CHANGES, OF_READS, PAGE, Page, READS, ReadRequest, WRITES, propose, read,
-    read_back, show,
+    read_back,
 };
 use crate::{
     command::{Applied, Order, not_found},
@@ -12,6 +12,7 @@ use crate::{
 use holdfast_api::{
     Answer, Asked, Carrying, Consistency, Problem, Typed,
     page::ListRequest,
+    show,
     table::{Operation, Reply},
     typed::members,
 };
@@ -97,7 +98,7 @@ macro_rules! operation {
     (list $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal, $columns:expr) => {
         operation!($name, $path, $summary, ListRequest => Page<$record>,
             Operation::read::<Self>($id, READS, $summary, "A page, in the order of the ids.").refusing(OF_READS).verb($verb, &[]),
-            list, |page| show::columns(page, &$columns));
+            list, |page: &Page<$record>| show::columns(&page.items, &$columns));
     };
     (delete $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal) => {
         operation!($name, $path, $summary, Named => (),

@@ -131,8 +131,8 @@ impl Typed for Events {
     .verb("events", &[]);
 
     fn show(page: &Self::Reply) -> String {
-        show::columns(
-            page,
+        holdfast_api::show::columns(
+            &page.items,
             &["sequence", "timestamp", "type", "invoice", "detail"],
         )
     }

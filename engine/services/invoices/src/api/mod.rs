@@ -20,6 +20,7 @@ pub use catalog::{
 };
 pub use control::{NoMembers, Pause, Resume, RetryAll};
 pub use files::{LOGO_PATH, MAX_LOGO_BYTES};
+pub use holdfast_api::page::Page;
 pub use invoices::{
     Collect, Create, Credit, Delete, DropTasks, Finalize, GetInvoice, InvoiceName, InvoiceRequest,
     Pay, ReasonRequest, Refund, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest,
@@ -34,10 +35,10 @@ use crate::{
     command::{Applied, Command, Order, Outcome, Refusal, separated},
 };
 use holdfast_api::{
-    Answer, Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
     backend::{COMMAND, Carried, READ},
     page::Position,
-    table::{Path, Service},
+    table::{Path, Service, joined},
     typed_paths,
 };
 use holdfast_tables::Reader;
@@ -107,22 +108,6 @@ const PATH: Path = Path {
     operations: &[],
 };
 
-/// Puts two lists of paths together.
-const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N] {
-    let mut all = [PATH; N];
-    let mut at = 0;
-    while at < N {
-        let path = if at < first.len() {
-            &first[at]
-        } else {
-            &second[at - first.len()]
-        };
-        all[at] = Path { ..*path };
-        at += 1;
-    }
-    all
-}
-
 const READS: Scope = Scope::new("invoices:read");
 const WRITES: Scope = Scope::new("invoices:write");
 /// Refusals of reads and of changes.
@@ -130,27 +115,6 @@ const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], RE
 const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
 /// The items of a page if the request names no limit, and the most.
 const PAGE: usize = 100;
-
-/// A page of a list.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "{T}Page")]
-pub struct Page<T> {
-    /// The items.
-    pub items: Vec<T>,
-    /// The cursor of the next page. A page may be short or empty although there is a next one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub next: Option<String>,
-}
-
-impl<T> Page<T> {
-    fn answer((items, next): (Vec<T>, Option<String>)) -> Answer<Page<T>> {
-        Answer::from(Page {
-            items,
-            next: next.clone(),
-        })
-        .then(next)
-    }
-}
 
 /// A cursor of a list that is ordered by rows.
 #[derive(Serialize, Deserialize)]

@@ -1,40 +1,11 @@
 //! Replies as text for people.
 
-use super::{Page, Proof};
+use super::Proof;
 use crate::{
     store::word,
     types::{BankLine, Subscription, SubscriptionStatus, Summary, Task},
 };
 use holdfast_api::show::lines;
-use serde::Serialize;
-use serde_json::Value;
-
-/// Writes a line for each item, with these members between tabs.
-pub(super) fn columns<T: Serialize>(page: &Page<T>, names: &[&str]) -> String {
-    fn cell(value: &Value) -> String {
-        match value {
-            Value::Null => "-".to_owned(),
-            Value::String(text) => text.replace(char::is_control, " "),
-            Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(" "),
-            Value::Object(members) => members
-                .iter()
-                .map(|(name, one)| format!("{name}={}", cell(one)))
-                .collect::<Vec<_>>()
-                .join(" "),
-            other => other.to_string(),
-        }
-    }
-    let row = |item: &T| {
-        let item = serde_json::to_value(item).expect("a reply encodes");
-        names
-            .iter()
-            .map(|name| cell(&item[*name]))
-            .collect::<Vec<_>>()
-            .join("\t")
-            + "\n"
-    };
-    page.items.iter().map(row).collect()
-}
 
 /// Writes an invoice in one line that begins with its number, or the id of a draft.
 pub(super) fn row(it: &Summary) -> String {

@@ -1,25 +1,12 @@
 //! Keeps the [course](crate::course), and does what has come due unless billing is paused.
 
-use super::{Desk, Invoices};
+use super::Desk;
 use crate::{
     command::{Applied, conflict},
     course::{COURSE, Course, Pause},
     types::SELLER,
 };
-use holdfast_tables::{Change, SqlError};
-
-impl Invoices {
-    /// Pauses billing in tables that were restored from a backup, if they have invoices.
-    ///
-    /// # Errors
-    /// The error of the tables.
-    pub fn restored(change: &mut Change<'_>) -> Result<(), SqlError> {
-        let desk = Desk::new(change, 0, None)?;
-        desk.bearing
-            .course
-            .map_or(Ok(()), |_| desk.pause(Pause::Restore))
-    }
-}
+use holdfast_tables::SqlError;
 
 impl Desk<'_, '_> {
     /// The course as it stands, or as it begins now.

@@ -79,6 +79,13 @@ impl Service for Invoices {
         Desk::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
     }
 
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        let desk = Desk::new(change, 0, None)?;
+        desk.bearing
+            .course
+            .map_or(Ok(()), |_| desk.pause(Pause::Restore))
+    }
+
     fn buried(
         &self,
         change: &mut Change<'_>,

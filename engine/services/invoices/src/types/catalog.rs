@@ -4,7 +4,7 @@ use super::{
     EventKind, RateName,
     input::{check_country, check_id, check_mail, check_unit, check_vat_id, tidy},
 };
-use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_http::webhook;
 use holdfast_invoice::{Address, Category, Currency, Date, Language, Number, Party};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -579,14 +579,6 @@ pub struct Webhook {
 }
 
 impl Webhook {
-    /// The key of the signatures.
-    pub(crate) fn key(&self) -> Option<Vec<u8>> {
-        let key = BASE64
-            .decode(self.secret.as_deref()?.strip_prefix("whsec_")?)
-            .ok();
-        key.filter(|key| key.len() >= 24)
-    }
-
     /// Returns true if it is told of such an event.
     pub(crate) fn hears(&self, kind: EventKind) -> bool {
         self.events
@@ -616,14 +608,16 @@ impl Record for Webhook {
     fn lack(&self) -> Option<&'static str> {
         let url = self.url.is_none().then_some("a webhook needs a `url`");
         url.or(self
-            .key()
+            .secret
+            .as_deref()
+            .and_then(webhook::key)
             .is_none()
             .then_some("`secret` must be whsec_ and at least 24 bytes in Base64"))
     }
 
     fn defaults(&self, random: [u8; 32]) -> Self {
         Webhook {
-            secret: Some(format!("whsec_{}", BASE64.encode(random))),
+            secret: Some(webhook::secret(random)),
             ..Webhook::default()
         }
     }

@@ -3,6 +3,7 @@
 use super::{read, tables};
 use crate::journal::id_of;
 use holdfast_api::{Asked, Consistency, Problem};
+use holdfast_host::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{borrow::Cow, collections::BTreeMap, fmt};
@@ -191,6 +192,17 @@ impl Ids {
 /// Finds the id of one account.
 pub(super) async fn id(asked: &Asked<'_>, name: &AccountName) -> Result<u128, Problem> {
     Ok(Ids::of(asked, [name]).await?.get(name))
+}
+
+/// Finds the ids of many accounts at once, for another service. An unknown name gets an id that no account has.
+pub fn account_ids<'a>(
+    asked: &'a Asked<'_>,
+    names: &'a [AccountName],
+) -> BoxFuture<'a, Result<Vec<u128>, Problem>> {
+    Box::pin(async move {
+        let ids = Ids::of(asked, names).await?;
+        Ok(names.iter().map(|name| ids.get(name)).collect())
+    })
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ mod sums;
 mod transactions;
 mod transfers;
 
-pub use account_name::AccountName;
+pub use account_name::{AccountName, account_ids};
 
 pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
