@@ -3,6 +3,7 @@
 //! Money leaves by such a file, so anything with two possible meanings is refused.
 
 mod columns;
+mod doubts;
 mod rows;
 mod words;
 
@@ -81,6 +82,7 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
     let table = Table::read(bytes, &SHAPE).map_err(|error| vec![error])?;
     let reader = Reader::new(&table, usual).map_err(|error| vec![error])?;
     let mut rows = Vec::with_capacity(table.rows.len());
+    let mut records = Vec::with_capacity(table.rows.len());
     let (mut is_named, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for (at, record) in table.rows.iter().enumerate() {
         let above = at
@@ -94,6 +96,7 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
             Purpose::Payment | Purpose::Text => match reader.payment(record) {
                 Ok((row, named)) => {
                     rows.push(row);
+                    records.push(record);
                     is_named.push(named);
                 }
                 Err(error) => errors.push(error),
@@ -104,6 +107,7 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
         }
     }
     if errors.is_empty() {
+        errors.extend(doubts::first(&reader, &records, &rows));
         errors.extend(wrong_totals(&reader, &rows, &totals));
     }
     errors.extend(repeated_ids(&rows));

@@ -2,7 +2,7 @@
 
 use super::{
     MAX_ROWS,
-    words::{Header, Role, Word, is_of_payroll, names_amount},
+    words::{Header, Role, Word, is_of_payroll, names_amount, names_balance},
 };
 use holdfast_money::{
     iban,
@@ -113,13 +113,17 @@ impl<'a> Columns<'a> {
         self.headers[column].as_ref()
     }
 
-    /// Returns the headers of the columns that are not read.
-    pub fn ignored(&self) -> Vec<String> {
+    /// Returns the columns that are not read.
+    pub fn unread(&self) -> impl Iterator<Item = usize> {
         let is_read = |column: &usize| {
             *column == self.amount || self.by_role.iter().any(|all| all.contains(column))
         };
-        let others = (0..self.headers.len()).filter(|column| !is_read(column));
-        others
+        (0..self.headers.len()).filter(move |column| !is_read(column))
+    }
+
+    /// Returns the headers of the columns that are not read.
+    pub fn ignored(&self) -> Vec<String> {
+        self.unread()
             .filter_map(|column| self.table.header.get(column))
             .map(str::to_owned)
             .collect()
@@ -155,7 +159,7 @@ impl<'a> Columns<'a> {
     }
 
     /// Returns the unknown columns whose headers pass a test.
-    fn unknown(&self, test: impl Fn(&str) -> bool) -> impl Iterator<Item = usize> {
+    pub fn unknown(&self, test: impl Fn(&str) -> bool) -> impl Iterator<Item = usize> {
         (0..self.headers.len()).filter(move |column| {
             self.header(*column).is_none() && test(&self.table.header.cells[*column])
         })
@@ -163,6 +167,24 @@ impl<'a> Columns<'a> {
 
     fn refusal(&self, column: usize, cause: impl AsRef<str>) -> SheetError {
         self.table.error(&self.table.header, column, cause)
+    }
+
+    /// Returns a column that says that something else than the amount is left to pay, which may be 0.
+    fn other_balance(&self, role: Role, amount: usize) -> Option<usize> {
+        if matches!(role, Role::ToPay | Role::NetPay) {
+            return None;
+        }
+        let value = |row: &Record, column| Figure::parse(row.get(column)?)?.value(None);
+        self.unknown(names_balance).find(|&column| {
+            let differs = |row: &Record| {
+                row.get(column) != row.get(amount)
+                    && value(row, column).is_none_or(|left| Some(left) != value(row, amount))
+            };
+            self.table
+                .column(column)
+                .any(|cell| cell == "-" || Figure::parse(cell).is_some())
+                && self.table.rows.iter().any(differs)
+        })
     }
 
     /// Takes the amount whose meaning is sure, and refuses the file if another column could be meant as well.
@@ -187,13 +209,11 @@ impl<'a> Columns<'a> {
         }
         let has_vat = self.take(Vat).iter().any(has_numbers);
         let is_payroll = table.header.filled().any(is_of_payroll);
-        let left = contenders(
-            &found,
-            Taxes {
-                has_vat,
-                is_payroll,
-            },
-        );
+        let taxes = Taxes {
+            has_vat,
+            is_payroll,
+        };
+        let left = contenders(&found, taxes);
         let (role, amount) = left[0];
         let mut rivals: Vec<usize> = left[1..].iter().map(|(_, column)| *column).collect();
         let deductions = self.take(Deduction);
@@ -216,7 +236,8 @@ impl<'a> Columns<'a> {
                     .iter()
                     .any(|row| row.get(*other) != row.get(amount))
         };
-        if let Some(rival) = rivals.into_iter().find(differs) {
+        let balance = self.other_balance(role, amount);
+        if let Some(rival) = rivals.into_iter().find(differs).or(balance) {
             let name = &table.header.cells[amount];
             return Err(self.refusal(rival, format!("leaves open whether `{name}` is the amount to pay: remove one of them, or {ADVICE}")));
         }

@@ -3,7 +3,8 @@
 use super::{
     Row,
     columns::{Columns, cell},
-    words::{Role, Word},
+    doubts::is_garbled,
+    words::{Role, Word, is_credit},
 };
 use crate::{
     account_number,
@@ -23,7 +24,7 @@ type Result<T> = std::result::Result<T, SheetError>;
 
 const NO_TRANSFER: &str = "is not paid by a transfer: remove the row";
 /// The currencies that count in a title. Other codes, such as ALL and TOP, are also words.
-const COMMON: [&str; 14] = [
+pub(super) const COMMON: [&str; 14] = [
     "EUR", "USD", "GBP", "CHF", "CAD", "AUD", "JPY", "SEK", "NOK", "DKK", "PLN", "CZK", "€", "£",
 ];
 
@@ -210,6 +211,7 @@ impl<'a> Reader<'a> {
         };
         self.read_account(row, &mut payment)?;
         self.read_kinds(row, &mut payment)?;
+        self.read_code(row, &mut payment)?;
         payment.currency = self.currency(named.as_ref(), &payment)?;
         payment.amount = payment
             .currency
@@ -238,6 +240,11 @@ impl<'a> Reader<'a> {
             &[Company],
         ] {
             if let Some(name) = self.joined(row, roles)? {
+                let mut cells = roles.iter().flat_map(|role| self.cells(row, *role));
+                if let Some((column, _)) = cells.find(|(_, text)| is_garbled(text)) {
+                    let cause = "has garbled letters: correct the name, and save the file as UTF-8";
+                    return Err(self.table.error(row, column, cause));
+                }
                 return Ok(Some(name));
             }
         }
@@ -268,17 +275,10 @@ impl<'a> Reader<'a> {
                 "does not say that the row is to be paid: remove the row, or the column",
             ));
         }
-        match self
-            .cells(row, Role::Direction)
-            .find(|(column, _)| self.table.column(*column).next() != row.get(*column))
-        {
-            Some((column, _)) => Err(self.table.error(
-                row,
-                column,
-                "differs from the first row, so one of them is no payment",
-            )),
-            None => Ok(()),
-        }
+        match self.cells(row, Role::Direction).find(|(_, text)| !is_credit(text)) {
+Some((column, _)) => Err(self.table.error(row, column, "is no credit to the recipient: remove the row, or the column if all rows are to be paid")),
+None => Ok(()),
+}
     }
 
     /// Returns the amount, and the currencies that the row, the header or a title allows.
@@ -482,6 +482,30 @@ impl<'a> Reader<'a> {
                 }
                 payment.savings = payment.savings.or(savings);
                 payment.is_company = payment.is_company.or(is_company);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the transaction code of ACH, which may also stand under a header such as `Transaction type`.
+    fn read_code(&self, row: &Record, payment: &mut Row) -> Result<()> {
+        let is_us = payment.routing.is_some();
+        let kinds = self
+            .cells(row, Role::Kind)
+            .filter(|(_, text)| is_us && matches!(*text, "22" | "32"));
+        for (column, text) in self.cells(row, Role::Code).chain(kinds) {
+            let wrong = |cause| Err(self.table.error(row, column, cause));
+            let savings = match text {
+                "22" => false,
+                "32" => true,
+                _ => {
+                    return wrong(
+                        "is no credit to a checking account (22) or a savings account (32): correct or remove the row",
+                    );
+                }
+            };
+            if payment.savings.replace(savings) == Some(!savings) {
+                return wrong("contradicts the account's type: 22 is checking, and 32 is savings");
             }
         }
         Ok(())

@@ -29,6 +29,8 @@ pub(super) enum Role {
     /// A BIC or a routing number.
     BankCode,
     AccountKind,
+    /// The transaction code of ACH.
+    Code,
     Kind,
     Street,
     House,
@@ -144,6 +146,11 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
             "account type|bank account type|acct type|type of account|checking savings|checking or savings|kontoart|kontotyp",
         ),
         (
+            Code,
+            "transaction code|trans code|tran code|txn code|trx code|tx code|ach code|ach transaction code|ach tran code|\
+            ach trans code|nacha code|nacha transaction code|transaction type code",
+        ),
+        (
             Kind,
             "type|entity type|legal type|holder type|account holder type|transaction type|document type|typ|art|belegart|tipo|soort",
         ),
@@ -222,7 +229,8 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         (
             Currency,
             "currency|currency code|ccy|cur|curr|payment currency|target currency|amount currency|währung|wkz|wkz umsatz|devise|\
-            monnaie|moneda|divisa|munt|muntsoort|valuta",
+            monnaie|moneda|divisa|munt|muntsoort|valuta|whg|whrg|währ|währungscode|währungskennzeichen|währungsschlüssel|\
+            zahlungswährung|ccy code|curr code|crcy|iso currency|currency iso|payout currency|code devise|valutacode",
         ),
         (SourceCurrency, "source currency"),
         (
@@ -243,11 +251,13 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         (
             Date,
             "execution date|requested execution date|payment date|payout date|pay date|pay on|transfer date|scheduled date|send date|\
-            effective date|value date|due date|date",
+            check date|cheque date|paycheck date|pay day|deposit date|direct deposit date|disbursement date|\
+            effective date|effective entry date|settlement date|value date|due date|date",
         ),
         (
             LocalDate,
-            "ausführungsdatum|ausführungstermin|ausführung|zahlungsdatum|zahldatum|zahltag|termin|valutadatum|date d'exécution|\
+            "ausführungsdatum|ausführungstermin|ausführung|zahlungsdatum|zahldatum|zahltag|termin|\
+            zahlungstermin|zahltermin|auszahlungsdatum|auszahlungstag|überweisungsdatum|wertstellung|valutadatum|date d'exécution|\
             date de paiement|date de virement|fecha de ejecución|fecha de pago|uitvoerdatum|uitvoeringsdatum|betaaldatum|fälligkeit|\
             fälligkeitsdatum|fällig am|échéance|date d'échéance|vencimiento|fecha de vencimiento|vervaldatum|datum|fecha",
         ),
@@ -273,7 +283,9 @@ static ROLES: LazyLock<Vocabulary<Role>> = LazyLock::new(|| {
         ),
         (
             Direction,
-            "soll haben|soll haben kennzeichen|s/h|debit credit|credit debit|dr cr|cr dr|sens|af bij",
+            "soll haben|soll haben kennzeichen|s/h|debit credit|credit debit|dr cr|cr dr|sens|af bij|d/c|c/d|\
+            debit or credit|credit or debit|debit credit indicator|credit debit indicator|dr cr indicator|d/c indicator|cdtdbtind|\
+            haben soll|soll oder haben|soll haben kz|s/h kz|s/h kennzeichen|debe haber|debet credit|bij af",
         ),
     ])
 });
@@ -423,6 +435,32 @@ pub(super) fn names_amount(header: &str) -> bool {
         && !key.contains("imported")
 }
 
+/// Returns true for a header that speaks of what is left to pay.
+pub(super) fn names_balance(header: &str) -> bool {
+    const LEFT: &str = "balance bal open outstanding remaining remainder unpaid owed owing offen offene offener offenes ausstehend \
+        rest restsumme restschuld restforderung saldo restsaldo solde reste restant pendiente openstaand";
+    key(header) == "du"
+        || has_word(header, LEFT)
+            && !has_word(header, "days tage date since seit hours pto vacation leave")
+}
+
+/// Returns true for a header that speaks of a payment that is still to come.
+pub(super) fn names_pay_date(header: &str) -> bool {
+    const COMING: &str = "pay payment payout execute execution schedule scheduled planned send release transfer zahlen zahlung \
+        ausfuhren geplant paiement virement pago betalen";
+    const OTHER: &str = "last previous prior next period start end ending created received letzte dernier ultimo laatste";
+    has_word(header, COMING) && !has_word(header, OTHER)
+}
+
+/// Returns true for a cell that marks a credit and not a debit.
+pub(super) fn is_credit(cell: &str) -> bool {
+    cell == "+"
+        || matches!(
+            &*key(cell),
+            "credit" | "c" | "cr" | "crdt" | "haben" | "h" | "haber" | "abono" | "bij"
+        )
+}
+
 /// The meaning of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Word {
@@ -478,7 +516,8 @@ static WORDS: LazyLock<Vocabulary<Word>> = LazyLock::new(|| {
         (
             Other,
             "cash|check|cheque|card|credit card|paypal|debit|direct debit|credit note|credit memo|prenote|bar|scheck|lastschrift|\
-            sepa-lastschrift|gutschrift|espèces|prélèvement|avoir|efectivo|domiciliación|contant|incasso|creditnota",
+            sepa-lastschrift|gutschrift|espèces|prélèvement|avoir|efectivo|domiciliación|contant|incasso|creditnota|\
+            ach debit|dbit|soll|23|27|28|33|37|38",
         ),
         (
             Now,

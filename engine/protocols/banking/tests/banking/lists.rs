@@ -205,6 +205,91 @@ fn a_doubtful_row_is_refused_with_its_cause() {
 }
 
 #[test]
+fn further_columns_are_read_or_do_no_harm() {
+    for (text, expected) in [
+        (
+            "Name;IBAN;Betrag;Whg\nAda;@de;100,00;CHF",
+            "Ada|@de|100.00 CHF",
+        ),
+        (
+            "Name,IBAN,Amount,Unit,Notes\nAda,@de,5,EUR,Bob",
+            "Ada|@de|5.00 EUR",
+        ),
+        (
+            "Name,IBAN,Amount,Balance\nAda,@de,100.00,100",
+            "Ada|@de|100.00 EUR",
+        ),
+        (
+            "Name,IBAN,Amount to pay,Balance\nAda,@de,5.00,40",
+            "Ada|@de|5.00 EUR",
+        ),
+        (
+            "Name,Routing,Account,Amount,Transaction code,Check date\nAda,021000021,7,5,32,2/3/2027\nBo,021000021,8,5.00,22,",
+            "Ada|021000021|7|savings=true|2027-02-03|5.00 USD\nBo|021000021|8|savings=false|5.00 USD",
+        ),
+        ("Name;IBAN;Betrag;S/H\nAda;@de;5;H", "Ada|@de|5.00 EUR"),
+        (
+            "Name,IBAN,Amount,Pay period end\nAda,@de,5,2027-01-31",
+            "Ada|@de|5.00 EUR",
+        ),
+        (
+            "Name,IBAN,Amount,Memo\nAda,@de,12.00,50",
+            "Ada|@de|50|12.00 EUR",
+        ),
+        (
+            "Name;IBAN;Amount;Memo\nAda;@de;12;50",
+            "Ada|@de|50|12.00 EUR",
+        ),
+        (
+            "Name,IBAN,Amount\nJOSÉ’S SÃO Tomáš Åsa,@de,5",
+            "JOSÉ’S SÃO Tomáš Åsa|@de|5.00 EUR",
+        ),
+    ] {
+        assert_eq!(read(text), Ok(file(expected)), "{text}");
+    }
+}
+
+#[test]
+fn a_column_that_casts_doubt_on_a_payment_is_refused() {
+    for (headers, cells, cause) in [
+        ("Unit", "CHF", "name the column `Currency`"),
+        ("Source currency", "GBP", "name the column `Currency`"),
+        ("Balance", "40.00", "Amount to pay"),
+        ("Open balance (USD)", "0.00", "Amount to pay"),
+        ("Open", "400", "Amount to pay"),
+        ("Outstanding", "0", "Amount to pay"),
+        ("Offen", "0", "Amount to pay"),
+        ("Rest", "4", "Amount to pay"),
+        ("Saldo", "4", "Amount to pay"),
+        ("Transaction code", "27", "no credit"),
+        ("Transaction type", "27", "not paid by a transfer"),
+        ("Account type,Tran code", "checking,32", "contradicts"),
+        ("Debit/Credit", "Debit", "no credit"),
+        ("Soll/Haben", "S", "no credit"),
+        ("Planned payment date", "2027-01-31", "`Execution date`"),
+        ("Reference", "50", "write `100.50`"),
+        ("Notes", "50 €", "next cell"),
+    ] {
+        let text = format!("Name,Routing,Account,Amount,{headers}\nAda,021000021,7,100,{cells}");
+        assert_refused(&text, cause);
+    }
+}
+
+#[test]
+fn a_garbled_name_is_refused() {
+    for name in [
+        "MÃ¼ller",
+        "WeiÃŸ",
+        "Å\u{81}ukasz",
+        "Oâ€™Neil",
+        "Ð˜Ð²Ð°Ð½",
+        "M\u{FFFD}ller",
+    ] {
+        assert_refused(&format!("Name,IBAN,Amount\n{name},@de,5"), "garbled");
+    }
+}
+
+#[test]
 fn unread_columns_and_the_first_faulty_rows_are_reported() {
     let text = file("Name,Our IBAN,IBAN,Amount,Notes\n\nAda,@nl,@de,5,slow");
     let list = list::read(text.as_bytes(), &USUAL).expect("a list");

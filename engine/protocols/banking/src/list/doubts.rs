@@ -1,0 +1,115 @@
+//! Finds signs that a list means something else than what was read.
+
+use super::{
+    Row,
+    columns::cell,
+    rows::{COMMON, Reader},
+    words::{Role, names_pay_date},
+};
+use holdfast_money::table::{Currencies, Day, Record, SheetError};
+
+/// Returns the first doubt about the payments, each of which has its record at the same position.
+pub(super) fn first(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<SheetError> {
+    cut_cents(reader, records)
+        .or_else(|| other_currency(reader, records, rows))
+        .or_else(|| other_date(reader, records))
+}
+
+/// Refuses a file with commas in which the cell after each amount may be its cents, as in `12,50`. An empty cell proves nothing.
+fn cut_cents(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
+    let column = reader.columns.amount;
+    let is_whole = |row: &&Record| {
+        row.get(column)
+            .is_some_and(|text| !text.contains(['.', ',']))
+    };
+    let is_cents = |text: &str| {
+        let sign = text.trim_start_matches(|c: char| c.is_ascii_digit());
+        text.len() - sign.len() == 2 && (sign.is_empty() || currency(sign.trim()).is_some())
+    };
+    let mut rests = records
+        .iter()
+        .filter_map(|row| Some((*row, row.get(column + 1)?)))
+        .peekable();
+    let (row, cents) = *rests.peek()?;
+    let is_cut = reader.table.separator == ','
+        && records.iter().all(is_whole)
+        && rests.all(|(_, text)| is_cents(text));
+    let whole = row.get(column).filter(|_| is_cut)?;
+    let cause = format!(
+        "seems to go on in the next cell: write `{whole}.{cents}`, or `{whole}.00` if `{cents}` is not its cents"
+    );
+    Some(reader.table.error(row, column, cause))
+}
+
+/// Reads a cell that is surely a currency. `Bob` and `all` are not.
+fn currency(text: &str) -> Option<Currencies> {
+    let is_code = text.len() == 3 && text.chars().all(|c| c.is_ascii_uppercase());
+    let is_common = COMMON.iter().any(|code| code.eq_ignore_ascii_case(text));
+    (is_code || is_common || text.contains(['€', '£', '$', '¥']))
+        .then(|| Currencies::of_sign(text))?
+}
+
+/// Refuses an unread column of currencies that contradicts a payment.
+fn other_currency(reader: &Reader, records: &[&Record], rows: &[Row]) -> Option<SheetError> {
+    let columns = &reader.columns;
+    // The source currency is only read through a column of currencies.
+    let sources = columns.all(Role::SourceCurrency).iter().copied();
+    let sources = sources.filter(|_| !columns.has(Role::Currency));
+    columns.unread().chain(sources).find_map(|column| {
+        let mut wrong = None;
+        for (record, row) in records.iter().zip(rows) {
+            if let Some(text) = cell(record, column)
+                && !currency(text)?.allows(row.currency)
+            {
+                wrong = wrong.or(Some((record, row.currency)));
+            }
+        }
+        let (record, paid) = wrong?;
+        let cause = format!(
+            "is a currency, but the row would be paid in {paid}: name the column `Currency`, or remove it"
+        );
+        Some(reader.table.error(record, column, cause))
+    })
+}
+
+/// Refuses an unknown column of dates whose header speaks of paying, unless it repeats the dates that are read.
+fn other_date(reader: &Reader, records: &[&Record]) -> Option<SheetError> {
+    let (table, columns) = (reader.table, &reader.columns);
+    columns.unknown(names_pay_date).find_map(|column| {
+        let mut cells = records
+            .iter()
+            .filter_map(|row| Some((*row, cell(row, column)?)));
+        if !cells.clone().all(|(_, text)| Day::parse(text).is_some()) {
+            return None;
+        }
+        let (row, _) = cells
+            .find(|(row, text)| !reader.cells(row, Role::Date).any(|(_, read)| read == *text))?;
+        let cause = "may be the day of the payment: name the column `Execution date`, or remove it";
+        Some(table.error(row, column, cause))
+    })
+}
+
+/// Returns true for UTF-8 that was read as windows-1252, as `MÃ¼ller` was, and for a text that has lost a letter.
+pub(super) fn is_garbled(text: &str) -> bool {
+    // The characters of windows-1252 for the bytes that continue a character of UTF-8.
+    let is_tail =
+        |c: char| matches!(c, '\u{80}'..='\u{BF}') || "€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ".contains(c);
+    if text.is_ascii() {
+        return false;
+    }
+    let chars: Vec<char> = text.chars().collect();
+    // Other pairs occur in real names, such as `JOSÉ’S` and `Tomáš`.
+    (0..chars.len()).any(|at| match chars[at..] {
+        ['\u{FFFD}', ..] | ['â', '€', ..] | ['á', 'º' | '»', ..] | ['ï', '¿', '½', ..] => {
+            true
+        }
+        ['È', '˜' | '™' | 'š' | '›', ..] => true,
+        ['Â'..='Å' | 'Ì', next, ..] if is_tail(next) => true,
+        [before, 'Ã'] | [before, 'Ã', ' ', ..] => before.is_lowercase(),
+        ['Î'..='Ù', one, 'Î'..='Ù', two, ..] => is_tail(one) && is_tail(two),
+        ['ã'..='í', one, two, 'ã'..='í', three, ..] => {
+            [one, two, three].into_iter().all(is_tail)
+        }
+        _ => false,
+    })
+}
