@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 20] = [
+pub const BENCHES: [(&str, &str); 21] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -87,6 +87,10 @@ pub const BENCHES: [(&str, &str); 20] = [
         "invoices: our validator beside the official rules in Saxon; a thousand PDFs; lists of a million invoices",
     ),
     (
+        "payouts",
+        "payouts: 100,000 from a list to files, and their reconciliation, beside lxml's check of the same files; memory as the history grows",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -95,7 +99,7 @@ pub const BENCHES: [(&str, &str); 20] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -132,7 +136,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" => {
+        "columns" | "crawl" | "invoices" | "payouts" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         _ => vec![name.as_str(), "--json"],
@@ -182,6 +186,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),
         "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
         "invoices" => Some((declared_client(root, "saxonche", output)?, "Saxon")),
+        "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
         _ => None,
     };
     if let Some((home, rival)) = python {

@@ -20,6 +20,7 @@ pub use holdfast_invoices::InvoicesSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
 pub use holdfast_links::{LinksSection, SiteSection};
+pub use holdfast_payouts::PayoutsSection;
 pub use holdfast_peers::DhtSection;
 pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
@@ -70,6 +71,8 @@ pub struct NodeConfig {
     pub ledger: LedgerSection,
     /// `[invoices]`: the mail server and the payment provider.
     pub invoices: InvoicesSection,
+    /// `[payouts]`: the places where files are exchanged with banks.
+    pub payouts: PayoutsSection,
     /// `[search]`: full-text search.
     pub search: SearchSection,
     /// `[columns]`: the column store.
@@ -385,6 +388,12 @@ impl NodeConfig {
         .or_else(|| self.links.fault())
         .or_else(|| self.crawl.fault())
         .or_else(|| self.invoices.fault())
+        .or_else(|| self.payouts.fault())
+        .or_else(|| {
+            (self.payouts.has_drop() && !self.ledger.enabled).then(|| {
+                "payouts have an outbox or an inbox, and need ledger.enabled = true".to_owned()
+            })
+        })
         .or_else(|| self.dht.fault())
         .or_else(|| self.blobs.fault(self.tls.is_on()))
         .or_else(|| self.discovery.fault(&self.dht, &self.node))

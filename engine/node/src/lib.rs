@@ -85,6 +85,7 @@ mod ledger;
 mod lineage;
 mod mutant;
 mod node;
+mod payouts;
 mod recover;
 mod rig;
 mod search;

@@ -64,6 +64,7 @@ fn main() -> ExitCode {
             production::run_scratch(|host| sitemap.run(host, connection))
         }
         cli::Command::Invoices(invoices) => production::run(|host| invoices.run(host, connection)),
+        cli::Command::Payouts(payouts) => production::run(|host| payouts.run(host, connection)),
         cli::Command::Warc(warc) => warc.run(&connection),
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
         #[cfg(feature = "search")]

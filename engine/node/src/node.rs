@@ -483,6 +483,7 @@ async fn serve(
     if config.invoices.enabled {
         upkeep.invoices.get_or_init(|| tables.clone());
     }
+    let api = crate::payouts::start(api, config, &links_settings, &rig.planted, &upkeep)?;
     #[cfg(feature = "columns")]
     let (api, columns, columns_drain) =
         crate::columns::start(api, config, &starter, doors, &rig.planted).await;

@@ -18,6 +18,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_documents::api::SERVICE,
     &holdfast_ledger_service::api::SERVICE,
     &holdfast_invoices::api::SERVICE,
+    &holdfast_payouts::api::SERVICE,
     &holdfast_flags_service::api::SERVICE,
     #[cfg(feature = "columns")]
     &holdfast_columns::api::SERVICE,

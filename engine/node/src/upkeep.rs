@@ -29,7 +29,7 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 11] = [
+pub(crate) const ALARMS: [(&str, bool); 12] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -41,6 +41,7 @@ pub(crate) const ALARMS: [(&str, bool); 11] = [
     ("other-cluster", true),
     ("crawl-stuck", true),
     ("invoices-stuck", true),
+    ("payouts-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -64,6 +65,8 @@ pub(crate) struct Upkeep {
     pub crawl: Arc<OnceLock<CrawlHandle>>,
     /// Set once the node works on invoices.
     pub invoices: Arc<OnceLock<TablesHandle>>,
+    /// The same for payouts, with the failures of their worker.
+    pub payouts: Arc<OnceLock<(TablesHandle, holdfast_payouts::Troubles)>>,
     rivals: Rivals,
 }
 
@@ -84,6 +87,7 @@ impl Upkeep {
             mutant,
             crawl: Arc::default(),
             invoices: Arc::default(),
+            payouts: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -157,9 +161,15 @@ impl Upkeep {
             let read = holdfast_invoices::backlog(&self.host, tables);
             invoices = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
         }
+        let mut payouts = None;
+        if let Some((tables, own)) = self.payouts.get().filter(|_| writing_for < SLOW_WRITE) {
+            let read = holdfast_payouts::backlog(&self.host, tables, own);
+            payouts = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
+        }
         Reading {
             crawls,
             invoices: invoices.unwrap_or_default(),
+            payouts: payouts.unwrap_or_default(),
             now: self.host.now(),
             main,
             groups,

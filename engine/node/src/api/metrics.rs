@@ -61,6 +61,14 @@ impl State {
         for (state, count) in &reading.invoices.tasks {
             page.sample(&[("state", state)], *count as f64);
         }
+        page.family(
+            "holdfast_payouts_waiting",
+            Kind::Gauge,
+            "Entries that are not booked, files that have not left, open findings and unmatched lines; up to 10,000.",
+        );
+        for (kind, count) in &reading.payouts.waiting {
+            page.sample(&[("kind", kind)], *count as f64);
+        }
         self.write_upkeep(&mut page, &reading);
         page.gauge(
             "holdfast_groups_damaged",

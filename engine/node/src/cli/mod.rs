@@ -12,6 +12,7 @@ pub mod keys;
 pub mod kv;
 pub mod links;
 pub mod operations;
+pub mod payouts;
 mod progress;
 pub mod restore;
 #[cfg(feature = "search")]
@@ -84,6 +85,9 @@ pub enum Command {
     /// Make, send and check invoices, and record their payments
     #[command(subcommand)]
     Invoices(invoices::Invoices),
+    /// Pay people and companies over ACH, SEPA and wire, and reconcile the bank's statements
+    #[command(subcommand)]
+    Payouts(payouts::Payouts),
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),

@@ -30,7 +30,7 @@ impl NodeConfig {
         }
         let sections = differing!(
             node, cluster, raft, limits, http, auth, audit, kv, links, dht, blobs, discovery,
-            ledger, invoices, search, columns, crawl, tls, peer_tls
+            ledger, invoices, payouts, search, columns, crawl, tls, peer_tls
         );
         sections.into_iter().flatten().collect()
     }

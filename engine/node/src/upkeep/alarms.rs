@@ -39,6 +39,8 @@ pub(crate) struct Reading {
     pub crawls: Vec<holdfast_crawl::CrawlJob>,
     /// The work on invoices that is not done.
     pub invoices: holdfast_invoices::Backlog,
+    /// The same for payouts.
+    pub payouts: holdfast_payouts::Backlog,
 }
 
 impl Reading {
@@ -69,6 +71,14 @@ impl Reading {
                 .clone()
                 .map(|trouble| alarm("invoices-stuck", trouble)),
         );
+        alarms.extend(self.payouts.troubles.split_first().map(|(first, rest)| {
+            let more = if rest.is_empty() {
+                ""
+            } else {
+                ". `engine payouts check` tells more"
+            };
+            alarm("payouts-stuck", format!("{first}{more}"))
+        }));
         alarms.extend(
             self.credentials
                 .iter()
@@ -233,6 +243,7 @@ mod tests {
             rivals: Vec::new(),
             crawls: Vec::new(),
             invoices: Default::default(),
+            payouts: Default::default(),
         };
         change(&mut reading);
         reading

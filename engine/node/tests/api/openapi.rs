@@ -345,6 +345,7 @@ fn answers_are_as_described() {
     let node = TestNode::start_with(|config| {
         discovery::discover(config);
         config.blobs.enabled = true;
+        config.ledger.enabled = true;
     });
     let document = document(&node);
     let mut judge = Judge {
@@ -418,6 +419,7 @@ fn answers_are_as_described() {
     see_dht(&node, &mut judge);
     see_blobs(&node, &mut judge);
     see_invoices(&node, &mut judge);
+    see_payouts(&node, &mut judge);
     let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
     judge.see(
         "columnsImport",
@@ -475,7 +477,6 @@ fn answers_are_as_described() {
     assert_eq!(schemas.check(schema, &txn), Ok(()));
 }
 
-/// What the link checker answers, and what is remembered of it.
 fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
     let send = |method: &str, path: &str, body: &[u8]| {
         node.request(
@@ -509,6 +510,38 @@ fn see_invoices(node: &TestNode, judge: &mut Judge<'_>) {
     judge.see("invoicesSetLogo", &send("PUT", "/logo", b"<svg/>"));
 }
 
+fn see_payouts(node: &TestNode, judge: &mut Judge<'_>) {
+    let send = |method: &str, path: &str, body: &[u8]| {
+        let headers = ["Content-Type: application/json"];
+        node.request(method, &format!("/v1/payouts{path}"), &headers, body)
+    };
+    let account = br#"{"name": "Meadow", "iban": "DE89370400440532013000"}"#;
+    judge.see("payoutsSetAccount", &send("PATCH", "/accounts/a", account));
+    judge.see(
+        "payoutsSetRail",
+        &send("PATCH", "/rails/sepa-instant", b"{}"),
+    );
+    let list = b"Name,IBAN,Amount\nDorn,DE02120300000000202051,5.00\n";
+    judge.see("payoutsImport", &send("POST", "/lists", list));
+    judge.see("payoutsImport", &send("POST", "/lists", b"Name\n"));
+    let file = loop {
+        judge.see("payoutsSend", &send("POST", "/send", b""));
+        let files: serde_json::Value =
+            serde_json::from_slice(&node.get("/v1/payouts/files").body).expect("JSON");
+        if files["items"][0]["state"] == "written" {
+            break node.get(&format!(
+                "/v1/payouts/files/{}/content",
+                files["items"][0]["id"].as_str().expect("an id")
+            ));
+        }
+    };
+    judge.see("payoutsContent", &file);
+    judge.see("payoutsContent", &node.get("/v1/payouts/files/x/content"));
+    judge.see("payoutsRead", &send("POST", "/inbox", &file.body));
+    judge.see("payoutsRead", &send("POST", "/inbox", b"<html/>"));
+}
+
+/// What the link checker answers, and what is remembered of it.
 fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     let site = Site::start();
     // So that there is a run to be compared with.

@@ -29,6 +29,8 @@ fn schemathesis_finds_the_document_to_be_true() {
                 "--set",
                 "invoices.enabled=false",
                 "--set",
+                "payouts.enabled=false",
+                "--set",
                 "ledger.enabled=true",
             ],
         ]

@@ -1,0 +1,222 @@
+//! The node's payouts: their worker, and the ledger as they see it.
+
+use crate::{
+    api::Api,
+    config::NodeConfig,
+    http::{
+        Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed, backend::unread,
+    },
+    node::NodeError,
+    upkeep::Upkeep,
+};
+use holdfast_host::BoxFuture;
+use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
+use holdfast_ledger_service::{
+    Change, LedgerHandle,
+    api::{
+        AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
+        account_ids,
+    },
+};
+use holdfast_links::LinksSettings;
+use holdfast_money::Currency;
+use holdfast_payouts::{Books, Movement, Outside, Phase, Worker};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// The code of the service's accounts and transfers in the ledger: that of a payment order in UNTDID 1001.
+const CODE: u16 = 450;
+
+/// Gives the operations what they need, and starts the worker if it can work. It stops with the interface.
+pub(crate) fn start(
+    api: Api,
+    config: &NodeConfig,
+    web: &LinksSettings,
+    planted: &Planted,
+    upkeep: &Upkeep,
+) -> Result<Api, NodeError> {
+    let backend = api.backend();
+    let books = api.part::<LedgerHandle>().map(|handle| {
+        let mut parts = Parts::default();
+        parts.insert(handle.clone());
+        Arc::new(Ledger {
+            backend: backend.clone(),
+            handle: handle.clone(),
+            parts,
+        }) as Arc<dyn Books>
+    });
+    let outside = Outside {
+        section: config.payouts.clone(),
+        books,
+        addresses: web.addresses,
+        roots: web.roots.clone(),
+        troubles: Default::default(),
+        mutant: planted.get(),
+    };
+    let worker = Worker::start(&backend, &outside).map_err(NodeError::Links)?;
+    if config.payouts.enabled {
+        upkeep
+            .payouts
+            .get_or_init(|| (backend.tables.clone(), outside.troubles.clone()));
+    }
+    Ok(api.with_part(outside).with_part(worker))
+}
+
+/// The ledger. Accounts go through its operations, and transfers straight into its log, since they come by the thousand.
+struct Ledger {
+    backend: Arc<Backend>,
+    handle: LedgerHandle,
+    parts: Parts,
+}
+
+fn named(name: &str) -> Result<AccountName, Problem> {
+    AccountName::parse(name).map_err(Problem::bad_request)
+}
+
+impl Ledger {
+    fn asked<T: Typed>(&self) -> Asked<'_> {
+        Asked::by_service::<T>(&self.backend, &self.parts, "payouts")
+    }
+
+    fn check(&self) -> Result<(), Problem> {
+        self.handle.fault().map_or(Ok(()), |fault| {
+            Err(Problem::new(ProblemKind::Unavailable, fault))
+        })
+    }
+
+    /// Finds the ids of the accounts that transfers name.
+    async fn ids<'m>(&self, movements: &'m [Movement]) -> Result<BTreeMap<&'m str, u128>, Problem> {
+        let names = movements
+            .iter()
+            .flat_map(|one| [one.debit.as_str(), one.credit.as_str()]);
+        let mut ids: BTreeMap<&str, u128> = BTreeMap::new();
+        ids.extend(names.map(|name| (name, 0)));
+        // The ledger refuses a transfer with the account 0, which a text that is no name becomes.
+        let names: Vec<AccountName> = ids
+            .keys()
+            .map(|name| named(name).unwrap_or(0.into()))
+            .collect();
+        let found = account_ids(&self.asked::<GetAccount>(), &names).await?;
+        ids.values_mut()
+            .zip(found)
+            .for_each(|(id, found)| *id = found);
+        Ok(ids)
+    }
+}
+
+impl Books for Ledger {
+    fn open<'a>(&'a self, name: &'a str, currency: Currency) -> BoxFuture<'a, Result<(), Problem>> {
+        Box::pin(async move {
+            let account = OpenRequest {
+                id: named(name)?,
+                name: None,
+                class: None,
+                ledger: currency.number().into(),
+                code: CODE,
+                rule: BalanceRule::Any,
+                user_data_128: Number(0),
+                user_data_64: 0,
+                user_data_32: 0,
+            };
+            match Open::carry_out(self.asked::<Open>(), account).await {
+                // Otherwise somebody has opened it with choices of their own.
+                Err(problem) if problem.kind != ProblemKind::WrongStatus => Err(problem),
+                _ => Ok(()),
+            }
+        })
+    }
+
+    fn book<'a>(
+        &'a self,
+        movements: &'a [Movement],
+    ) -> BoxFuture<'a, Result<Vec<Option<&'static str>>, Problem>> {
+        Box::pin(async move {
+            self.check()?;
+            let ids = self.ids(movements).await?;
+            let transfer = |one: &Movement| {
+                let (flags, pending_id) = match one.phase {
+                    Phase::Single => (0, 0),
+                    Phase::Reserve => (Transfer::PENDING, 0),
+                    Phase::Post(id) => (Transfer::POST_PENDING_TRANSFER, id),
+                    Phase::Void(id) => (Transfer::VOID_PENDING_TRANSFER, id),
+                };
+                Transfer {
+                    id: one.id,
+                    debit_account_id: ids[one.debit.as_str()],
+                    credit_account_id: ids[one.credit.as_str()],
+                    amount: one.amount.into(),
+                    ledger: one.currency.number().into(),
+                    code: CODE,
+                    flags,
+                    pending_id,
+                    ..Transfer::default()
+                }
+            };
+            let transfers: Vec<Transfer> = movements.iter().map(transfer).collect();
+            let answer = self
+                .handle
+                .propose(&self.backend.host, Change::Transfers(&transfers))
+                .await;
+            let answer = answer.map_err(|error| self.backend.not_proposed(error))?;
+            let results = holdfast_ledger_service::results(
+                &answer,
+                CreateResult::<TransferStatus>::from_bytes,
+            );
+            let results = results.filter(|results| results.len() == transfers.len());
+            let results = results.ok_or_else(|| {
+                Problem::new(
+                    ProblemKind::Internal,
+                    "the ledger gives another answer than expected",
+                )
+            })?;
+            let refusal = |status| {
+                (!matches!(status, TransferStatus::Created | TransferStatus::Exists))
+                    .then(|| TransferStatus::name(status))
+            };
+            Ok(results
+                .iter()
+                .map(|result| refusal(result.status))
+                .collect())
+        })
+    }
+
+    fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>> {
+        Box::pin(async move {
+            self.check()?;
+            let found = self.handle.read(
+                &self.backend.host,
+                Consistency::Linearizable.into(),
+                move |ledger| !ledger.lookup_transfers(&[id]).is_empty(),
+            );
+            found
+                .await
+                .map_err(unread)?
+                .map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))
+        })
+    }
+
+    fn balance<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<i128, Problem>> {
+        Box::pin(async move {
+            let request = AccountRequest {
+                id: named(name)?,
+                at: None,
+                consistency: Consistency::Linearizable,
+            };
+            match GetAccount::carry_out(self.asked::<GetAccount>(), request)
+                .await
+                .map(|answer| answer.into_reply())
+            {
+                Ok(account) => Ok(account
+                    .debits_posted
+                    .0
+                    .wrapping_sub(account.credits_posted.0)
+                    .cast_signed()),
+                Err(problem) if problem.kind == ProblemKind::NotFound => Ok(0),
+                Err(problem) => Err(problem),
+            }
+        })
+    }
+
+    fn fault_of(&self, name: &str) -> Option<&'static str> {
+        AccountName::parse(name).err()
+    }
+}

@@ -1,0 +1,296 @@
+//! Operations on files, answers, lines of statements and findings.
+
+use super::{
+    AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, proposer,
+    read_back, show,
+};
+use crate::{
+    command::{Applied, Order},
+    proposer::read,
+    rails::MAX_RECORDS,
+    store::{self, Book, FileRow, OpenLine, Statements, column, kind},
+    types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
+};
+use holdfast_api::{
+    Answer, Asked, Consistency, Problem, ProblemKind,
+    page::{ListRequest, Page},
+    show::columns,
+    table::{Operation, Reply},
+};
+use holdfast_tables::{Reader, Row, SqlError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The most lines of a page, since each is compared with the open payouts.
+const LINES: usize = 50;
+
+/// Names a file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutFileName")]
+pub struct FileName {
+    /// Its id.
+    pub file: String,
+}
+
+/// Tells what the bank has said of a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutResolveFileRequest")]
+pub struct ResolveFileRequest {
+    /// The file's id.
+    pub file: String,
+    /// Its fate.
+    pub verdict: FileVerdict,
+}
+
+/// Says what a line of a statement is for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutAssignRequest")]
+pub struct AssignRequest {
+    /// The line's id.
+    pub line: String,
+    /// The payouts, or one file. Their amounts must come to that of the line.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub to: Vec<String>,
+    /// The account of the ledger to which a line that is no payout is booked, such as income:interest. It is opened if need be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger_account: Option<String>,
+}
+
+/// Names a finding.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutDismissRequest")]
+pub struct DismissRequest {
+    /// Its number, or `all`.
+    pub finding: String,
+}
+
+/// Reads a page by a query that takes the place to go on from, and the limit. Its first column is the place.
+async fn rows<T: Send + 'static>(
+    asked: &Asked<'_>,
+    request: &ListRequest,
+    (sql, start, most): (&'static str, i64, usize),
+    item: fn(&Row<'_>) -> Result<T, SqlError>,
+) -> Result<(Vec<T>, Option<String>), Problem> {
+    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+        tables.all(
+            sql,
+            [from.map_or(start, |from| from.0), limit as i64],
+            |row| Ok((row.get::<_, i64>(0)?, item(row)?)),
+        )
+    };
+    let (found, next) = asked
+        .list(request, most, read, |(place, _)| AtRow(*place))
+        .await?;
+    Ok((found.into_iter().map(|(_, item)| item).collect(), next))
+}
+
+async fn files(asked: Asked<'_>, request: ListRequest) -> Result<Answer<Page<File>>, Problem> {
+    let sql = "SELECT place, body FROM payouts_files WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
+    rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
+        FileRow::from_row(row).map(FileRow::view)
+    })
+    .await
+    .map(Page::answer)
+}
+
+async fn file(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+    read(asked.backend, Consistency::Linearizable, move |tables| {
+        Ok(store::find_file(tables, &file)?.view())
+    })
+    .await
+    .map(Answer::from)
+}
+
+async fn answers(
+    asked: Asked<'_>,
+    request: ListRequest,
+) -> Result<Answer<Page<types::Answer>>, Problem> {
+    let sql =
+        "SELECT place, body FROM payouts_answers WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
+    rows(&asked, &request, (sql, i64::MAX, PAGE), |row| {
+        column(row, 1)
+    })
+    .await
+    .map(Page::answer)
+}
+
+async fn findings(
+    asked: Asked<'_>,
+    request: ListRequest,
+) -> Result<Answer<Page<Finding>>, Problem> {
+    let sql = "SELECT place, time, text FROM payouts_findings WHERE is_open = 1 AND place > ?1 ORDER BY place LIMIT ?2";
+    let finding = |row: &Row<'_>| {
+        Ok(Finding {
+            id: row.get(0)?,
+            time: time(row.get(1)?),
+            text: row.get(2)?,
+        })
+    };
+    rows(&asked, &request, (sql, 0, PAGE), finding)
+        .await
+        .map(Page::answer)
+}
+
+async fn unmatched(
+    asked: Asked<'_>,
+    request: ListRequest,
+) -> Result<Answer<Page<BankLine>>, Problem> {
+    let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open WHERE state < 2 AND state IN (0, 1) AND place > ?1 ORDER BY place LIMIT ?2";
+    let (lines, next) = rows(&asked, &request, (sql, 0, LINES), |row| {
+        column::<OpenLine>(row, 1)
+    })
+    .await?;
+    let lines = asked
+        .backend
+        .read_tables(Consistency::Stale, |tables| candidates::add(tables, lines))
+        .await?;
+    Ok(Page::answer((lines, next)))
+}
+
+async fn change_file(asked: Asked<'_>, order: Order) -> Result<Answer<File>, Problem> {
+    let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
+    let file = read_back(asked.backend, move |tables| {
+        Ok(store::file(tables, done.place)?.view())
+    })
+    .await?;
+    Ok(Answer::from(file).replayed(is_replayed))
+}
+
+async fn assign(
+    asked: Asked<'_>,
+    AssignRequest {
+        line,
+        to,
+        ledger_account,
+    }: AssignRequest,
+) -> Result<Answer<()>, Problem> {
+    if let Some(name) = ledger_account.as_ref().filter(|_| to.is_empty()) {
+        let (books, id) = (books(asked.parts)?, line.to_ascii_uppercase());
+        let fault = books
+            .fault_of(name)
+            .or(Book::is_of_a_bank(name).then_some("it mirrors a bank account"));
+        fault.map_or(Ok(()), |fault| {
+            Err(Problem::bad_request(format!("`ledger_account`: {fault}")))
+        })?;
+        let open = move |tables: Reader<'_>| -> Applied<Option<OpenLine>> {
+            Ok(tables.first(
+                "SELECT body FROM payouts_lines WHERE id = ?1 AND body IS NOT NULL",
+                [id],
+                |row| column(row, 0),
+            )?)
+        };
+        if let Some(open) = read(asked.backend, Consistency::Linearizable, open).await? {
+            books.open(name, open.line.currency).await?;
+        }
+    }
+    let proposer = proposer(&asked).timed(&Default::default()).await?;
+    let (_, is_replayed) = proposer
+        .carry(
+            Order::Assign {
+                line,
+                to,
+                ledger_account,
+            },
+            Vec::new(),
+        )
+        .await?;
+    Ok(Answer::from(()).replayed(is_replayed))
+}
+
+async fn dismiss(
+    asked: Asked<'_>,
+    DismissRequest { finding }: DismissRequest,
+) -> Result<Answer<CountReply>, Problem> {
+    let number = (finding != "all").then(|| finding.parse()).transpose();
+    let finding = number.map_err(|_| {
+        Problem::new(
+            ProblemKind::NotFound,
+            format!("there is no finding `{finding}`: give its number, or `all`"),
+        )
+    })?;
+    let done = proposer(&asked).propose(Order::Dismiss { finding }).await?;
+    Ok(CountReply {
+        done: done.count,
+        refused: 0,
+    }
+    .into())
+}
+
+async fn reconcile(
+    asked: Asked<'_>,
+    _: super::NoMembers,
+) -> Result<Answer<Page<Reconciliation>>, Problem> {
+    let books = books(asked.parts)?;
+    until_booked(asked.backend).await?;
+    let accounts = asked.backend.read_tables(Consistency::Stale, |tables| {
+        let with_statements = |account: Account| {
+            Ok((
+                store::note::<Statements>(tables, kind::STATEMENTS, &account.id)?,
+                account,
+            ))
+        };
+        store::records(tables, "", MAX_RECORDS)?
+            .into_iter()
+            .map(with_statements)
+            .collect::<Result<Vec<_>, SqlError>>()
+    });
+    let mut all = Vec::new();
+    for (statements, Account { id, currency, .. }) in accounts.await? {
+        let Some(currency) = currency else { continue };
+        let mut balances = [0; 3];
+        for (balance, book) in balances
+            .iter_mut()
+            .zip([Book::Bank, Book::Transit, Book::Suspense])
+        {
+            *balance = books
+                .balance(&book.of(&id))
+                .await?
+                .clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+        }
+        let (closing, [books, in_transit, suspense]) = (
+            statements.and_then(|all| all.closing),
+            balances.map(|balance| Amount::of(balance, currency)),
+        );
+        all.push(Reconciliation {
+            account: id,
+            date: closing.map(|closing| closing.date),
+            bank: closing.map(|closing| Amount::of(closing.amount, currency)),
+            agrees: closing.is_some_and(|closing| closing.amount == balances[0]),
+            currency,
+            books,
+            in_transit,
+            suspense,
+        });
+    }
+    Ok(Page::answer((all, None)))
+}
+
+const FILE: Reply = Reply::json::<File>("The file.");
+
+operation!(Files, "/files", "List the files for banks", ListRequest => Page<File>, read "payoutsFiles", "files", "A page, the newest first.",
+    files, |page: &Page<File>| page.items.iter().map(show::file).collect());
+operation!(GetFile, "/files/{file}", "Read the state of a file for a bank", FileName => File, read "payoutsFile", "file", "The file.", file, show::file);
+operation!(ResolveFile, "/files/{file}/resolve", "Say what has become of a file, after you have asked the bank", ResolveFileRequest => File,
+    POST "payoutsResolveFile", TREASURY, "resolve-file" &[("verdict", "")], FILE, body "Its fate.",
+    by |asked, ResolveFileRequest { file, verdict }| change_file(asked, Order::ResolveFile { file, verdict }), show::file);
+operation!(@declare Take, "/files/{file}/take", "Take a file to bring it to the bank yourself; only the first request succeeds", FileName => File,
+    Operation::change::<Self>(http::Method::POST, "payoutsTake", TREASURY, "Take a file to bring it to the bank yourself; only the first request succeeds", FILE)
+        .refusing(super::OF_CHANGES),
+    |asked, FileName { file }| change_file(asked, Order::Take { file }));
+operation!(Answers, "/answers", "List the files from banks that were read", ListRequest => Page<types::Answer>, read "payoutsAnswers", "answers",
+    "A page, the newest first.", answers, |page: &Page<types::Answer>| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect());
+operation!(Unmatched, "/lines", "List the lines of statements that match nothing, with the payouts that they may be for", ListRequest => Page<BankLine>,
+    read "payoutsUnmatched", "unmatched", "A page, the oldest first.", unmatched, |page: &Page<BankLine>| page.items.iter().map(show::line).collect());
+operation!(Assign, "/lines/{line}/assign", "Say which payouts, file or account of the ledger a line is for", AssignRequest => (),
+    POST "payoutsAssign", TREASURY, "assign" &[], Reply::nothing("It is matched."), body "The payouts, the file or the account.", by assign);
+operation!(Findings, "/findings", "List what banks and the ledger have said that a person must look at", ListRequest => Page<Finding>,
+    read "payoutsFindings", "findings", "A page, the oldest first.", findings, |page: &Page<Finding>| columns(&page.items, &["id", "time", "text"]));
+operation!(Dismiss, "/findings/{finding}/dismiss", "Close a finding that has been dealt with", DismissRequest => CountReply,
+    POST "payoutsDismiss", TREASURY, "dismiss" &[], Reply::json::<CountReply>("The number of findings."), by dismiss, |reply| show::count(reply, "dismissed"));
+operation!(Reconcile, "/reconciliation", "Compare the ledger with the latest statement of each account; the command fails if they differ",
+    super::NoMembers => Page<Reconciliation>, read "payoutsReconcile", "reconcile", "All accounts.",
+    reconcile, |page: &Page<Reconciliation>| page.items.iter().map(show::reconciliation).collect());

@@ -1,0 +1,187 @@
+//! Operations that concern all payouts.
+
+use super::{TREASURY, WRITES, books, outside, proposer, read_back, show};
+use crate::{
+    command::{Order, not_found},
+    course::Course,
+    health,
+    proposer::{now, read},
+    rails, store,
+    store::FileRow,
+    types::{File, FileState},
+    worker,
+};
+use holdfast_api::{
+    Answer, Asked, Backend, Consistency, Problem,
+    table::{Operation, Reply},
+};
+use holdfast_tables::{Reader, SqlError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The longest time for which a request waits for the worker, at each of its steps.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// The most files in a reply.
+const MAX_FILES: i64 = 1_000;
+
+/// A request without members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutNoMembers")]
+pub struct NoMembers {}
+
+/// The result of an operation on many things.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PayoutCount")]
+pub struct CountReply {
+    /// The number of those that it has changed.
+    pub done: u32,
+    /// The number of those for which it was too late or not allowed.
+    pub refused: u32,
+}
+
+/// Asks for files before their time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutSendRequest")]
+pub struct SendRequest {
+    /// Only those of this rail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rail: Option<String>,
+}
+
+/// The files that were cut.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PayoutSendReply")]
+pub struct SendReply {
+    /// The number of payouts that have left.
+    pub sent: u32,
+    /// The number of those that a daily limit has put off.
+    pub put_off: u32,
+    /// The files, up to 1,000.
+    pub files: Vec<File>,
+}
+
+/// The things that need a person.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PayoutCheck")]
+pub struct CheckReply {
+    /// The oldest case of each kind, with its remedy.
+    pub troubles: Vec<String>,
+}
+
+/// Waits a little until the tables are as wanted.
+async fn until(
+    backend: &Backend,
+    is_so: impl Fn(Reader<'_>) -> Result<bool, SqlError> + Clone + Send + 'static,
+) -> Result<(), Problem> {
+    let wait = async {
+        let mut changed = backend.tables.changed();
+        while !backend
+            .read_tables(Consistency::Stale, is_so.clone())
+            .await?
+            && changed.changed().await.is_ok()
+        {}
+        Ok(())
+    };
+    backend.host.timeout(PATIENCE, wait).await.unwrap_or(Ok(()))
+}
+
+/// Waits a little for the ledger to answer the entries that there are now.
+pub(super) async fn until_booked(backend: &Backend) -> Result<(), Problem> {
+    let last = backend
+        .read_tables(Consistency::Linearizable, store::last_entry)
+        .await?;
+    until(backend, move |tables| {
+        Ok(Course::read(tables)?.booked >= last)
+    })
+    .await
+}
+
+async fn send(
+    asked: Asked<'_>,
+    SendRequest { rail }: SendRequest,
+) -> Result<Answer<SendReply>, Problem> {
+    books(asked.parts)?;
+    let (backend, proposer) = (asked.backend, proposer(&asked).in_parts());
+    until_booked(backend).await?;
+    let (rails, before) = read(backend, Consistency::Stale, move |tables| {
+        let mut rails = rails::read(tables)?;
+        rails.retain(|id, terms| rail.as_ref().map_or(terms.is_enabled(), |rail| rail == id));
+        match rail {
+            Some(rail) if rails.is_empty() => Err(not_found(format!("there is no rail `{rail}`"))),
+            _ => Ok((
+                rails,
+                tables.one(
+                    "SELECT coalesce(max(place), 0) FROM payouts_files",
+                    [],
+                    |row| row.get::<_, i64>(0),
+                )?,
+            )),
+        }
+    })
+    .await?;
+    let mut reply = SendReply::default();
+    for terms in rails.values() {
+        loop {
+            let done = worker::cut(&proposer, terms, i64::MAX, outside(asked.parts).mutant).await?;
+            (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
+            if done.count == 0 {
+                break;
+            }
+        }
+    }
+    // The files are cut either way.
+    let awaited = if outside(asked.parts).section.outbox.is_some() {
+        FileState::HandedOver
+    } else {
+        FileState::Written
+    };
+    let sql = "SELECT 1 FROM payouts_files WHERE place > ?1 AND state < ?2";
+    let _ = until(backend, move |tables| {
+        Ok(tables
+            .first(sql, [before, awaited as i64], |_| Ok(()))?
+            .is_none())
+    })
+    .await;
+    let sql = "SELECT place, body FROM payouts_files WHERE place > ?1 ORDER BY place LIMIT ?2";
+    let files = read_back(backend, move |tables| {
+        Ok(tables.all(sql, [before, MAX_FILES], FileRow::from_row)?)
+    })
+    .await?;
+    Ok(SendReply {
+        files: files.into_iter().map(FileRow::view).collect(),
+        ..reply
+    }
+    .into())
+}
+
+async fn check(asked: Asked<'_>, _: NoMembers) -> Result<Answer<CheckReply>, Problem> {
+    let (now, own) = (
+        now(&asked.backend.host),
+        outside(asked.parts).troubles.all(),
+    );
+    let backlog = asked
+        .backend
+        .read_tables(Consistency::Linearizable, move |tables| {
+            health::read(tables, now, own)
+        });
+    Ok(CheckReply {
+        troubles: backlog.await?.troubles,
+    }
+    .into())
+}
+
+async fn order(asked: Asked<'_>, order: Order) -> Result<Answer<()>, Problem> {
+    proposer(&asked).propose(order).await.map(|_| ().into())
+}
+
+operation!(SendNow, "/send", "Put the approved payouts into files now, before their cut-off; those for a later day stay", SendRequest => SendReply,
+    POST "payoutsSend", WRITES, "send" &[], Reply::json::<SendReply>("The files."), by send, show::sent);
+operation!(Check, "/troubles", "Tell what is stuck or needs a person; the command fails if anything does", NoMembers => CheckReply,
+    read "payoutsCheck", "check", "The troubles.", check, show::troubles);
+operation!(Pause, "/pause", "Let no file leave; payouts are still taken, and answers read", NoMembers => (),
+    POST "payoutsPause", TREASURY, "pause" &[], Reply::nothing("It is done."), by |asked, _| order(asked, Order::Pause));
+operation!(Resume, "/resume", "Let files leave again after a pause, a restore, or a jump of the clock", NoMembers => (),
+    POST "payoutsResume", TREASURY, "resume" &[], Reply::nothing("It is done."), by |asked, _| order(asked, Order::Resume));

@@ -1,0 +1,407 @@
+//! Imports a list of payouts. All rows are checked before the first is ordered, and a row that comes again counts once.
+
+use super::payouts::{checked, currencies};
+use crate::{
+    Books,
+    apply::AT_ONCE,
+    command::{Applied, Order, Wish, separated},
+    formats, ids,
+    plan::Planner,
+    proposer::{Proposer, now, read},
+    rails::Timetable,
+    store::{self, json},
+    types::{Amount, Payee, Speed, time},
+};
+use bytes::Bytes;
+use holdfast_api::{Consistency, Problem, ProblemKind as P};
+use holdfast_banking::list::{self, Row};
+use holdfast_money::{Currency, Date, text::words};
+use holdfast_tables::{Reader, SqlError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The most faulty rows that a refusal names.
+const MAX_FAULTS: usize = 20;
+
+/// The choices of a client for all rows. A row's own cells come first.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Options {
+    pub currency: Option<Currency>,
+    pub name: Option<String>,
+    pub rail: Option<String>,
+    pub source: Option<String>,
+    pub speed: Option<Speed>,
+    pub on: Option<Date>,
+    pub is_only_new: bool,
+    pub is_dry_run: bool,
+}
+
+/// The result of an import.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PayoutImport")]
+pub struct ImportReply {
+    /// The list's id, by which it is approved, cancelled and listed.
+    pub list: String,
+    /// Nothing was ordered, since the request was a dry run.
+    pub is_dry_run: bool,
+    /// The number of new payouts.
+    pub new: u32,
+    /// The number of those among them that need an approval.
+    pub awaiting_approval: u32,
+    /// The number of rows that were imported before. They are not paid again.
+    pub known: u32,
+    /// The number of those among them that have an id of their own, so that no name pays them again.
+    pub known_by_id: u32,
+    /// The number of those among them that were cancelled, have failed or have come back.
+    pub known_unpaid: u32,
+    /// The new payouts, by their rails and departures.
+    pub departures: Vec<Departing>,
+    /// The headers of the columns that were not read.
+    pub ignored: Vec<String>,
+}
+
+/// The payouts of a list that leave together.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PayoutDeparture")]
+pub struct Departing {
+    /// The rail.
+    pub rail: String,
+    /// The time at which their file is to be written.
+    pub departs: String,
+    /// The day on which the money is expected at the recipients' banks.
+    pub arrives: Date,
+    /// Their number.
+    pub payouts: u32,
+    /// Their sum.
+    pub total: Amount,
+    /// The currency.
+    pub currency: Currency,
+}
+
+/// A row as a payout.
+struct Item {
+    row: usize,
+    /// The row has no id, so it has got a hash of its content.
+    is_derived: bool,
+    wish: Wish,
+}
+
+/// The result of checking rows against the tables.
+#[derive(Default)]
+struct Checked {
+    new: Vec<Wish>,
+    faults: Vec<String>,
+    known: u32,
+    known_by_id: u32,
+    unpaid: u32,
+    /// The number of rows without an id that another list had, the first of them, and that list.
+    of_other_list: Option<(u32, usize, String)>,
+    awaiting_approval: u32,
+    departures: BTreeMap<(String, i64), (Date, u32, i64, Currency)>,
+}
+
+fn refusal(mut faults: Vec<String>) -> Problem {
+    faults.truncate(MAX_FAULTS);
+    Problem::bad_request(format!("nothing was imported:\n{}", faults.join("\n")))
+}
+
+fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Result<Item, String> {
+    let Row {
+        name,
+        iban,
+        bic,
+        routing,
+        account,
+        savings,
+        is_company,
+        street,
+        postcode,
+        town,
+        region,
+        country,
+        ..
+    } = row;
+    let (routing, account_number) =
+        if iban.is_some() && row.currency != Currency::USD || account.is_none() {
+            (None, None)
+        } else {
+            (routing, account)
+        };
+    let iban = iban.filter(|_| account_number.is_none());
+    let payee = Payee {
+        name,
+        iban,
+        bic,
+        routing,
+        account_number,
+        savings,
+        company: is_company,
+        street,
+        postcode,
+        town,
+        region,
+        country,
+    };
+    let recipient = row
+        .recipient
+        .filter(|_| payee.iban.is_none() && payee.account_number.is_none());
+    let payee = if recipient.is_some() {
+        Payee::default()
+    } else {
+        payee.tidied_texts()?
+    };
+    let is_derived = row.id.is_none();
+    let id = row.id.unwrap_or_else(|| {
+        // These ids are stored, so neither the facts nor their order may change.
+        let (to, day) = (
+            recipient.clone().unwrap_or_else(|| payee.key()),
+            row.date.map(|day| day.to_string()).unwrap_or_default(),
+        );
+        let reference = words(row.reference.as_deref().unwrap_or_default()).join(" ");
+        format!(
+            "L-{}",
+            ids::hashed(&[
+                &to,
+                &row.amount.to_string(),
+                row.currency.code(),
+                &reference,
+                &day
+            ])
+        )
+    });
+    if let Some(twin) = seen.insert(id.clone(), row.number) {
+        return Err(format!(
+            "it is the same as row {twin}. If both are to be paid, give them different references"
+        ));
+    }
+    let wish = Wish {
+        id: Some(id),
+        amount: row.amount,
+        currency: row.currency,
+        reference: row.reference,
+        source: options.source.clone(),
+        rail: row
+            .rail
+            .map(|rail| rail.to_lowercase().replace([' ', '_'], "-"))
+            .or(options.rail.clone()),
+        speed: options.speed,
+        on: row.date.or(options.on),
+        arrive_by: None,
+        run: options
+            .name
+            .as_deref()
+            .map(|name| name.trim().to_lowercase())
+            .filter(|name| !name.is_empty()),
+        recipient,
+        payee,
+    };
+    Ok(Item {
+        row: row.number,
+        is_derived,
+        wish,
+    })
+}
+
+/// Reads the rows. Returns them, the list's id, and the columns that were not read.
+fn items(
+    bytes: &[u8],
+    usual: &[Currency],
+    options: &Options,
+    check: impl Fn(Wish) -> Result<Wish, String>,
+) -> Result<(Vec<Item>, ImportReply), Vec<String>> {
+    let list = list::read(bytes, usual)
+        .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>())?;
+    let (mut seen, mut items, mut faults, mut content) =
+        (BTreeMap::new(), Vec::new(), Vec::new(), String::new());
+    for row in list.rows {
+        let number = row.number;
+        match item(row, options, &mut seen).and_then(|it| {
+            Ok(Item {
+                wish: check(it.wish)?,
+                ..it
+            })
+        }) {
+            Ok(item) => {
+                content += &formats::hash(json(&item.wish).as_bytes());
+                items.push(item);
+            }
+            Err(why) => faults.push(format!("row {number}: {why}")),
+        }
+    }
+    let reply = ImportReply {
+        list: formats::hash(content.as_bytes()).to_ascii_uppercase(),
+        ignored: list.ignored,
+        is_dry_run: options.is_dry_run,
+        ..ImportReply::default()
+    };
+    if faults.is_empty() {
+        Ok((items, reply))
+    } else {
+        Err(faults)
+    }
+}
+
+/// Finds the payout of a row without an id. The first run that has a row gives it the hash of its content. A run with another name pays it
+/// again, under an id with that name in it.
+fn known_row(tables: Reader<'_>, wish: &mut Wish) -> Result<Option<i64>, SqlError> {
+    let id = wish.id.as_deref().unwrap_or_default();
+    match (store::place_of(tables, id)?, &wish.run) {
+        (Some(first), Some(run)) if store::ordered(tables, first)?.wish.run != wish.run => {
+            let id = format!("L-{}", ids::hashed(&[id, run]));
+            store::place_of(tables, wish.id.insert(id))
+        }
+        (first, _) => Ok(first),
+    }
+}
+
+impl Checked {
+    fn add(
+        mut self,
+        tables: Reader<'_>,
+        timetable: Timetable,
+        list: &str,
+        items: Vec<Item>,
+    ) -> Applied<Checked> {
+        let planner = Planner::new(tables, timetable)?;
+        for Item {
+            row,
+            is_derived,
+            mut wish,
+        } in items
+        {
+            let known = match is_derived {
+                true => Ok(known_row(tables, &mut wish)?),
+                false => planner.known(&wish),
+            };
+            let planned = known.and_then(|known| {
+                known.map_or_else(|| planner.plan(&wish).map(Ok), |place| Ok(Err(place)))
+            });
+            match separated(planned)? {
+                Err(refusal) if self.faults.len() < MAX_FAULTS => {
+                    self.faults.push(format!("row {row}: {}", refusal.words()))
+                }
+                Err(_) => {}
+                Ok(Err(place)) => {
+                    self.known += 1;
+                    self.known_by_id += u32::from(!is_derived);
+                    self.unpaid += u32::from(
+                        store::attempts_of(tables, place)?
+                            .iter()
+                            .all(|it| it.status.is_unpaid()),
+                    );
+                    if let Some(other) = store::ordered(tables, place)?
+                        .list
+                        .filter(|other| is_derived && other != list)
+                    {
+                        self.of_other_list.get_or_insert((0, row, other)).0 += 1;
+                    }
+                }
+                Ok(Ok(plan)) => {
+                    self.awaiting_approval += u32::from(plan.needs > 0);
+                    let (_, count, total, _) = self
+                        .departures
+                        .entry((plan.rail, plan.slot.departs))
+                        .or_insert((plan.slot.arrives, 0, 0, wish.currency));
+                    (*count, *total) = (*count + 1, total.saturating_add(wish.amount));
+                    self.new.push(wish);
+                }
+            }
+        }
+        Ok(self)
+    }
+}
+
+pub(super) async fn import(
+    proposer: Proposer<'_>,
+    books: std::sync::Arc<dyn Books>,
+    bytes: Bytes,
+    options: Options,
+) -> Result<ImportReply, Problem> {
+    let (backend, is_only_new) = (proposer.backend, options.is_only_new);
+    let (own, now) = (
+        read(backend, Consistency::Linearizable, currencies).await?,
+        now(&backend.host),
+    );
+    let usual = options.currency.map_or(own, |currency| vec![currency]);
+    let items = backend
+        .host
+        .blocking(move |_| items(&bytes, &usual, &options, |wish| checked(wish, &*books, now)));
+    let (items, mut reply) = items.await.map_err(refusal)?;
+    let proposer = proposer
+        .in_parts()
+        .timed(
+            &items
+                .iter()
+                .filter_map(|item| item.wish.on)
+                .filter(|on| on.number() >= now / 86_400 - 1)
+                .collect(),
+        )
+        .await?;
+    let (mut items, mut all) = (items.into_iter().peekable(), Checked::default());
+    while items.peek().is_some() {
+        let (some, timetable, list) = (
+            items.by_ref().take(AT_ONCE).collect(),
+            proposer.timetable.clone(),
+            reply.list.clone(),
+        );
+        all = read(backend, Consistency::Stale, move |tables| {
+            all.add(tables, timetable, &list, some)
+        })
+        .await?;
+    }
+    if !all.faults.is_empty() {
+        return Err(refusal(all.faults));
+    }
+    if let Some((count, row, other)) = all
+        .of_other_list
+        .filter(|_| !all.new.is_empty() && !is_only_new)
+    {
+        return Err(Problem::new(
+            P::WrongStatus,
+            format!(
+                "nothing was imported: {count} rows, such as row {row}, were imported before with the list {other}. If this is that list with \
+             changes, cancel the payouts that were wrong and say --only-new. If all rows are to be paid again, give this run a --name"
+            ),
+        ));
+    }
+    (reply.new, reply.known, reply.awaiting_approval) =
+        (all.new.len() as u32, all.known, all.awaiting_approval);
+    (reply.known_by_id, reply.known_unpaid) = (all.known_by_id, all.unpaid);
+    for ((rail, departs), (arrives, payouts, total, currency)) in all.departures {
+        reply.departures.push(Departing {
+            rail,
+            departs: time(departs),
+            arrives,
+            payouts,
+            total: Amount::of(total, currency),
+            currency,
+        });
+    }
+    let (mut wishes, mut ordered) = (all.new.into_iter().peekable(), 0);
+    while wishes.peek().is_some() && !reply.is_dry_run {
+        let some = wishes.by_ref().take(AT_ONCE).collect();
+        let done = proposer
+            .propose(Order::Create {
+                wishes: some,
+                list: Some((reply.list.clone(), wishes.len())),
+            })
+            .await;
+        ordered += done.map_err(|problem| cut_short(problem, ordered))?.count;
+    }
+    Ok(reply)
+}
+
+/// Tells a client that a part of its list is ordered.
+fn cut_short(problem: Problem, ordered: u32) -> Problem {
+    match ordered {
+        0 => problem,
+        _ => Problem::new(
+            P::OutcomeUnknown,
+            format!(
+                "{ordered} payouts or more are ordered, and then: {}. Import the same list again for the rest",
+                problem.detail
+            ),
+        ),
+    }
+}

@@ -1,0 +1,189 @@
+//! The operations for clients.
+
+/// Declares an operation: its name, its path below `/v1/payouts`, its request and reply, its entry in the route table without the
+/// summary, the function that carries it out, and the one that shows its reply.
+macro_rules! operation {
+    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, read $id:literal, $verb:literal, $about:literal, $($rest:tt)*) => {
+        operation!(@declare $name, $path, $summary, $request => $reply,
+            Operation::read::<Self>($id, $crate::api::READS, $summary, $about).refusing($crate::api::OF_READS).verb($verb, &[]), $($rest)*);
+    };
+    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $method:ident $id:literal, $scope:expr, $verb:literal $flags:expr,
+        $answer:expr, $(body $body:literal,)? by $($rest:tt)*) => {
+        operation!(@declare $name, $path, $summary, $request => $reply,
+            Operation::change::<Self>(http::Method::$method, $id, $scope, $summary, $answer)
+                .refusing($crate::api::OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $flags), $($rest)*);
+    };
+    (@declare $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $operation:expr, $carry_out:expr $(, $show:expr)?) => {
+        #[doc = concat!($summary, ".")]
+        pub struct $name;
+
+        impl holdfast_api::Typed for $name {
+            type Request = $request;
+            type Reply = $reply;
+
+            const PATH: &'static str = concat!("/v1/payouts", $path);
+            const OPERATION: Operation = $operation;
+
+            $(fn show(reply: &$reply) -> String {
+                $show(reply)
+            })?
+
+            fn fault(reply: &$reply) -> Option<String> {
+                $crate::api::show::fault(reply)
+            }
+
+            fn carry_out(asked: Asked<'_>, request: $request) -> holdfast_api::Carrying<'_, $reply> {
+                Box::pin($carry_out(asked, request))
+            }
+        }
+    };
+}
+
+mod bank;
+mod candidates;
+mod control;
+mod import;
+mod payouts;
+mod records;
+mod show;
+mod transfer;
+
+pub use bank::{
+    Answers, Assign, AssignRequest, Dismiss, DismissRequest, FileName, Files, Findings, GetFile,
+    Reconcile, ResolveFile, ResolveFileRequest, Take, Unmatched,
+};
+pub use control::{
+    Check, CheckReply, CountReply, NoMembers, Pause, Resume, SendNow, SendReply, SendRequest,
+};
+pub use import::{Departing, ImportReply};
+pub use payouts::{
+    Approve, ApproveList, Cancel, CancelList, Create, Events, EventsRequest, GetPayout, List,
+    ListName, ListPayouts, PayoutName, PayoutRequest, Recall, RecallReason, RecallRequest, Resolve,
+    ResolveRequest, Retry, RetryRequest,
+};
+pub use records::{
+    Accounts, DeleteAccount, DeleteRail, DeleteRecipient, DeleteRule, DeleteWebhook, ForgetNotice,
+    GetRail, GetRecipient, Named, Notices, Rails, Recipients, Rules, SetAccount, SetRail,
+    SetRecipient, SetRule, SetWebhook, Webhooks,
+};
+pub use transfer::{ANSWER_PATH, FILES_PATH, IMPORT_PATH};
+
+use crate::{Books, Outside, Payouts, command::Applied, proposer::Proposer};
+use holdfast_api::{
+    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    backend::{COMMAND, READ},
+    page::Position,
+    table::{Path, Service, joined},
+    typed_paths,
+};
+use holdfast_tables::Reader;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "payouts",
+    about: "Payouts over ACH, SEPA and wire, with their reservations in the ledger and their reconciliation. Amounts are texts in the \
+            currency's main unit, such as \"12.50\".",
+    paths: &joined::<{ TYPED.len() + transfer::PATHS.len() }>(transfer::PATHS, TYPED),
+    tables: Some(|services, planted| {
+        services.with(Payouts {
+            mutant: planted.get(),
+        })
+    }),
+    page: Some(include_str!("../console.js")),
+    ..Service::BARE
+};
+
+// The first path that fits counts, so those that begin with a payout's id come last.
+const TYPED: &[Path] = typed_paths!("payouts":
+    List, Create;
+    SendNow;
+    Check;
+    Pause;
+    Resume;
+    Events;
+    ApproveList;
+    CancelList;
+    Files;
+    GetFile;
+    Take;
+    ResolveFile;
+    Answers;
+    Unmatched;
+    Assign;
+    Findings;
+    Dismiss;
+    Reconcile;
+    Accounts;
+    SetAccount, DeleteAccount;
+    Rails;
+    GetRail, SetRail, DeleteRail;
+    Recipients;
+    GetRecipient, SetRecipient, DeleteRecipient;
+    Rules;
+    SetRule, DeleteRule;
+    Webhooks;
+    SetWebhook, DeleteWebhook;
+    Notices;
+    ForgetNotice;
+    GetPayout;
+    Approve;
+    Cancel;
+    Retry;
+    Recall;
+    Resolve;
+);
+
+/// Three scopes change things, so that the maker of a payout need not be able to approve it, to drop a rule, or to speak for the bank.
+const READS: Scope = Scope::new("payouts:read");
+const WRITES: Scope = Scope::new("payouts:write");
+const APPROVES: Scope = Scope::new("approvals:write");
+const TREASURY: Scope = Scope::new("treasury:write");
+/// Refusals of reads and of changes.
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::ReadTimeout], COMMAND];
+/// The items of a page if the request names no limit, and the most.
+const PAGE: usize = 500;
+
+/// A cursor of a list that is ordered by rows.
+#[derive(Serialize, Deserialize)]
+struct AtRow(i64);
+
+impl Position for AtRow {
+    const LIST: u8 = 25;
+}
+
+/// Returns true if an id is a word of the paths, so that a payout with it could not be reached.
+fn is_reserved(id: &str) -> bool {
+    SERVICE
+        .paths
+        .iter()
+        .any(|path| path.template.split('/').nth(3) == Some(id))
+}
+
+fn outside(parts: &Parts) -> &Outside {
+    parts.get().expect("the node brings it")
+}
+
+fn books(parts: &Parts) -> Result<&Arc<dyn Books>, Problem> {
+    let books = outside(parts).books.as_ref();
+    books.ok_or_else(|| Problem::new(P::WrongStatus, "payouts are reserved in the ledger, and this node keeps none: start it with --set ledger.enabled=true"))
+}
+
+fn proposer<'a>(asked: &Asked<'a>) -> Proposer<'a> {
+    Proposer::new(asked.backend, asked.caller())
+}
+
+/// Reads what a command has just written. If that fails, the client must not take the command for undone.
+async fn read_back<T: Send + 'static>(
+    backend: &Backend,
+    look: impl FnOnce(Reader<'_>) -> Applied<T> + Send + 'static,
+) -> Result<T, Problem> {
+    let found = backend
+        .read_tables(Consistency::Stale, |tables| {
+            crate::command::separated(look(tables))
+        })
+        .await;
+    Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)
+}

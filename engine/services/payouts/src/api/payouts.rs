@@ -1,0 +1,507 @@
+//! Operations on payouts.
+
+use super::{
+    APPROVES, AtRow, CountReply, PAGE, TREASURY, WRITES, books, is_reserved, proposer, read_back,
+    show,
+};
+use crate::{
+    Books,
+    command::{Applied, Order, Targets, Wish, invalid},
+    course::DAY,
+    ids::SPAN,
+    proposer::{Proposer, now, read},
+    rails::MAX_RECORDS,
+    store::{self, Attempt, Book, select_attempts},
+    types::{
+        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, check_id, tidy, tidy_text,
+        word,
+    },
+    view,
+};
+use holdfast_api::{
+    Answer, Asked, Consistency, Problem, list_request,
+    page::{Page, Position},
+    table::{Operation, Reply},
+};
+use holdfast_money::{Currency, text::latin};
+use holdfast_tables::{Reader, SqlError, params};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, time::Duration};
+
+/// The most days by which a payout may be scheduled ahead.
+const DAYS_AHEAD: i64 = 400;
+/// The most characters of a reference at a bank.
+const MAX_REFERENCE: usize = 140;
+/// The most payouts that one page of a list looks at.
+const LOOKED_AT: i64 = 20_000;
+/// The time for which the reply to a payout from a named source waits for the ledger, which may refuse it.
+const RESERVING: Duration = Duration::from_secs(2);
+
+/// Names a payout.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PayoutName {
+    /// Its id, or an end-to-end id.
+    pub payout: String,
+}
+
+/// Asks for a payout.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutReadRequest")]
+pub struct PayoutRequest {
+    /// Its id, or an end-to-end id.
+    pub payout: String,
+    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    #[serde(default)]
+    pub consistency: Consistency,
+}
+
+/// Asks for another attempt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutRetryRequest")]
+pub struct RetryRequest {
+    /// The payout's id.
+    pub payout: String,
+    /// The rail. Without it, one is chosen as for the first attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rail: Option<String>,
+}
+
+/// The reason for a recall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "PayoutRecallReason")]
+pub enum RecallReason {
+    /// It was paid twice: DUPL.
+    Duplicate,
+    /// A technical fault: TECH.
+    Technical,
+    /// Fraud: FRAD.
+    Fraud,
+    /// AM09.
+    WrongAmount,
+    /// AC03.
+    WrongAccount,
+    /// Any other: CUST.
+    Other,
+}
+
+/// Asks for the money of a payout back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutRecallRequest")]
+pub struct RecallRequest {
+    /// The payout's id.
+    pub payout: String,
+    /// The reason.
+    pub reason: RecallReason,
+}
+
+/// Tells what the bank has said outside its files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutResolveRequest")]
+pub struct ResolveRequest {
+    /// The payout's id.
+    pub payout: String,
+    /// Its end.
+    pub outcome: Outcome,
+    /// The source of that knowledge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+/// Names a list that was imported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PayoutListName")]
+pub struct ListName {
+    /// Its id, which is a hash of its rows.
+    pub list: String,
+}
+
+list_request! {
+    /// Asks for payouts.
+    pub struct ListPayouts {
+        /// Only those with this status.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub status: Option<Status>,
+        /// Only those of the list with this id.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub list: Option<String>,
+        /// Only those with an attempt in the file with this id.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub file: Option<String>,
+        /// Only those with this text in their id, name, account or reference.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub search: Option<String>,
+    }
+}
+
+list_request! {
+    /// Asks for events.
+    pub struct EventsRequest {
+        /// Only those behind the one with this `sequence`.
+        #[serde(default)]
+        pub after: u32,
+    }
+}
+
+/// Returns the currencies of all accounts.
+pub(super) fn currencies(tables: Reader<'_>) -> Applied<Vec<Currency>> {
+    let mut all: Vec<Currency> = store::records::<Account>(tables, "", MAX_RECORDS)?
+        .iter()
+        .filter_map(|account| account.currency)
+        .collect();
+    all.sort_by_key(|currency| currency.number());
+    all.dedup();
+    match all.is_empty() {
+        true => Err(invalid(
+            "there is no account to pay from yet: see `engine payouts set-account` and `set-rail`",
+        )),
+        false => Ok(all),
+    }
+}
+
+/// Checks the members of a payout, apart from its payee.
+pub(super) fn checked(mut wish: Wish, books: &dyn Books, now: i64) -> Result<Wish, String> {
+    tidy("reference", &mut wish.reference, tidy_text)?;
+    wish.reference.take_if(|text| text.is_empty());
+    wish.id.as_deref().map(check_id).transpose()?;
+    let source = wish.source.as_deref();
+    let fault = match () {
+        () if wish.amount == 0 => "`amount` must be more than 0".to_owned(),
+        () if wish
+            .reference
+            .as_deref()
+            .is_some_and(|text| latin(text).len() > MAX_REFERENCE) =>
+        {
+            format!(
+                "`reference` has more than the {MAX_REFERENCE} characters that banks take, once letters such as ü are written as ue"
+            )
+        }
+        () if wish.id.as_deref().is_some_and(is_reserved) => {
+            "`id` is a word of the paths: choose another".to_owned()
+        }
+        () if wish
+            .on
+            .is_some_and(|on| on.number() > now / DAY + DAYS_AHEAD) =>
+        {
+            format!("`on` is more than {DAYS_AHEAD} days ahead")
+        }
+        () if source.is_some_and(Book::is_of_a_bank) => {
+            "`source` is the account that owes the money, not the bank's: `rail` chooses that"
+                .to_owned()
+        }
+        () => match source.and_then(|source| books.fault_of(source)) {
+            Some(fault) => format!("`source`: {fault}"),
+            // A day long past means at once.
+            None => {
+                return Ok(Wish {
+                    on: wish.on.filter(|on| on.number() > 0),
+                    ..wish
+                });
+            }
+        },
+    };
+    Err(fault)
+}
+
+fn wish(request: CreateRequest, currency: Currency) -> Result<Wish, String> {
+    let payee = request.payee().tidied()?.without_blanks();
+    match (&request.recipient, payee == Payee::default()) {
+        (Some(_), true) => {}
+        (Some(_), false) => {
+            return Err("a payout has a `recipient` or bank details, not both".to_owned());
+        }
+        (None, true) => {
+            return Err("a payout needs a `recipient`, or a `name` and bank details".to_owned());
+        }
+        (None, false) => payee.lack().map_or(Ok(()), Err)?,
+    }
+    let CreateRequest {
+        id,
+        recipient,
+        reference,
+        source,
+        rail,
+        speed,
+        on,
+        arrive_by,
+        amount,
+        ..
+    } = request;
+    let amount = amount
+        .minor(currency)
+        .map_err(|why| format!("`amount`: {why}"))?;
+    Ok(Wish {
+        id,
+        amount,
+        currency,
+        recipient,
+        payee,
+        reference,
+        source,
+        rail,
+        speed,
+        on,
+        arrive_by,
+        run: None,
+    })
+}
+
+async fn create(asked: Asked<'_>, request: CreateRequest) -> Result<Answer<Payout>, Problem> {
+    let (books, backend) = (books(asked.parts)?, asked.backend);
+    let currency = match request.currency {
+        Some(currency) => currency,
+        None => match read(backend, Consistency::Linearizable, currencies).await?[..] {
+            [only] => only,
+            _ => {
+                return Err(Problem::bad_request(
+                    "there are accounts in several currencies, so a payout needs a `currency`",
+                ));
+            }
+        },
+    };
+    let wish = wish(request, currency)
+        .and_then(|wish| checked(wish, &**books, now(&backend.host)))
+        .map_err(Problem::bad_request)?;
+    let (proposer, may_lack_funds) = (
+        proposer(&asked)
+            .timed(&wish.on.into_iter().collect())
+            .await?,
+        wish.source.is_some(),
+    );
+    let (done, is_replayed) = proposer
+        .carry(
+            Order::Create {
+                wishes: vec![wish],
+                list: None,
+            },
+            Vec::new(),
+        )
+        .await?;
+    let (mut changed, began) = (backend.tables.changed(), backend.host.now());
+    loop {
+        changed.mark_unchanged();
+        let payout = read_back(backend, move |tables| Ok(view::whole(tables, done.place)?)).await?;
+        if !may_lack_funds
+            || payout.status != Status::Created
+            || backend.host.now().since(began) >= RESERVING
+        {
+            return Ok(Answer::from(payout).replayed(is_replayed || done.count == 0));
+        }
+        if let Ok(Err(_)) = backend.host.timeout(RESERVING, changed.changed()).await {
+            return Ok(payout.into());
+        }
+    }
+}
+
+/// Proposes an order for one payout, and reads that.
+async fn change(asked: Asked<'_>, order: Order) -> Result<Answer<Payout>, Problem> {
+    let (done, is_replayed) = proposer(&asked)
+        .timed(&BTreeSet::new())
+        .await?
+        .carry(order, Vec::new())
+        .await?;
+    let payout = read_back(asked.backend, move |tables| {
+        Ok(view::whole(tables, done.place)?)
+    })
+    .await?;
+    Ok(Answer::from(payout).replayed(is_replayed))
+}
+
+/// Proposes an order for all parts of a list.
+async fn change_list(
+    asked: Asked<'_>,
+    list: String,
+    order: fn(Targets) -> Order,
+) -> Result<Answer<CountReply>, Problem> {
+    let proposer: Proposer<'_> = proposer(&asked).in_parts().timed(&BTreeSet::new()).await?;
+    let (mut reply, mut after) = (CountReply::default(), 0);
+    loop {
+        let done = proposer
+            .propose(order(Targets::List {
+                list: list.clone(),
+                after,
+            }))
+            .await?;
+        if done.place == 0 {
+            return Ok(reply.into());
+        }
+        (reply.done, reply.refused, after) = (
+            reply.done + done.count,
+            reply.refused + done.left,
+            done.place,
+        );
+    }
+}
+
+/// Reads a page of payouts before a place, the newest first. Returns it, and the place before which the next one is.
+fn page(
+    tables: Reader<'_>,
+    request: &ListPayouts,
+    before: i64,
+    limit: usize,
+) -> Applied<(Vec<Payout>, Option<i64>)> {
+    let place = |row: &holdfast_tables::Row<'_>| row.get::<_, i64>(0);
+    let looked_at = if request.status.is_some() || request.search.is_some() {
+        LOOKED_AT
+    } else {
+        limit as i64 + 1
+    };
+    let places = match (&request.file, &request.list) {
+        (Some(file), _) => {
+            let sql = "SELECT id / 16 FROM payouts_attempts WHERE file = ?1 AND id < ?2 ORDER BY id DESC LIMIT ?3";
+            tables.all(
+                sql,
+                [
+                    store::find_file(tables, file)?.place,
+                    before.saturating_mul(SPAN),
+                    looked_at,
+                ],
+                place,
+            )?
+        }
+        (None, Some(list)) => {
+            let sql = "SELECT place FROM payouts_orders WHERE list = ?1 AND place < ?2 ORDER BY place DESC LIMIT ?3";
+            tables.all(
+                sql,
+                params![list.to_ascii_uppercase(), before, looked_at],
+                place,
+            )?
+        }
+        (None, None) => tables.all(
+            "SELECT place FROM payouts_orders WHERE place < ?1 ORDER BY place DESC LIMIT ?2",
+            [before, looked_at],
+            place,
+        )?,
+    };
+    let sql = select_attempts!(
+        "WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1 AND a.status = coalesce(?2, a.status) \
+         AND (?3 IS NULL OR (instr(lower(o.body), ?3) OR instr(o.body, ?4)) AND EXISTS (SELECT 1 FROM json_tree(o.body) \
+         WHERE key IN ('id', 'name', 'iban', 'account_number', 'recipient', 'reference') AND (instr(lower(atom), ?3) OR instr(atom, ?4))))"
+    );
+    let (search, mut payouts) = (request.search.as_deref().map(str::trim), Vec::new());
+    let (status, lowered) = (
+        request.status.map(|status| status as i64),
+        search.map(str::to_lowercase),
+    );
+    for (at, place) in places.iter().enumerate() {
+        if payouts.len() == limit {
+            return Ok((payouts, Some(places[at - 1])));
+        }
+        let found = tables.first(
+            sql,
+            params![place, status, lowered, search],
+            Attempt::from_row,
+        )?;
+        payouts.extend(found.map(|it| view::brief(tables, it)).transpose()?);
+    }
+    Ok((
+        payouts,
+        places
+            .last()
+            .copied()
+            .filter(|_| places.len() as i64 == looked_at),
+    ))
+}
+
+async fn list(asked: Asked<'_>, request: ListPayouts) -> Result<Answer<Page<Payout>>, Problem> {
+    let wanted = request.page::<AtRow>(PAGE)?;
+    let before = wanted.from.map_or(i64::MAX, |from| from.0);
+    let (items, next) = read(asked.backend, request.consistency, move |tables| {
+        page(tables, &request, before, wanted.limit)
+    })
+    .await?;
+    Ok(Page::answer((
+        items,
+        next.map(|place| AtRow(place).to_cursor()),
+    )))
+}
+
+async fn events(asked: Asked<'_>, request: EventsRequest) -> Result<Answer<Page<Event>>, Problem> {
+    let first = i64::from(request.after);
+    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| -> Result<_, SqlError> {
+        Ok(view::events(tables, from.map_or(first, |from| from.0), limit, |_| true)?.0)
+    };
+    asked
+        .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
+        .await
+        .map(Page::answer)
+}
+
+async fn get(asked: Asked<'_>, request: PayoutRequest) -> Result<Answer<Payout>, Problem> {
+    let whole = move |tables: Reader<'_>| {
+        Ok(view::whole(
+            tables,
+            store::find(tables, &request.payout)?.place(),
+        )?)
+    };
+    read(asked.backend, request.consistency, whole)
+        .await
+        .map(Answer::from)
+}
+
+async fn recall(
+    asked: Asked<'_>,
+    RecallRequest { payout, reason }: RecallRequest,
+) -> Result<Answer<Payout>, Problem> {
+    let reason = ["DUPL", "TECH", "FRAD", "AM09", "AC03", "CUST"][reason as usize].to_owned();
+    change(asked, Order::Recall { payout, reason }).await
+}
+
+async fn resolve(
+    asked: Asked<'_>,
+    ResolveRequest {
+        payout,
+        outcome,
+        note,
+    }: ResolveRequest,
+) -> Result<Answer<Payout>, Problem> {
+    let note = tidy_text(&note.unwrap_or_else(|| word(&outcome)))
+        .map_err(|why| Problem::bad_request(format!("`note`: {why}")))?;
+    change(
+        asked,
+        Order::Resolve {
+            payout,
+            outcome,
+            note,
+        },
+    )
+    .await
+}
+
+const PAYOUT: Reply = Reply::json::<Payout>("The payout.");
+const COUNT: Reply = Reply::json::<CountReply>("The numbers of payouts.");
+
+operation!(List, "", "List and search payouts", ListPayouts => Page<Payout>, read "payoutsList", "list", "A page, the newest first.",
+    list, |page: &Page<Payout>| page.items.iter().map(show::row).collect());
+operation!(Create, "", "Order a payout, and reserve its amount in the ledger", CreateRequest => Payout,
+    POST "payoutsCreate", WRITES, "create" &[], PAYOUT, body "The payout.", by create, show::payout);
+operation!(GetPayout, "/{payout}", "Read a payout with its attempts and their history", PayoutRequest => Payout,
+    read "payoutsGet", "get", "The payout.", get, show::payout);
+operation!(Approve, "/{payout}/approve", "Approve a payout that somebody else has made", PayoutName => Payout,
+    POST "payoutsApprove", APPROVES, "approve" &[], PAYOUT,
+    by |asked, PayoutName { payout }| change(asked, Order::Approve(Targets::Payout(payout))), show::payout);
+operation!(Cancel, "/{payout}/cancel", "Cancel a payout that is in no file yet", PayoutName => Payout,
+    POST "payoutsCancel", WRITES, "cancel" &[], PAYOUT,
+    by |asked, PayoutName { payout }| change(asked, Order::Cancel(Targets::Payout(payout))), show::payout);
+operation!(Retry, "/{payout}/retry", "Try a payout again that has failed, come back or been cancelled, with its recipient's present details",
+    RetryRequest => Payout, POST "payoutsRetry", WRITES, "retry" &[], PAYOUT,
+    by |asked, RetryRequest { payout, rail }| change(asked, Order::Retry { payout, rail }), show::payout);
+operation!(Recall, "/{payout}/recall", "Ask the recipient's bank for the money back, with a camt.056", RecallRequest => Payout,
+    POST "payoutsRecall", WRITES, "recall" &[], PAYOUT, body "The reason.", by recall, show::payout);
+operation!(Resolve, "/{payout}/resolve", "Say how a payout has ended, after you have asked the bank", ResolveRequest => Payout,
+    POST "payoutsResolve", TREASURY, "resolve" &[("outcome", "")], PAYOUT, body "Its end.", by resolve, show::payout);
+operation!(ApproveList, "/lists/{list}/approve", "Approve the payouts of an imported list", ListName => CountReply,
+    POST "payoutsApproveList", APPROVES, "approve-list" &[], COUNT,
+    by |asked, ListName { list }| change_list(asked, list, Order::Approve), |reply| show::count(reply, "approved"));
+operation!(CancelList, "/lists/{list}/cancel", "Cancel the payouts of an imported list that are in no file yet", ListName => CountReply,
+    POST "payoutsCancelList", WRITES, "cancel-list" &[], COUNT,
+    by |asked, ListName { list }| change_list(asked, list, Order::Cancel), |reply| show::count(reply, "cancelled"));
+operation!(Events, "/events", "List the changes of status", EventsRequest => Page<Event>, read "payoutsEvents", "events", "A page, the oldest first.",
+    events, |page: &Page<Event>| holdfast_api::show::columns(&page.items, &["sequence", "time", "end_to_end", "status", "amount", "currency"]));

@@ -1,0 +1,238 @@
+//! Replies as text for people.
+
+use super::{CheckReply, CountReply, ImportReply, SendReply};
+use crate::types::{Answer, AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
+use holdfast_api::{page::Page, show::lines};
+use std::{any::Any, fmt::Write};
+
+/// Says why a command fails although it has a reply.
+pub(super) fn fault(reply: &dyn Any) -> Option<String> {
+    if let Some(check) = reply.downcast_ref::<CheckReply>() {
+        return (!check.troubles.is_empty()).then(|| "payouts need a person".to_owned());
+    }
+    if let Some(CountReply {
+        refused: refused @ 1..,
+        ..
+    }) = reply.downcast_ref()
+    {
+        return Some(format!(
+            "for {refused} it is too late or not allowed: `engine payouts list --list` shows them"
+        ));
+    }
+    let accounts = &reply.downcast_ref::<Page<Reconciliation>>()?.items;
+    let differing = accounts.iter().find(|it| it.bank.is_some() && !it.agrees)?;
+    Some(format!(
+        "the books of `{}` differ from the bank's: `engine payouts check` may say why",
+        differing.account
+    ))
+}
+
+fn plain(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+/// Writes a payout in one line that begins with its id.
+pub(super) fn row(it: &Payout) -> String {
+    let (amount, attempt) = (format!("{} {}", it.amount, it.currency), it.attempts.last());
+    let reason = attempt
+        .and_then(|attempt| attempt.reason.as_ref())
+        .map(|reason| format!("  ({})", plain(&reason.to_string())));
+    let (rail, name) = (
+        attempt.map_or("", |attempt| &attempt.rail),
+        it.payee.name.as_deref().unwrap_or_default(),
+    );
+    format!(
+        "{}  {:17}  {amount:>16}  {rail}  {}{}\n",
+        it.id,
+        it.status,
+        plain(name),
+        reason.unwrap_or_default()
+    )
+}
+
+fn attempt(it: &AttemptView) -> String {
+    let mut text = format!("{} on {}: {}", it.end_to_end, it.rail, it.status);
+    let parts = [
+        (it.approvals_missing > 0).then(|| format!("approvals missing: {}", it.approvals_missing)),
+        it.departs.as_ref().map(|time| format!("leaves {time}")),
+        (!it.status.is_unpaid()).then(|| format!("arrives {}", it.arrives)),
+        it.file.as_ref().map(|file| format!("file {file}")),
+        it.fee
+            .0
+            .contains(|digit| ('1'..='9').contains(&digit))
+            .then(|| format!("fee {}", it.fee)),
+        it.recall.map(|state| format!("recall {}", word(&state))),
+        it.reason.as_ref().map(|reason| plain(&reason.to_string())),
+    ];
+    parts
+        .into_iter()
+        .flatten()
+        .for_each(|part| text += &format!(", {part}"));
+    text
+}
+
+pub(super) fn payout(it: &Payout) -> String {
+    let mut members = vec![
+        ("id", it.id.clone()),
+        ("status", it.status.to_string()),
+        ("amount", format!("{} {}", it.amount, it.currency)),
+        (
+            "to",
+            plain(&format!(
+                "{}, {}",
+                it.payee.name.as_deref().unwrap_or_default(),
+                it.payee.key()
+            )),
+        ),
+    ];
+    members.extend(it.reference.as_ref().map(|text| ("reference", plain(text))));
+    members.push(("source", it.source.clone()));
+    members.extend(it.attempts.iter().map(|one| ("attempt", attempt(one))));
+    lines(&members)
+}
+
+pub(super) fn file(it: &File) -> String {
+    let (state, name) = (word(&it.state), it.name.as_deref().unwrap_or("-"));
+    format!(
+        "{}  {state:11}  {}  {} payouts  {} {}  {name}\n",
+        it.id, it.rail, it.payouts, it.total, it.currency
+    )
+}
+
+pub(super) fn sent(reply: &SendReply) -> String {
+    let mut text: String = reply.files.iter().map(file).collect();
+    text += &match reply.sent {
+        0 => "no approved payout was waiting for today\n".to_owned(),
+        sent => format!("{sent} payouts are on their way\n"),
+    };
+    if reply.put_off > 0 {
+        text += &format!(
+            "{} wait for the next banking day, because of a daily limit\n",
+            reply.put_off
+        );
+    }
+    if reply
+        .files
+        .iter()
+        .any(|file| file.state == FileState::Written)
+    {
+        text +=
+            "if no member has an outbox, `engine payouts take ID` gives you a file for the bank\n";
+    }
+    text
+}
+
+pub(super) fn count(reply: &CountReply, done: &str) -> String {
+    format!("{} {done}\n", reply.done)
+}
+
+pub(super) fn troubles(reply: &CheckReply) -> String {
+    match &reply.troubles[..] {
+        [] => "nothing is stuck\n".to_owned(),
+        all => all.iter().map(|trouble| plain(trouble) + "\n").collect(),
+    }
+}
+
+pub(super) fn line(it: &BankLine) -> String {
+    let said = plain(&format!(
+        "{} {}",
+        it.name.as_deref().unwrap_or_default(),
+        it.text
+    ));
+    let mut text = format!(
+        "{}  {}  {}  {} {}  {}  ({})\n",
+        it.id,
+        it.account,
+        it.date,
+        it.amount,
+        it.currency,
+        said.trim(),
+        it.why
+    );
+    for one in &it.candidates {
+        writeln!(
+            text,
+            "    may be {}, {}: {}",
+            one.id,
+            one.amount,
+            one.agrees.join(", ")
+        )
+        .expect("a string takes what is written");
+    }
+    text
+}
+
+pub(super) fn reconciliation(it: &Reconciliation) -> String {
+    let bank = match (&it.bank, it.date) {
+        (Some(bank), Some(date)) => format!(
+            "{bank} on {date}: the books {}",
+            if it.agrees { "agree" } else { "differ" }
+        ),
+        _ => "no statement yet".to_owned(),
+    };
+    let account = format!("{} ({})", it.account, it.currency);
+    lines(&[
+        ("account", account),
+        ("books", it.books.to_string()),
+        ("bank", bank),
+        ("in transit", it.in_transit.to_string()),
+        ("suspense", it.suspense.to_string()),
+    ])
+}
+
+impl Answer {
+    /// Writes it for people.
+    pub fn text(&self) -> String {
+        let head = format!(
+            "{}: {}, {} facts, {} new, {} unmatched\n",
+            plain(&self.name),
+            self.format,
+            self.facts,
+            self.new,
+            self.unmatched
+        );
+        let head = if self.unmatched > 0 {
+            head + "    `engine payouts unmatched` and `findings` list those\n"
+        } else {
+            head
+        };
+        self.faults.iter().fold(head, |text, fault| {
+            text + &format!("    not used: {}\n", plain(fault))
+        })
+    }
+}
+
+impl ImportReply {
+    /// Writes it for people.
+    pub fn text(&self) -> String {
+        let mut all = vec![format!(
+            "list {}: {} payouts {}",
+            self.list,
+            self.new,
+            if self.is_dry_run {
+                "would be ordered"
+            } else {
+                "are ordered"
+            }
+        )];
+        for it in &self.departures {
+            all.push(format!(
+                "  {} on {}, {} {}: leave {}, arrive {}",
+                it.payouts, it.rail, it.total, it.currency, it.departs, it.arrives
+            ));
+        }
+        let notes = [
+            (self.awaiting_approval > 0).then(|| format!("{} need an approval: `engine payouts approve-list {}`", self.awaiting_approval, self.list)),
+            (self.known > 0).then(|| {
+                let remedy = if self.known_by_id > 0 { "the rows need other ids" } else { "give the run a --name that is new" };
+                format!("{} rows were imported before, and are NOT paid again. For that, {remedy}", self.known)
+            }),
+            (self.known_unpaid > 0).then(|| format!("{} of those are cancelled, failed or returned, so NOBODY HAS BEEN PAID for them: `retry` them", self.known_unpaid)),
+            (!self.ignored.is_empty()).then(|| format!("columns that were not read: {}", plain(&self.ignored.join(", ")))),
+        ];
+        all.into_iter()
+            .chain(notes.into_iter().flatten())
+            .map(|line| line + "\n")
+            .collect()
+    }
+}

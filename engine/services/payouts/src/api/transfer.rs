@@ -1,0 +1,252 @@
+//! Operations whose request or reply is a file.
+
+use super::{
+    ImportReply, OF_CHANGES, OF_READS, READS, TREASURY, WRITES, books,
+    import::{self, Options},
+    outside,
+};
+use crate::{
+    command::conflict,
+    formats,
+    proposer::{Proposer, read},
+    store,
+    types::{Answer, tidy_text},
+};
+use bytes::Bytes;
+use holdfast_api::{
+    Consistency, Problem, ProblemKind as P, Query, ReplyBody, Scope,
+    call::json_reply,
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
+        Reply, RequestBody, Run,
+    },
+};
+use http::{HeaderValue, Method, Response, header};
+use serde::de::DeserializeOwned;
+
+/// The path to which a list of payouts is posted.
+pub const IMPORT_PATH: &str = "/v1/payouts/lists";
+/// The path to which a bank's answer is posted.
+pub const ANSWER_PATH: &str = "/v1/payouts/inbox";
+/// The path of the files. Behind it, `/<id>/content` has the bytes of one.
+pub const FILES_PATH: &str = "/v1/payouts/files";
+
+/// An operation that takes a file. The texts are its id, its summary, and the formats of the file.
+const fn upload(
+    [id, summary, about]: [&'static str; 3],
+    scope: Scope,
+    parameters: &'static [Parameter],
+    reply: Reply,
+    run: Run,
+) -> Operation {
+    Operation {
+        method: Method::POST,
+        head: Head::No,
+        access: Access::Scope(scope),
+        effect: Effect::Change,
+        types: None,
+        request: Some(RequestBody {
+            content: Content::Bytes,
+            limit: BodyLimit::Stream("payouts.upload_bytes"),
+            about,
+        }),
+        refusals: OF_CHANGES,
+        id,
+        summary,
+        parameters,
+        reply,
+        run,
+    }
+}
+
+const IMPORT: Operation = upload(
+    [
+        "payoutsImport",
+        "Order a list of payouts; a row that comes again counts once",
+        "CSV.",
+    ],
+    WRITES,
+    &[
+        Parameter::query(
+            "name",
+            Kind::Text,
+            "A name for this run, such as 2027-01. Rows that another run had are paid again.",
+        ),
+        Parameter::query(
+            "currency",
+            Kind::Text,
+            "The currency of rows that name none.",
+        ),
+        Parameter::query("rail", Kind::Text, "The rail of rows that name none."),
+        Parameter::query("on", Kind::Text, "The day of rows that name none."),
+        Parameter::query("source", Kind::Text, "The ledger's account that pays."),
+        Parameter::query(
+            "speed",
+            Kind::Choice(&["cheapest", "fastest"]),
+            "The aim by which rails are chosen.",
+        ),
+        Parameter::query(
+            "only_new",
+            Kind::Switch,
+            "Import the other rows if some were in an earlier list.",
+        ),
+        Parameter::query("dry_run", Kind::Switch, "Only check the list."),
+    ],
+    Reply::json::<ImportReply>("The numbers and sums of the payouts."),
+    |call| Box::pin(import_list(call)),
+);
+
+const READ_ANSWER: Operation = upload(
+    [
+        "payoutsRead",
+        "Read a bank's answer; reading it again changes nothing",
+        "ACH, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054.",
+    ],
+    TREASURY,
+    &[Parameter::query(
+        "name",
+        Kind::Text,
+        "The file's name, for messages.",
+    )],
+    Reply::json::<Answer>("Its effect."),
+    |call| Box::pin(read_answer(call)),
+);
+
+const CONTENT: Operation = Operation {
+    method: Method::GET,
+    head: Head::AsGet,
+    id: "payoutsContent",
+    summary: "Read the bytes of a file for a bank",
+    access: Access::Scope(READS),
+    effect: Effect::Read,
+    parameters: &[],
+    types: None,
+    request: None,
+    reply: Reply {
+        content: Content::Bytes,
+        ..Reply::text("", "The file.")
+    },
+    refusals: OF_READS,
+    run: |call| Box::pin(content(call)),
+};
+
+pub(super) const PATHS: &[Path] = &[
+    Path {
+        template: IMPORT_PATH,
+        label: "payouts",
+        parameters: &[],
+        operations: &[IMPORT],
+    },
+    Path {
+        template: ANSWER_PATH,
+        label: "payouts",
+        parameters: &[],
+        operations: &[READ_ANSWER],
+    },
+    Path {
+        template: "/v1/payouts/files/{file}/content",
+        label: "payouts",
+        parameters: &[Parameter {
+            name: "file",
+            place: Place::Path,
+            kind: Kind::Text,
+            about: "Its id.",
+        }],
+        operations: &[CONTENT],
+    },
+];
+
+async fn uploaded(call: &mut Call<'_>) -> Result<Bytes, Problem> {
+    let limit = outside(call.parts).section.upload_bytes as usize;
+    call.body
+        .read(&call.backend.host, limit, call.backend.limits.body_timeout)
+        .await
+}
+
+fn parameter<T: DeserializeOwned>(
+    query: &mut Query,
+    name: &'static str,
+) -> Result<Option<T>, Problem> {
+    let value = query
+        .text(name)?
+        .map(|text| serde_json::from_value(text.into()));
+    value
+        .transpose()
+        .map_err(|error| Problem::bad_request(format!("`{name}`: {error}")))
+}
+
+async fn import_list(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let options = Options {
+        currency: parameter(&mut query, "currency")?,
+        name: parameter(&mut query, "name")?,
+        rail: parameter(&mut query, "rail")?,
+        source: parameter(&mut query, "source")?,
+        speed: parameter(&mut query, "speed")?,
+        on: parameter(&mut query, "on")?,
+        is_only_new: query.switch("only_new")?,
+        is_dry_run: query.switch("dry_run")?,
+    };
+    query.finish()?;
+    let (bytes, books) = (uploaded(&mut call).await?, books(call.parts)?.clone());
+    let proposer = Proposer::new(call.backend, Some(call.caller(&[])?));
+    Ok(json_reply(
+        &import::import(proposer, books, bytes, options).await?,
+    ))
+}
+
+async fn read_answer(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let name = query
+        .text("name")?
+        .map(|name| tidy_text(&name))
+        .transpose()
+        .map_err(|why| Problem::bad_request(format!("`name`: {why}")))?;
+    query.finish()?;
+    let bytes = uploaded(&mut call).await?;
+    let (hash, heard) = call
+        .backend
+        .host
+        .blocking(move |_| (formats::hash(&bytes), formats::read(&bytes)))
+        .await;
+    let heard =
+        heard.map_err(|why| Problem::bad_request(format!("nothing of it was used: {why}")))?;
+    let name = name.unwrap_or_else(|| format!("the answer {hash}"));
+    Ok(json_reply(
+        &Proposer::new(call.backend, Some(call.caller(&[])?))
+            .answer(hash, &name, heard)
+            .await?,
+    ))
+}
+
+async fn content(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    Query::parse(call.head.uri.query())?.finish()?;
+    let id = String::from_utf8_lossy(&call.path.get("file")).into_owned();
+    let (name, deflated) = read(call.backend, Consistency::Linearizable, move |tables| {
+        let file = store::find_file(tables, &id)?;
+        file.name
+            .zip(store::content(tables, file.place)?)
+            .ok_or_else(|| conflict("the file is not written yet"))
+    })
+    .await?;
+    let bytes = call
+        .backend
+        .host
+        .blocking(move |_| formats::inflate(&deflated))
+        .await;
+    let mut response = Response::new(ReplyBody::full(
+        bytes.map_err(|error| Problem::new(P::Internal, error.to_string()))?,
+    ));
+    let headers = response.headers_mut();
+    headers.insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("application/octet-stream"),
+    );
+    headers.insert(
+        header::CONTENT_DISPOSITION,
+        format!("attachment; filename=\"{name}\"")
+            .parse()
+            .expect("the name is ASCII"),
+    );
+    Ok(response)
+}

@@ -1,0 +1,249 @@
+//! Facts from banks, and the attempts that they are about.
+
+use super::Desk;
+use crate::{
+    Mutant,
+    command::{Applied, Done},
+    fact::{About, AchEntry, Cause, Fact, News},
+    ids,
+    store::{self, Attempt, FileRow, Mark, json, select_attempts},
+    types::{Answer, Notice, Payee, Reason, RecallState, Record, Status},
+};
+use holdfast_tables::{SqlError, params};
+
+/// The effect of a fact.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    New,
+    Known,
+    Unmatched,
+}
+
+impl From<bool> for Effect {
+    fn from(is_new: bool) -> Effect {
+        if is_new { Effect::New } else { Effect::Known }
+    }
+}
+
+impl Desk<'_, '_> {
+    /// Takes in facts. `left` tells those that match nothing.
+    pub(super) fn take_facts(&mut self, name: &str, facts: Vec<Fact>) -> Applied<Done> {
+        self.change.concerns(name);
+        let mut done = Done::default();
+        for fact in facts {
+            let findings = self.findings;
+            let effect = self.take_fact(name, fact)?;
+            done.count += u32::from(effect == Effect::New);
+            done.left += u32::from(effect == Effect::Unmatched || self.findings > findings);
+        }
+        self.write_statements()?;
+        Ok(done)
+    }
+
+    fn take_fact(&mut self, name: &str, fact: Fact) -> Result<Effect, SqlError> {
+        let about = match fact {
+            Fact::Line(line) => return self.take_line(line),
+            Fact::Balances(balances) => return self.take_balances(&balances),
+            Fact::File { id, news } => return self.take_news_of_file(name, &id, &news),
+            Fact::Odd(text) => {
+                return self
+                    .find(format!("{name}: {text}"))
+                    .map(|()| Effect::Unmatched);
+            }
+            Fact::Attempt { ref about, .. }
+            | Fact::Corrected { ref about, .. }
+            | Fact::Recall { ref about, .. } => about,
+        };
+        let attempt = match self.attempt_about(about)? {
+            Ok(attempt) => attempt,
+            Err(why) => {
+                self.note_forgotten(about)?;
+                return self
+                    .find(format!("{name} tells of {why}"))
+                    .map(|()| Effect::Unmatched);
+            }
+        };
+        Ok(match fact {
+            Fact::Attempt { news, .. } => self.hear(attempt, &news)?.into(),
+            Fact::Corrected {
+                corrected, other, ..
+            } => self.correct(attempt, corrected, other)?.into(),
+            Fact::Recall { state, reason, .. } => self.note_recall(attempt, state, &reason)?.into(),
+            _ => unreachable!("the others name no attempt"),
+        })
+    }
+
+    /// Finds the attempt that a bank names, or describes the references that fit none.
+    fn attempt_about(&self, about: &About) -> Result<Result<Attempt, String>, SqlError> {
+        let (found, name) = match about {
+            About {
+                ach: Some(entry), ..
+            } => (
+                self.attempt_of_entry(entry, about.amount)?,
+                format!("the ACH entry {:015}", entry.trace),
+            ),
+            About {
+                end_to_end: Some(end),
+                ..
+            } => (
+                store::attempt_by_end_to_end(self.tables(), end)?,
+                format!("the payment {end}"),
+            ),
+            About { file: Some(id), .. } => {
+                let file = store::file_by_id(self.tables(), id)?.filter(|file| file.payouts == 1);
+                let only = match file {
+                    Some(FileRow {
+                        recalls: Some((attempt, _)),
+                        ..
+                    }) => store::attempt(self.tables(), attempt)?,
+                    Some(file) => self.attempts_in(&file)?.pop(),
+                    None => None,
+                };
+                (only, format!("a payment in {id} without its end-to-end id"))
+            }
+            _ => (None, "a payment without references".to_owned()),
+        };
+        Ok(match found {
+            Some(it) if about.amount.is_some_and(|amount| amount != it.amount) => Err(format!(
+                "{name} with another amount than the payout has. It was not used"
+            )),
+            found => found.ok_or_else(|| format!("{name}, which is no payout of this node")),
+        })
+    }
+
+    /// Finds an attempt by the id in its ACH entry. Banks need not send that back, so the trace number serves, too. It comes again after
+    /// ten million entries, so the account must agree with it.
+    fn attempt_of_entry(
+        &self,
+        entry: &AchEntry,
+        amount: Option<i64>,
+    ) -> Result<Option<Attempt>, SqlError> {
+        if self.has(Mutant::ReturnByAmount) {
+            return self.tables().first(
+                select_attempts!("WHERE a.trace IS NOT NULL AND a.amount = ?1 ORDER BY a.id"),
+                [amount],
+                Attempt::from_row,
+            );
+        }
+        let named = ids::attempt_of_ach_id(&entry.id)
+            .map(|id| store::attempt(self.tables(), id))
+            .transpose()?
+            .flatten();
+        if let Some(it) =
+            named.filter(|it| ids::ach_id(&it.code, it.id).eq_ignore_ascii_case(&entry.id))
+        {
+            return Ok(Some(it));
+        }
+        let sql = select_attempts!("WHERE a.trace = ?1 ORDER BY a.id DESC LIMIT 10");
+        for it in self
+            .tables()
+            .all(sql, [(entry.trace % 10_000_000) as i64], Attempt::from_row)?
+        {
+            let given = it
+                .payee(&store::ordered(self.tables(), it.place())?)
+                .clone();
+            let is_same = |payee: &Payee| {
+                let number = payee.account_number.as_deref().unwrap_or_default();
+                number
+                    .trim_start_matches('0')
+                    .eq_ignore_ascii_case(entry.account.trim().trim_start_matches('0'))
+            };
+            if is_same(&given) || is_same(&store::corrected(self.tables(), given)?) {
+                return Ok(Some(it));
+            }
+        }
+        Ok(None)
+    }
+
+    fn take_news_of_file(&mut self, name: &str, id: &str, news: &News) -> Result<Effect, SqlError> {
+        let text = match (store::file_by_id(self.tables(), id)?, news) {
+            (None, News::Rejected(refused)) => format!(
+                "{name} rejects the message {id}, which is no file of this node ({})",
+                refused.reason
+            ),
+            // A bank may pass an order on under an id of its own.
+            (None, _) => return Ok(Effect::Known),
+            (Some(file), News::Rejected(refused)) if file.recalls.is_some() => {
+                format!("the bank rejects the recall {id} ({})", refused.reason)
+            }
+            (Some(file), News::Rejected(refused))
+                if refused.cause == Cause::Duplicate && !self.has(Mutant::DuplicateFails) =>
+            {
+                self.hear_of_file(&file, &News::Received)?;
+                format!(
+                    "the bank has had the file {id} twice ({}). Make sure that it pays the first one",
+                    refused.reason
+                )
+            }
+            (Some(file), _) => return Ok((self.hear_of_file(&file, news)? > 0).into()),
+        };
+        self.find(text).map(|()| Effect::Unmatched)
+    }
+
+    /// Keeps a notification of change for later files to this account.
+    fn correct(
+        &mut self,
+        attempt: Attempt,
+        corrected: Payee,
+        other: Option<String>,
+    ) -> Result<bool, SqlError> {
+        let id = attempt
+            .payee(&store::ordered(self.tables(), attempt.place())?)
+            .key();
+        if let Some(other) = other {
+            self.find(format!(
+                "the bank of {} wants a change that is not made by itself: {other}",
+                attempt.end_to_end()
+            ))?;
+        }
+        let known: Notice = store::record(self.tables(), &id)?.unwrap_or_default();
+        let merged = known.corrected.clone().unwrap_or_default().with(corrected);
+        let notice = Notice {
+            id,
+            corrected: (merged != Payee::default()).then_some(merged),
+            ..known.clone()
+        };
+        let is_new = notice.corrected != known.corrected;
+        if is_new {
+            store::write_note(self.change, Notice::KIND, &notice.id, &notice)?;
+        }
+        Ok(self.hear(attempt, &News::Received)? || is_new)
+    }
+
+    fn note_recall(
+        &mut self,
+        mut attempt: Attempt,
+        state: RecallState,
+        reason: &Reason,
+    ) -> Result<bool, SqlError> {
+        let is_new = match (attempt.more.recall, state) {
+            (Some(_), RecallState::Requested) | (Some(RecallState::Accepted), _) => false,
+            (known, state) => known != Some(state),
+        };
+        if is_new {
+            attempt.more.recall = Some(state);
+            if state == RecallState::Refused
+                && attempt.status <= Status::Settled
+                && !attempt.is(Mark::Explained)
+            {
+                attempt.more.reason = Some(Reason {
+                    text: format!("the recall was refused: {}", reason.text),
+                    ..reason.clone()
+                });
+            }
+            attempt.update(self.change)?;
+        }
+        Ok(is_new)
+    }
+
+    /// Records an answer, and looks again at the lines that it may have explained.
+    pub(super) fn answered(&mut self, answer: &Answer) -> Applied<Done> {
+        self.change.concerns(&answer.name);
+        for fault in &answer.faults {
+            self.find(format!("{}: {fault}", answer.name))?;
+        }
+        let sql = "INSERT OR IGNORE INTO payouts_answers (id, body) VALUES (?1, ?2)";
+        self.change.execute(sql, params![answer.id, json(answer)])?;
+        Ok(Done::counted(self.match_again()?))
+    }
+}

@@ -1,0 +1,142 @@
+//! Entries for the ledger, and its answers.
+
+use super::Desk;
+use crate::{
+    command::{Applied, Done},
+    store::{self, Attempt, Book, Entry, Step},
+    types::{Reason, Status},
+};
+use holdfast_money::Currency;
+use holdfast_tables::{SqlError, params};
+
+const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+
+impl Desk<'_, '_> {
+    /// Writes the entry for a step of an attempt.
+    pub(super) fn book(&self, attempt: &Attempt, step: Step) -> Result<(), SqlError> {
+        let terms = self.terms(&attempt.rail)?;
+        let (source, currency) = (attempt.source.as_str(), terms.currency.code());
+        let (transit, fees) = (Book::Transit.of(&terms.account.id), || {
+            Book::Fees.of(currency)
+        });
+        let (debit, credit, amount) = match step {
+            Step::Fee => (transit.as_str(), &*fees(), attempt.fee),
+            Step::FeeBack => (&*fees(), source, attempt.fee),
+            Step::Return | Step::Withdrawal => (transit.as_str(), source, attempt.amount),
+            Step::Late => (source, transit.as_str(), attempt.amount),
+            _ => (source, transit.as_str(), attempt.amount + attempt.fee),
+        };
+        if amount > 0 {
+            self.change.execute(
+                INSERT,
+                params![
+                    self.now,
+                    attempt.end_to_end(),
+                    step as i64,
+                    debit,
+                    credit,
+                    amount,
+                    currency,
+                    attempt.id
+                ],
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Writes an entry that debits the first account and credits the second. A negative amount goes the other way.
+    pub(super) fn shift(
+        &self,
+        subject: &str,
+        step: Step,
+        [first, second]: [&str; 2],
+        (amount, currency): (i64, Currency),
+    ) -> Result<(), SqlError> {
+        let (debit, credit) = if amount < 0 {
+            (second, first)
+        } else {
+            (first, second)
+        };
+        if amount != 0 {
+            self.change.execute(
+                INSERT,
+                params![
+                    self.now,
+                    subject,
+                    step as i64,
+                    debit,
+                    credit,
+                    amount.abs(),
+                    currency.code(),
+                    None::<i64>
+                ],
+            )?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn booked(
+        &mut self,
+        after: i64,
+        through: i64,
+        refused: Vec<(i64, String)>,
+    ) -> Applied<Done> {
+        if after != self.course.booked {
+            return Ok(Done::default());
+        }
+        self.course.booked = through;
+        for (sequence, status) in refused {
+            self.change.execute(
+                "UPDATE payouts_entries SET is_refused = 1 WHERE sequence = ?1",
+                [sequence],
+            )?;
+            for entry in store::entries(self.tables(), sequence - 1, 1)? {
+                self.refused(&entry, &status)?;
+            }
+        }
+        let confirmed = "UPDATE payouts_attempts SET status = iif(needs > 0, 1, 2), since = ?3 \
+                         WHERE id IN (SELECT attempt FROM payouts_entries WHERE sequence > ?1 AND sequence <= ?2 AND step = 0) AND status = 0";
+        self.change.execute(confirmed, [after, through, self.now])?;
+        Ok(Done::counted((through - after) as usize))
+    }
+
+    fn refused(&mut self, entry: &Entry, status: &str) -> Result<(), SqlError> {
+        let Entry {
+            debit,
+            credit,
+            currency,
+            subject,
+            ..
+        } = entry;
+        let amount = currency.show(entry.amount);
+        let why = match status {
+            "exceeds_credits" => format!("{debit} does not have {amount}"),
+            "debit_account_not_found" => format!("the ledger has no account {debit}"),
+            "credit_account_not_found" => format!("the ledger has no account {credit}"),
+            _ if status.contains("same_ledger") => format!(
+                "{debit} and {credit} must both be in the ledger {}, for {currency}",
+                currency.number()
+            ),
+            "id_already_failed" => format!(
+                "{debit} did not have {amount}, or one of the accounts was missing or closed"
+            ),
+            other => other.replace('_', " "),
+        };
+        let attempt = entry
+            .attempt
+            .map(|id| store::attempt(self.tables(), id))
+            .transpose()?;
+        match (entry.step, attempt.flatten()) {
+            (Step::Reserve, Some(mut attempt)) if attempt.status <= Status::Approved => {
+                self.give_up(&mut attempt, Status::Failed, Some(Reason::words(format!("the ledger has refused the reservation: {why}"))))
+            }
+            // It was cancelled before the ledger had refused it.
+            (Step::Reserve, Some(attempt)) if attempt.status == Status::Cancelled => Ok(()),
+            (Step::Void, _) if status != "pending_transfer_already_posted" => Ok(()),
+            (step, _) => self.find(format!(
+                "the ledger has refused the step `{}` of {subject}: {why}. Book {amount} by hand, with {debit} as debit and {credit} as credit",
+                step.name()
+            )),
+        }
+    }
+}

@@ -1,0 +1,426 @@
+//! The life of a file: cut, written, staged, handed over.
+
+use super::{AT_ONCE, Desk};
+use crate::{
+    command::{Applied, Done, conflict, not_found},
+    course::DAY,
+    fact::{News, Refused},
+    ids,
+    rails::{Leaving, Terms},
+    store::{self, Attempt, FileRow, Mark, Step, kind, select_attempts},
+    types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
+};
+use holdfast_money::Date;
+use holdfast_tables::{SqlError, params};
+
+/// The most files that one command cuts.
+const FILES_AT_ONCE: usize = 100;
+/// The days after its date from which a file may be too old for a bank, and the number of withdrawn files that outboxes are searched for.
+const STALE_DAYS: i64 = 1;
+const MAX_WITHDRAWN: usize = 100;
+/// The largest sum of an ACH file, the last of its trace numbers, and the most such files that an account may send in a day.
+const MAX_ACH_TOTAL: i64 = 999_999_999_999;
+const MAX_TRACE: i64 = 9_999_999;
+const ACH_FILES_A_DAY: i64 = 36;
+
+impl Desk<'_, '_> {
+    /// Reads a number that begins at 0 each day.
+    fn of_day(&self, kind: &str, id: &str, day: Date) -> Result<i64, SqlError> {
+        let known: Option<(Date, i64)> = store::note(self.tables(), kind, id)?;
+        Ok(known
+            .filter(|(known, _)| *known >= day)
+            .map_or(0, |(_, number)| number))
+    }
+
+    /// Cuts files. `left` tells the payouts that a limit has put off until the next banking day.
+    pub(super) fn cut(&mut self, rail: &str, until: i64, leaving: Leaving) -> Applied<Done> {
+        self.check_brake()?;
+        let terms = self
+            .planner
+            .rails
+            .get(rail)
+            .cloned()
+            .ok_or_else(|| not_found(format!("there is no rail `{rail}`")))?;
+        if !terms.is_enabled() {
+            return Err(conflict(format!("the rail `{rail}` is disabled")));
+        }
+        let (mut done, sent_before) =
+            (Done::default(), self.of_day(kind::SENT, rail, leaving.day)?);
+        let (mut sent, mut after) = (sent_before, (i64::MIN, 0));
+        for _ in 0..FILES_AT_ONCE {
+            let sql = "SELECT id, amount, due, earliest FROM payouts_attempts \
+                       WHERE status = 2 AND rail = ?1 AND due <= ?2 AND (due, id) > (?3, ?4) AND (earliest <= ?5 OR due <= ?6) ORDER BY due, id LIMIT ?7";
+            let values = params![
+                rail,
+                until,
+                after.0,
+                after.1,
+                leaving.day.number(),
+                self.now,
+                terms.rail.file_size
+            ];
+            let waiting: Vec<(i64, i64, i64, i64)> =
+                self.tables().all(sql, values, |row| row.try_into())?;
+            if waiting.is_empty() || done.count as usize >= AT_ONCE {
+                break;
+            }
+            let is_ach = terms.scheme.is_ach();
+            let is_full = is_ach
+                && self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?
+                    >= ACH_FILES_A_DAY;
+            let (mut chosen, mut total) = (Vec::new(), 0);
+            for (id, amount, due, earliest) in waiting {
+                if is_ach && total + amount > MAX_ACH_TOTAL {
+                    break;
+                }
+                after = (due, id);
+                if is_full
+                    || sent.saturating_add(amount) > terms.daily_limit
+                    || earliest > leaving.day.number()
+                {
+                    let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE id = ?1 AND due < ?2";
+                    done.left += self
+                        .change
+                        .execute(sql, [id, leaving.next_day.0, leaving.next_day.1.number()])?
+                        as u32;
+                    continue;
+                }
+                (total, sent) = (total + amount, sent.saturating_add(amount));
+                chosen.push(id);
+            }
+            done.count += chosen.len() as u32;
+            match terms.scheme {
+                Scheme::Test => chosen.into_iter().try_for_each(|id| self.pretend(id))?,
+                _ if chosen.is_empty() => {}
+                _ => self.fill(&terms, leaving, &chosen, total)?,
+            }
+        }
+        if sent != sent_before {
+            store::write_note(self.change, kind::SENT, rail, &(leaving.day, sent))?;
+        }
+        Ok(done)
+    }
+
+    fn new_file(&mut self, terms: &Terms, leaving: Leaving, payouts: usize, total: i64) -> FileRow {
+        FileRow {
+            place: 0,
+            id: format!("HF{}", ids::letters(self.change.new_id())),
+            state: FileState::Cut,
+            since: self.now,
+            created: self.now,
+            rail: terms.rail.id.clone(),
+            scheme: terms.scheme,
+            format: terms.format,
+            account: terms.account.clone(),
+            currency: terms.currency,
+            payouts: payouts as u32,
+            total,
+            leaving,
+            batch_booking: terms.rail.batch_booking == Some(true),
+            description: terms.rail.description.clone(),
+            modifier: 0,
+            recalls: None,
+            name: None,
+            round: 0,
+            token: None,
+        }
+    }
+
+    fn fill(
+        &mut self,
+        terms: &Terms,
+        leaving: Leaving,
+        attempts: &[i64],
+        total: i64,
+    ) -> Result<(), SqlError> {
+        let (mut file, is_ach) = (
+            self.new_file(terms, leaving, attempts.len(), total),
+            terms.scheme.is_ach(),
+        );
+        if is_ach {
+            let earlier = self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?;
+            store::write_note(
+                self.change,
+                kind::ACH_FILES,
+                &terms.account.id,
+                &(leaving.local.0, earlier + 1),
+            )?;
+            file.modifier = earlier as u32;
+        }
+        file.insert(self.change)?;
+        for id in attempts {
+            let trace = is_ach.then_some(self.course.traces % MAX_TRACE + 1);
+            self.course.traces += i64::from(is_ach);
+            let sql = "UPDATE payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1";
+            self.change.execute(
+                sql,
+                params![id, self.now, leaving.arrives.number(), file.place, trace],
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Plays the bank for an attempt on the test rail.
+    fn pretend(&mut self, id: i64) -> Result<(), SqlError> {
+        let reference = store::ordered(self.tables(), id / ids::SPAN)?
+            .wish
+            .reference
+            .unwrap_or_default();
+        let refused = Refused::words("its reference has asked the test rail for that");
+        let news = match () {
+            () if reference.contains("test-fail") => vec![News::Received, News::Rejected(refused)],
+            () if reference.contains("test-return") => {
+                vec![News::Received, News::Settled, News::Returned(refused)]
+            }
+            () if reference.contains("test-silent") => vec![News::Received],
+            () => vec![News::Received, News::Settled],
+        };
+        for news in news {
+            store::attempt(self.tables(), id)?
+                .map(|attempt| self.hear(attempt, &news))
+                .transpose()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_state(&self, file: &mut FileRow, state: FileState) -> Result<Done, SqlError> {
+        (file.state, file.since) = (state, self.now);
+        file.update(self.change)?;
+        Ok(Done {
+            place: file.place,
+            count: 1,
+            left: 0,
+        })
+    }
+
+    pub(super) fn written(&mut self, place: i64, name: String, deflated: &[u8]) -> Applied<Done> {
+        let mut file = store::file(self.tables(), place)?;
+        if file.name.is_some() {
+            return Ok(Done::default());
+        }
+        self.change.execute(
+            "INSERT INTO payouts_contents VALUES (?1, ?2)",
+            params![place, deflated],
+        )?;
+        file.name = Some(name);
+        let state = file.state.max(FileState::Written);
+        Ok(self.set_state(&mut file, state)?)
+    }
+
+    pub(super) fn staged(&mut self, place: i64, round: u32, token: String) -> Applied<Done> {
+        self.check_brake()?;
+        let mut file = store::file(self.tables(), place)?;
+        if (file.state, file.round) != (FileState::Written, round) {
+            return Ok(Done::default());
+        }
+        file.token = Some(token);
+        if file.recalls.is_none() && self.now / DAY > file.date().number() + STALE_DAYS {
+            self.find(format!(
+                "the file {} leaves late: it asks for {}. Make sure that the bank takes it",
+                file.id,
+                file.date()
+            ))?;
+        }
+        Ok(self.set_state(&mut file, FileState::Staged)?)
+    }
+
+    pub(super) fn handed_over(&mut self, place: i64, token: &str) -> Applied<Done> {
+        let mut file = store::file(self.tables(), place)?;
+        if file.state == FileState::Withdrawn && file.token.as_deref() == Some(token) {
+            self.find(format!("the file {} was withdrawn while it went into the outbox. Take it out, or have the bank stop it", file.id))?;
+        }
+        // A copy of an earlier round has arrived all the same.
+        match file.state < FileState::HandedOver {
+            true => Ok(self.hand_over(&mut file)?),
+            false => Ok(Done::default()),
+        }
+    }
+
+    /// Notes that the bank has a file. The time for its answer runs from now.
+    pub(super) fn hand_over(&self, file: &mut FileRow) -> Result<Done, SqlError> {
+        let sql = "UPDATE payouts_attempts SET status = max(status, 4), since = ?2, due = ?3 WHERE file = ?1 AND status < 6";
+        self.change.execute(
+            sql,
+            [file.place, self.now, self.now + file.leaving.patience],
+        )?;
+        self.set_state(file, FileState::HandedOver)
+    }
+
+    pub(super) fn take(&mut self, id: &str) -> Applied<Done> {
+        self.check_brake()?;
+        let mut file = store::find_file(self.tables(), id)?;
+        self.change.concerns(id);
+        match file.state {
+            FileState::Written => Ok(self.hand_over(&mut file)?),
+            FileState::Cut => Err(conflict("the file is not written yet: ask again")),
+            FileState::Withdrawn => Err(conflict("the file is withdrawn")),
+            _ => Err(conflict(format!(
+                "the file has left at {}, and must not reach the bank twice. `engine payouts export` writes a copy",
+                time(file.since)
+            ))),
+        }
+    }
+
+    pub(super) fn attempts_in(&self, file: &FileRow) -> Result<Vec<Attempt>, SqlError> {
+        self.tables().all(
+            select_attempts!("WHERE a.file = ?1 ORDER BY a.id"),
+            [file.place],
+            Attempt::from_row,
+        )
+    }
+
+    pub(super) fn resolve_file(&mut self, id: &str, verdict: FileVerdict) -> Applied<Done> {
+        let mut file = store::find_file(self.tables(), id)?;
+        self.change.concerns(id);
+        let attempts = self.attempts_in(&file)?;
+        // ACH settles without a word from the bank.
+        let is_assumed = |it: &Attempt| {
+            it.status == Status::Settled
+                && file.scheme.is_ach()
+                && !it.is(Mark::Debited)
+                && !it.is(Mark::Confirmed)
+        };
+        let paid = attempts
+            .iter()
+            .find(|it| it.is(Mark::Posted) && !is_assumed(it));
+        let known = paid.or(attempts
+            .iter()
+            .find(|it| it.status > Status::Sent && !is_assumed(it)));
+        let refusal = |it: &Attempt| {
+            Err(conflict(format!(
+                "the bank has the file: {} is {}",
+                it.end_to_end(),
+                it.status
+            )))
+        };
+        match (verdict, file.state) {
+            (FileVerdict::Withdrawn, FileState::Withdrawn)
+            | (FileVerdict::Arrived, FileState::HandedOver) => Ok(Done {
+                place: file.place,
+                ..Done::default()
+            }),
+            (FileVerdict::Lost, FileState::Cut | FileState::Written) => Ok(Done {
+                place: file.place,
+                ..Done::default()
+            }),
+            (_, FileState::Withdrawn) => Err(conflict("the file is withdrawn")),
+            (FileVerdict::Arrived, _) => Ok(self.hand_over(&mut file)?),
+            (FileVerdict::Settled, _) => {
+                self.hear_of_file(&file, &News::Settled)?;
+                Ok(Done {
+                    place: file.place,
+                    count: 1,
+                    left: 0,
+                })
+            }
+            (FileVerdict::Lost, _) => known.map_or(Ok(()), refusal).and_then(|()| {
+                (file.round, file.token) = (file.round + 1, None);
+                let state = if file.name.is_some() {
+                    FileState::Written
+                } else {
+                    FileState::Cut
+                };
+                Ok(self.set_state(&mut file, state)?)
+            }),
+            (FileVerdict::Withdrawn, _) => {
+                paid.map_or(Ok(()), refusal)?;
+                self.withdraw(attempts)?;
+                self.retract(&file)?;
+                Ok(self.set_state(&mut file, FileState::Withdrawn)?)
+            }
+        }
+    }
+
+    /// Has a withdrawn file taken out of the outbox, if it was put there.
+    fn retract(&mut self, file: &FileRow) -> Result<(), SqlError> {
+        let Some(name) = file.name.clone().filter(|_| file.token.is_some()) else {
+            return Ok(());
+        };
+        self.find(format!("the withdrawn file {name} is taken out of the outbox if it is still there. Before a retry, make sure that the bank will not pay it"))?;
+        let mut all: Vec<(String, String)> =
+            store::note(self.tables(), kind::WITHDRAWN, "")?.unwrap_or_default();
+        all.insert(0, (file.id.clone(), name));
+        all.truncate(MAX_WITHDRAWN);
+        store::write_note(self.change, kind::WITHDRAWN, "", &all)
+    }
+
+    fn withdraw(&mut self, attempts: Vec<Attempt>) -> Result<(), SqlError> {
+        let reason = Reason::words(format!("its file was withdrawn by {}", self.actor));
+        for mut it in attempts.into_iter().filter(|it| !it.status.is_unpaid()) {
+            if it.status == Status::Settled {
+                self.book(&it, Step::Withdrawal)?;
+                self.book(&it, Step::FeeBack)?;
+                it.unmark(Mark::Posted);
+                self.give_up(&mut it, Status::Failed, Some(reason.clone()))?;
+            } else {
+                self.end_here(&mut it, Status::Failed, Some(reason.clone()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes in news of all attempts in a file that have no end yet. Returns the number of those for which they were new.
+    pub(super) fn hear_of_file(&mut self, file: &FileRow, news: &News) -> Result<usize, SqlError> {
+        let was_under_way = file.state < FileState::HandedOver;
+        if was_under_way {
+            self.hand_over(&mut file.clone())?;
+        }
+        let mut count = usize::from(was_under_way);
+        let is_planted = self.has(crate::Mutant::LatestReportWins);
+        let attempts = self.attempts_in(file)?;
+        // A status for a whole file leaves out what the bank has rejected of it, unless that is everything.
+        let is_for_all = attempts.iter().all(|it| it.status.is_unpaid())
+            && matches!(news, News::Settled | News::Credited);
+        for attempt in attempts {
+            if attempt.status < Status::Settled
+                || attempt.is(Mark::EndedHere)
+                || is_for_all
+                || is_planted
+            {
+                count += usize::from(self.hear(attempt, news)?);
+            }
+        }
+        Ok(count)
+    }
+
+    /// Cuts a file that asks for the money of an attempt back.
+    pub(super) fn recall(&mut self, mut attempt: Attempt, reason: String) -> Applied<bool> {
+        let (terms, name) = (self.terms(&attempt.rail)?.clone(), &attempt.code);
+        let file = attempt
+            .file
+            .filter(|_| (Status::Sent..=Status::Settled).contains(&attempt.status));
+        let file = match file {
+            _ if attempt
+                .more
+                .recall
+                .is_some_and(|state| state != RecallState::Refused) =>
+            {
+                return Ok(false);
+            }
+            _ if attempt.status < Status::Batched => {
+                return Err(conflict(format!("{name} has not left: cancel it")));
+            }
+            _ if terms.scheme.is_ach() => {
+                return Err(conflict(
+                    "ACH has no recall: ask the bank for a reversal, and `resolve` the payout as returned",
+                ));
+            }
+            None => {
+                return Err(conflict(format!(
+                    "{name} is {}, and in no file that a bank has",
+                    attempt.status
+                )));
+            }
+            Some(file) => store::file(self.tables(), file)?,
+        };
+        let mut recall = FileRow {
+            format: Format::Camt056,
+            recalls: Some((attempt.id, reason)),
+            ..self.new_file(&terms, file.leaving, 1, attempt.amount)
+        };
+        recall.insert(self.change)?;
+        attempt.more.recall = Some(RecallState::Requested);
+        attempt.update(self.change)?;
+        Ok(true)
+    }
+}

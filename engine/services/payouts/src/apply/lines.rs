@@ -1,0 +1,366 @@
+//! Books the lines and balances of statements. So the ledger's account for a bank account always says what the bank says.
+
+use super::{
+    Desk,
+    answers::Effect,
+    matching::{Match, fit},
+};
+use crate::{
+    Mutant,
+    command::{Applied, conflict, invalid, not_found},
+    fact::{Balance, Balances, Line, News, Refused},
+    ids,
+    rails::MAX_RECORDS,
+    store::{self, Book, Mark, OpenLine, Statements, Step, column, json, kind, line_state},
+    types::{Account, Record},
+};
+use holdfast_money::Currency;
+use holdfast_tables::{SqlError, params};
+
+/// The number of unmatched lines of each kind that are looked at again after an answer.
+const MATCHED_AGAIN: i64 = 200;
+
+impl Desk<'_, '_> {
+    fn read_accounts(&mut self) -> Result<(), SqlError> {
+        if self.memo.accounts.is_none() {
+            self.memo.accounts = Some(store::records(self.tables(), "", MAX_RECORDS)?);
+        }
+        Ok(())
+    }
+
+    /// Finds our account by the name that a bank has for it.
+    fn account_named(
+        &mut self,
+        name: &str,
+        currency: Option<Currency>,
+    ) -> Result<Option<(String, Currency)>, SqlError> {
+        self.read_accounts()?;
+        let is_it = |account: &&Account| {
+            let number = account.iban.as_ref().or(account.account_number.as_ref());
+            let is_named = number.is_some_and(|number| {
+                number
+                    .trim_start_matches('0')
+                    .eq_ignore_ascii_case(name.trim_start_matches('0'))
+            });
+            is_named && (currency.is_none() || currency == account.currency)
+        };
+        let found = self.memo.accounts.iter().flatten().find(is_it);
+        let found = found.and_then(|account| Some((account.id.clone(), account.currency?)));
+        match &found {
+            Some((id, _)) => self.note_use(Account::KIND, id)?,
+            None => self.find(format!("a statement is for the account {name}, which is none of ours. Add it with `set-account`, and read the file again"))?,
+        }
+        Ok(found)
+    }
+
+    fn statements(&mut self, account: &str) -> Result<&mut Statements, SqlError> {
+        if !self.memo.statements.contains_key(account) {
+            let known = store::note(self.tables(), kind::STATEMENTS, account)?;
+            self.memo
+                .statements
+                .insert(account.to_owned(), known.unwrap_or_default());
+        }
+        Ok(self
+            .memo
+            .statements
+            .get_mut(account)
+            .expect("it was put there"))
+    }
+
+    pub(super) fn write_statements(&self) -> Result<(), SqlError> {
+        let mut changed = self.memo.statements.iter();
+        changed.try_for_each(|(account, statements)| {
+            store::write_note(self.change, kind::STATEMENTS, account, statements)
+        })
+    }
+
+    fn line(&self, id: &str) -> Result<Option<(i64, Option<OpenLine>)>, SqlError> {
+        self.tables().first(
+            "SELECT state, body FROM payouts_lines WHERE id = ?1",
+            [id],
+            |row| {
+                let state = row.get(0)?;
+                Ok((
+                    state,
+                    (state < line_state::MATCHED)
+                        .then(|| column(row, 1))
+                        .transpose()?,
+                ))
+            },
+        )
+    }
+
+    fn write_line(&self, id: &str, state: i64, open: Option<&OpenLine>) -> Result<(), SqlError> {
+        let sql = "INSERT INTO payouts_lines (id, state, body) VALUES (?1, ?2, ?3) ON CONFLICT (id) DO UPDATE SET state = ?2, body = ?3";
+        self.change
+            .execute(sql, params![id, state, open.map(json)])
+            .map(drop)
+    }
+
+    pub(super) fn take_line(&mut self, mut line: Line) -> Result<Effect, SqlError> {
+        let Some((account, _)) = self.account_named(&line.account, Some(line.currency))? else {
+            return Ok(Effect::Unmatched);
+        };
+        if self.has(Mutant::LineAgain) {
+            line.id = format!("{}-{}", line.id, self.change.index());
+        }
+        match self.line(&line.id)? {
+            None => {}
+            // The statement's line takes the place of the notification's.
+            Some((line_state::DISMISSED, _)) if !line.is_notification => {}
+            Some((_, Some(open))) if open.line.is_notification && !line.is_notification => {}
+            Some((_, open)) => {
+                return Ok(if open.is_some() {
+                    Effect::Unmatched
+                } else {
+                    Effect::Known
+                });
+            }
+        }
+        let found = self.match_line(&account, &line)?;
+        if !line.is_notification {
+            let statements = self.statements(&account)?;
+            statements.lines = statements.lines.saturating_add(line.amount);
+        }
+        let (state, why) = match found {
+            Match::Suspect(why) => self.suspect(&line).map(|()| (line_state::SUSPECT, why))?,
+            Match::Foreign => (line_state::FOREIGN, "it names no payout".to_owned()),
+            found => {
+                let is_new = self.settle_line(&account, &line, found, (Step::Line, Book::Bank))?;
+                if !line.is_notification {
+                    self.write_line(&line.id, line_state::MATCHED, None)?;
+                }
+                return Ok((is_new || !line.is_notification).into());
+            }
+        };
+        self.book_line(
+            &line,
+            Step::Line,
+            [&Book::Bank.of(&account), &Book::Suspense.of(&account)],
+        )?;
+        self.write_line(
+            &line.id.clone(),
+            state,
+            Some(&OpenLine { account, line, why }),
+        )?;
+        Ok(Effect::Unmatched)
+    }
+
+    /// Marks the attempts that a debit names and does not fit, so that none of them is tried again.
+    fn suspect(&mut self, line: &Line) -> Result<(), SqlError> {
+        for end in line.ends.iter().filter(|_| line.amount < 0) {
+            if let Some(mut attempt) = store::attempt_by_end_to_end(self.tables(), end)? {
+                attempt.mark(Mark::Suspect);
+                attempt.update(self.change)?;
+                self.doubt(&attempt)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn book_line(&self, line: &Line, step: Step, accounts: [&str; 2]) -> Result<(), SqlError> {
+        match line.is_notification {
+            true => Ok(()),
+            false => self.shift(&line.id, step, accounts, (line.amount, line.currency)),
+        }
+    }
+
+    /// Books a matched line from the bank's account or from suspense, and tells its attempts. Returns true if that was new to any.
+    fn settle_line(
+        &mut self,
+        account: &str,
+        line: &Line,
+        found: Match,
+        (step, from): (Step, Book),
+    ) -> Result<bool, SqlError> {
+        let (from, transit, fees) = (
+            from.of(account),
+            Book::Transit.of(account),
+            Book::BankFees.of(line.currency.code()),
+        );
+        let Match::Attempts(attempts, kept) = found else {
+            return self.book_line(line, step, [&from, &fees]).map(|()| false);
+        };
+        let (news, mark) = match line.amount < 0 {
+            true => (News::Settled, Mark::Debited),
+            false => (
+                News::Returned(
+                    line.returned
+                        .clone()
+                        .unwrap_or_else(|| Refused::words("the bank has credited it again")),
+                ),
+                Mark::Credited,
+            ),
+        };
+        let mut is_new = false;
+        for attempt in attempts {
+            is_new |=
+                self.hear_and_mark(attempt, &news, (!line.is_notification).then_some(mark))?;
+        }
+        self.book_line(line, step, [&from, &transit])?;
+        if !line.is_notification {
+            self.shift(
+                &line.id,
+                Step::Charge,
+                [&fees, &transit],
+                (kept, line.currency),
+            )?;
+        }
+        Ok(is_new)
+    }
+
+    fn close_line(&self, line: &Line) -> Result<(), SqlError> {
+        self.write_line(
+            &line.id,
+            if line.is_notification {
+                line_state::DISMISSED
+            } else {
+                line_state::MATCHED
+            },
+            None,
+        )
+    }
+
+    /// Matches the latest unmatched lines that can be matched now. Returns their number.
+    pub(super) fn match_again(&mut self) -> Result<usize, SqlError> {
+        self.read_accounts()?;
+        let mut count = 0;
+        for state in [line_state::SUSPECT, line_state::FOREIGN] {
+            let sql = "SELECT body FROM payouts_lines WHERE state < 2 AND state = ?1 ORDER BY place DESC LIMIT ?2";
+            for OpenLine { account, line, .. } in
+                self.tables()
+                    .all(sql, [state, MATCHED_AGAIN], |row| column(row, 0))?
+            {
+                if let found @ (Match::Attempts(..) | Match::Charge) =
+                    self.match_line(&account, &line)?
+                {
+                    self.settle_line(&account, &line, found, (Step::Assignment, Book::Suspense))?;
+                    self.close_line(&line)?;
+                    count += 1;
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    pub(super) fn assign(
+        &mut self,
+        id: &str,
+        to: &[String],
+        ledger_account: Option<String>,
+    ) -> Applied {
+        self.change.concerns(id);
+        let found = self
+            .line(&id.to_ascii_uppercase())?
+            .ok_or_else(|| not_found(format!("there is no line `{id}`")))?;
+        let OpenLine { account, line, .. } = found
+            .1
+            .ok_or_else(|| conflict("the line is matched already"))?;
+        match (to, ledger_account) {
+            ([], Some(target)) => self.book_line(
+                &line,
+                Step::Assignment,
+                [&Book::Suspense.of(&account), &target],
+            )?,
+            ([_, ..], None) => match self.named(&account, &line, to)? {
+                Match::Suspect(why) => {
+                    return Err(conflict(format!(
+                        "the line of {} does not fit: {why}",
+                        line.currency.show(line.amount)
+                    )));
+                }
+                found => drop(self.settle_line(
+                    &account,
+                    &line,
+                    found,
+                    (Step::Assignment, Book::Suspense),
+                )?),
+            },
+            _ => {
+                return Err(invalid(
+                    "a line goes either `to` payouts or a file, or to a `ledger_account`",
+                ));
+            }
+        }
+        Ok(self.close_line(&line)?)
+    }
+
+    /// Matches a line to the file or the payouts that an operator names.
+    fn named(&mut self, account: &str, line: &Line, names: &[String]) -> Applied<Match> {
+        let elsewhere = |name: &str| conflict(format!("{name} is not of the account `{account}`"));
+        if let [name] = names
+            && let Some(file) = store::file_by_id(self.tables(), name)?
+        {
+            return if file.account.id == account {
+                Ok(self.match_file(&file, line)?)
+            } else {
+                Err(elsewhere(name))
+            };
+        }
+        let mut attempts = Vec::new();
+        for name in names {
+            let attempt = store::attempt_by_end_to_end(self.tables(), name)?;
+            let attempt = attempt.map_or_else(|| store::find(self.tables(), name), Ok)?;
+            if self.terms(&attempt.rail)?.account.id != account {
+                return Err(elsewhere(name));
+            }
+            attempts.push(attempt);
+        }
+        // The operator says that a credit is a return, so the bank may have kept a part of it.
+        Ok(fit(
+            attempts,
+            &Line {
+                returned: Some(line.returned.clone().unwrap_or_default()),
+                ..line.clone()
+            },
+        ))
+    }
+
+    /// Keeps the earliest opening balance and the latest closing balance. The former is booked against equity.
+    pub(super) fn take_balances(&mut self, new: &Balances) -> Result<Effect, SqlError> {
+        let Some((account, currency)) = self.account_named(&new.account, new.currency)? else {
+            return Ok(Effect::Unmatched);
+        };
+        let known = *self.statements(&account)?;
+        // Statements of one day without numbers are put in order by their balances.
+        let is_before =
+            |first: Balance, second: Balance, link: Option<Balance>, other: Balance| match (
+                first.date,
+                first.sequence,
+            )
+                .cmp(&(second.date, second.sequence))
+            {
+                std::cmp::Ordering::Equal => {
+                    first.amount != second.amount
+                        && link.is_some_and(|link| link.amount == other.amount)
+                }
+                order => order.is_lt(),
+            };
+        let opening = new.opening.filter(|opening| {
+            known
+                .opening
+                .is_none_or(|first| is_before(*opening, first, new.closing, first))
+        });
+        let closing = new.closing.filter(|closing| {
+            known
+                .closing
+                .is_none_or(|last| is_before(last, *closing, new.opening, last))
+        });
+        if let Some(opening) = opening {
+            let subject = ids::hashed(&[&account, &json(&(known.opening, opening))]);
+            let change = opening.amount - known.opening.map_or(0, |first| first.amount);
+            self.shift(
+                &subject,
+                Step::Opening,
+                [&Book::Bank.of(&account), &Book::Opening.of(currency.code())],
+                (change, currency),
+            )?;
+        }
+        *self.statements(&account)? = Statements {
+            opening: opening.or(known.opening),
+            closing: closing.or(known.closing),
+            ..known
+        };
+        Ok(opening.or(closing).is_some().into())
+    }
+}

@@ -1,0 +1,236 @@
+//! Finds the attempts that a line of a statement is for. Only a match that is sure counts; the rest is left to people.
+
+use super::Desk;
+use crate::{
+    fact::{About, Line},
+    store::{self, Attempt, FileRow, Mark, Statements, select_attempts},
+    types::{Account, FileState, Status},
+};
+use holdfast_tables::SqlError;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
+
+/// The most that a bank is believed to keep of one payment as its charges, in the currency's main unit.
+const MAX_CHARGES: i64 = 100;
+/// The days around a file's date on which a line without references may be its debit.
+const DAYS_AROUND: RangeInclusive<i64> = -2..=3;
+/// The number of the latest files, and of returns, that such a line is compared with.
+const LOOKED_AT: i64 = 200;
+
+/// The things that one command has read or written already.
+#[derive(Default)]
+pub(super) struct Memo {
+    pub used: BTreeSet<String>,
+    pub accounts: Option<Vec<Account>>,
+    pub statements: BTreeMap<String, Statements>,
+    /// The latest files that await their debit, and the sums of each that a bank may book.
+    files: Option<Vec<FileRow>>,
+    sums: BTreeMap<i64, Vec<i64>>,
+}
+
+pub(super) enum Match {
+    /// The attempts, and the part of the line that the bank has kept.
+    Attempts(Vec<Attempt>, i64),
+    /// It is a charge of the bank.
+    Charge,
+    /// It names a payout or a file, and does not fit it for this reason.
+    Suspect(String),
+    Foreign,
+}
+
+/// Returns the parts of a file that a bank may book as one line: with or without what it has rejected, and for ACH each batch by itself.
+fn parts<'a>(file: &FileRow, attempts: &'a [Attempt]) -> Vec<Vec<&'a Attempt>> {
+    let classes: &[Option<bool>] = if file.scheme.is_ach() {
+        &[None, Some(false), Some(true)]
+    } else {
+        &[None]
+    };
+    let mut all = Vec::new();
+    for class in classes {
+        let open = attempts.iter().filter(|it| {
+            !it.is(Mark::Debited) && class.is_none_or(|class| class == it.is(Mark::Company))
+        });
+        all.push(
+            open.clone()
+                .filter(|it| !it.status.is_unpaid() || it.is(Mark::Posted))
+                .collect(),
+        );
+        all.push(open.collect());
+    }
+    all
+}
+
+fn sum<'a>(attempts: impl IntoIterator<Item = &'a Attempt>) -> i64 {
+    attempts
+        .into_iter()
+        .fold(0, |sum, it| sum.saturating_add(it.amount))
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn match_line(&mut self, account: &str, line: &Line) -> Result<Match, SqlError> {
+        let mut named = Vec::new();
+        for end in &line.ends {
+            match store::attempt_by_end_to_end(self.tables(), end)? {
+                Some(attempt) => named.push(attempt),
+                None => self.note_forgotten(&About {
+                    end_to_end: Some(end.clone()),
+                    ..About::default()
+                })?,
+            }
+        }
+        // A payout to another account of ours is a foreign credit there.
+        named.retain(|it| {
+            self.terms(&it.rail)
+                .is_ok_and(|terms| terms.account.id == account)
+        });
+        let file = line
+            .file
+            .as_ref()
+            .map(|id| store::file_by_id(self.tables(), id))
+            .transpose()?
+            .flatten();
+        let is_ours = |name: &String| {
+            self.memo.accounts.iter().flatten().any(|own| {
+                own.name
+                    .as_ref()
+                    .is_some_and(|own| own.eq_ignore_ascii_case(name))
+            })
+        };
+        let has_no_payee = line.ends.is_empty()
+            && line.other_account.is_none()
+            && line.name.as_ref().is_none_or(is_ours);
+        let is_return = line.returned.is_some()
+            || line.amount > 0 && line.text.to_ascii_uppercase().contains("RETURN");
+        match file.filter(|file| file.account.id == account && line.amount < 0) {
+            // The charge for a payment may come as a line of its own, with the payment's references.
+            _ if line.is_charge && line.amount < 0 && sum(&named) > -line.amount => {
+                Ok(Match::Charge)
+            }
+            // Those who pay us choose their own end-to-end ids, which may equal ours.
+            _ if line.amount > 0 && !is_return && named.iter().any(|it| !it.status.is_unpaid()) => {
+                Ok(Match::Foreign)
+            }
+            _ if !named.is_empty() => Ok(fit(named, line)),
+            _ if line.is_charge => Ok(Match::Charge),
+            Some(file) if line.ends.is_empty() => self.match_file(&file, line),
+            _ if has_no_payee && line.amount < 0 => self.match_sum(account, line),
+            _ if line.amount > 0 && is_return => self.match_returns(account, line),
+            _ => Ok(Match::Foreign),
+        }
+    }
+
+    /// Matches a line that stands for a whole file.
+    pub(super) fn match_file(&mut self, file: &FileRow, line: &Line) -> Result<Match, SqlError> {
+        let attempts = self.attempts_in(file)?;
+        let parts = parts(file, &attempts);
+        if let Some(part) = parts
+            .iter()
+            .find(|part| sum(part.iter().copied()) == -line.amount)
+        {
+            return Ok(Match::Attempts(part.iter().copied().cloned().collect(), 0));
+        }
+        Ok(match sum(parts[0].iter().copied()) {
+            // Its statement has come first.
+            0 if line.is_notification => Match::Attempts(Vec::new(), 0),
+            open => Match::Suspect(format!(
+                "it is for the file {}, of which {} is to be debited",
+                file.id,
+                file.currency.show(open)
+            )),
+        })
+    }
+
+    /// Matches a line without references to the only file of those days that has its sum.
+    fn match_sum(&mut self, account: &str, line: &Line) -> Result<Match, SqlError> {
+        let sql = "SELECT place, body FROM payouts_files WHERE awaits_debit = 1 ORDER BY place DESC LIMIT ?1";
+        let files = match self.memo.files.take() {
+            Some(files) => files,
+            None => self.tables().all(sql, [LOOKED_AT], FileRow::from_row)?,
+        };
+        let is_near = |file: &&FileRow| {
+            let has_left = matches!(file.state, FileState::Staged | FileState::HandedOver);
+            has_left
+                && file.account.id == account
+                && file.total >= -line.amount
+                && DAYS_AROUND.contains(&(line.date.number() - file.date().number()))
+        };
+        let mut fitting = Vec::new();
+        for file in files.iter().filter(is_near) {
+            if !self.memo.sums.contains_key(&file.place) {
+                let attempts = self.attempts_in(file)?;
+                let sums: Vec<i64> = parts(file, &attempts).into_iter().map(sum).collect();
+                if sums[0] == 0 {
+                    self.change.execute(
+                        "UPDATE payouts_files SET awaits_debit = 0 WHERE place = ?1",
+                        [file.place],
+                    )?;
+                }
+                self.memo.sums.insert(file.place, sums);
+            }
+            if self.memo.sums[&file.place].contains(&-line.amount) {
+                fitting.push(file.clone());
+            }
+        }
+        self.memo.files = Some(files);
+        let [file] = &fitting[..] else {
+            return Ok(Match::Foreign);
+        };
+        self.memo.sums.remove(&file.place);
+        Ok(match self.match_file(file, line)? {
+            Match::Suspect(_) => Match::Foreign,
+            found => found,
+        })
+    }
+
+    /// Matches a credit to one or all ACH returns that no statement has shown. Among equal ones, it does not matter which.
+    fn match_returns(&self, account: &str, line: &Line) -> Result<Match, SqlError> {
+        let mut owed = Vec::new();
+        for terms in self
+            .planner
+            .rails
+            .values()
+            .filter(|terms| terms.account.id == account && terms.scheme.is_ach())
+        {
+            let sql = select_attempts!(
+                "WHERE a.status = ?1 AND a.rail = ?2 AND a.due IS NOT NULL AND a.marks & 4 = 0 ORDER BY a.due DESC, a.id DESC LIMIT ?3"
+            );
+            owed.extend(self.tables().all(
+                sql,
+                (Status::Returned as i64, &terms.rail.id, LOOKED_AT),
+                Attempt::from_row,
+            )?);
+        }
+        Ok(match owed.iter().rfind(|it| it.amount == line.amount) {
+            Some(one) => Match::Attempts(vec![one.clone()], 0),
+            None if sum(&owed) == line.amount => Match::Attempts(owed, 0),
+            None => Match::Foreign,
+        })
+    }
+}
+
+/// Checks that a line can be for these attempts.
+pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
+    attempts.sort_by_key(|it| it.id);
+    attempts.dedup_by_key(|it| it.id);
+    let (mark, way) = if line.amount < 0 {
+        (Mark::Debited, "debited")
+    } else {
+        (Mark::Credited, "credited")
+    };
+    if let Some(twice) = attempts
+        .iter()
+        .find(|it| it.is(mark) && !line.is_notification)
+    {
+        return Match::Suspect(format!("{} was {way} before", twice.end_to_end()));
+    }
+    let total = sum(&attempts);
+    let kept = total * line.amount.signum() - line.amount;
+    let most = (MAX_CHARGES * 10_i64.pow(line.currency.exponent())).min(total / 2);
+    let may_keep = attempts.len() == 1 && (line.amount < 0 || line.returned.is_some());
+    match kept == 0 || may_keep && (0..=most).contains(&kept) {
+        true => Match::Attempts(attempts, kept),
+        false => Match::Suspect(format!("its payouts come to {}", line.currency.show(total))),
+    }
+}

@@ -1,0 +1,282 @@
+//! Commands: pure functions of the tables and the command.
+
+mod answers;
+mod booking;
+mod files;
+mod lines;
+mod matching;
+mod news;
+mod orders;
+mod records;
+mod restore;
+
+use crate::{
+    Mutant,
+    command::{Applied, Command, Done, Order, Refusal, conflict, not_found},
+    course::Course,
+    ids,
+    plan::Planner,
+    rails::{Terms, Timetable},
+    store,
+    types::time,
+};
+use bytes::Bytes;
+use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError, params};
+
+/// The most payouts that one command works on, besides those of one file.
+pub(crate) const AT_ONCE: usize = 2_000;
+/// The most seconds by which a node that plans may be ahead of the leader.
+const MAX_LEAD: i64 = 3_600;
+/// The most findings that one command makes.
+const MAX_FINDINGS: usize = 20;
+
+/// The service of tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Payouts {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl Service for Payouts {
+    type Command = Command;
+    type Outcome = Done;
+    type Refusal = Refusal;
+
+    const SCHEMA: Schema = Schema {
+        name: "payouts",
+        migrations: &[Migration {
+            number: 1,
+            name: "payouts",
+            sql: include_str!("../schema/001-payouts.sql"),
+        }],
+    };
+    const SINCE: u32 = 10;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Done> {
+        let Command {
+            now,
+            actor,
+            timetable,
+            order,
+            bytes,
+        } = command;
+        let mut desk = Desk::new(change, now, actor, timetable, self.mutant)?;
+        let before = desk.course;
+        let done = desk.carry_out(order, &bytes)?;
+        if desk.course != before {
+            desk.course.write(desk.change)?;
+        }
+        Ok(done)
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
+        let mut desk = Desk::new(change, now, String::new(), Timetable::default(), None)?;
+        if desk.planner.rails.is_empty() {
+            return Ok(());
+        }
+        desk.restored()?;
+        desk.course.write(desk.change)
+    }
+}
+
+/// One command at work.
+struct Desk<'a, 'b> {
+    change: &'a mut Change<'b>,
+    /// The proposer's clock.
+    clock: i64,
+    /// The same, or the last noted time if the clock is in doubt.
+    now: i64,
+    actor: String,
+    planner: Planner<'b>,
+    course: Course,
+    findings: usize,
+    memo: matching::Memo,
+    mutant: Option<Mutant>,
+}
+
+impl<'a, 'b> Desk<'a, 'b> {
+    fn new(
+        change: &'a mut Change<'b>,
+        clock: i64,
+        actor: String,
+        timetable: Timetable,
+        mutant: Option<Mutant>,
+    ) -> Result<Self, SqlError> {
+        let course = Course::read(**change)?;
+        Ok(Desk {
+            planner: Planner::new(**change, timetable)?,
+            now: course
+                .seen
+                .filter(|_| course.doubts(clock))
+                .unwrap_or(clock),
+            findings: 0,
+            memo: matching::Memo::default(),
+            change,
+            clock,
+            actor,
+            course,
+            mutant,
+        })
+    }
+
+    fn tables(&self) -> Reader<'b> {
+        **self.change
+    }
+
+    fn has(&self, mutant: Mutant) -> bool {
+        mutant.is_in(self.mutant)
+    }
+
+    /// Returns the terms of a rail that has been used. Such a rail cannot be deleted.
+    fn terms(&self, rail: &str) -> Result<&Terms, SqlError> {
+        self.planner
+            .rails
+            .get(rail)
+            .ok_or(SqlError::QueryReturnedNoRows)
+    }
+
+    /// Refuses while no file may leave.
+    fn check_brake(&self) -> Applied {
+        self.course
+            .brake(self.clock)
+            .map_or(Ok(()), |brake| Err(conflict(brake)))
+    }
+
+    /// Refuses to plan by a clock that is in doubt.
+    fn check_clock(&self) -> Applied {
+        let logged = (self.change.time().as_nanos() / 1_000_000_000).cast_signed();
+        if self.clock > logged + MAX_LEAD {
+            let (own, leaders) = (time(self.clock), time(logged));
+            return Err(conflict(format!(
+                "this node's clock says {own}, and the leader's {leaders}: mend the one that is wrong"
+            )));
+        }
+        if self.course.doubts(self.clock) {
+            self.check_brake()
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Notes something for a person. The same text is noted once.
+    fn find(&mut self, text: String) -> Result<(), SqlError> {
+        if self.findings < MAX_FINDINGS {
+            let sql = "INSERT OR IGNORE INTO payouts_findings (id, time, text, is_open) VALUES (?1, ?2, ?3, 1)";
+            self.findings += self
+                .change
+                .execute(sql, params![ids::hashed(&[&text]), self.now, text])?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, order: Order, bytes: &Bytes) -> Applied<Done> {
+        let one = |()| Done::counted(1);
+        match order {
+            Order::Put {
+                kind,
+                id,
+                members,
+                defaults,
+            } => self.put(&kind, &id, members, defaults).map(one),
+            Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
+            Order::Create { wishes, list } => self.create(wishes, list),
+            Order::Approve(targets) => self.each(targets, Self::approve),
+            Order::Cancel(targets) => self.each(targets, Self::cancel),
+            Order::Retry { payout, rail } => {
+                self.with(&payout, |desk, last| desk.retry(last, rail))
+            }
+            Order::Recall { payout, reason } => {
+                self.with(&payout, |desk, it| desk.recall(it, reason))
+            }
+            Order::Resolve {
+                payout,
+                outcome,
+                note,
+            } => {
+                // An end-to-end id names an attempt that need not be the one that counts.
+                let named = store::attempt_by_end_to_end(self.tables(), &payout)?
+                    .filter(store::Attempt::is_in_doubt);
+                self.with(&payout, |desk, it| {
+                    desk.resolve(named.unwrap_or(it), outcome, note)
+                })
+            }
+            Order::Cut {
+                rail,
+                until,
+                leaving,
+            } => self.cut(&rail, until, leaving),
+            Order::Written { file, name } => self.written(file, name, bytes),
+            Order::Staged { file, round, token } => self.staged(file, round, token),
+            Order::HandedOver { file, token } => self.handed_over(file, &token),
+            Order::Take { file } => self.take(&file),
+            Order::ResolveFile { file, verdict } => self.resolve_file(&file, verdict),
+            Order::Booked {
+                after,
+                through,
+                refused,
+            } => self.booked(after, through, refused),
+            Order::BookAgain => {
+                self.course.booked = 0;
+                Ok(Done::counted(1))
+            }
+            Order::Facts { name, facts } => self.take_facts(&name, facts),
+            Order::Answered(answer) => self.answered(&answer),
+            Order::Assign {
+                line,
+                to,
+                ledger_account,
+            } => self.assign(&line, &to, ledger_account).map(one),
+            Order::Dismiss { finding } => self.dismiss(finding),
+            Order::Delivered { webhook, through } => self.delivered(&webhook, through).map(one),
+            Order::Tick => self.tick(),
+            Order::Pause => {
+                self.course.is_paused = true;
+                Ok(Done::counted(1))
+            }
+            Order::Resume => Ok(self.resume().map(one)?),
+        }
+    }
+
+    fn dismiss(&mut self, finding: Option<i64>) -> Applied<Done> {
+        let closed = match finding {
+            Some(place) => self.change.execute(
+                "UPDATE payouts_findings SET is_open = 0 WHERE place = ?1",
+                [place],
+            )?,
+            None => {
+                let lists = self.change.execute(
+                    "DELETE FROM payouts_records WHERE kind = ?1",
+                    [store::kind::UNFINISHED],
+                )?;
+                lists
+                    + self.change.execute(
+                        "UPDATE payouts_findings SET is_open = 0 WHERE is_open = 1",
+                        [],
+                    )?
+            }
+        };
+        match (finding, closed) {
+            (Some(place), 0) => Err(not_found(format!("there is no finding {place}"))),
+            _ => Ok(Done::counted(closed)),
+        }
+    }
+
+    fn delivered(&self, webhook: &str, through: i64) -> Applied {
+        let known: Option<i64> = store::note(self.tables(), store::kind::DELIVERED, webhook)?;
+        if known.is_some_and(|known| known < through) {
+            store::write_note(self.change, store::kind::DELIVERED, webhook, &through)?;
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Applied<Done> {
+        if self.course.is_stale(self.clock) {
+            self.course.seen = Some(self.clock);
+        }
+        match self.course.brake(self.clock) {
+            Some(_) => Ok(Done::default()),
+            None => self.end_silence(),
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! The life of an attempt at the bank. News only ever moves it forward, so their order does not matter.
+
+use super::{AT_ONCE, Desk};
+use crate::{
+    Mutant,
+    command::{Applied, Done, Wish, separated},
+    course::DAY,
+    fact::{Cause, News, Refused},
+    ids::SPAN,
+    store::{self, Attempt, Mark, Step, select_attempts},
+    types::{Notice, Reason, Record, Scheme, Status},
+};
+use holdfast_tables::{SqlError, params};
+
+/// The time in which a statement is to show what a bank has reported, and in which a bank is to answer when nothing else says so.
+const PATIENCE: i64 = 5 * DAY;
+/// The most attempts of a payout that begin without a client's request.
+const MAX_REROUTINGS: usize = 3;
+
+impl Desk<'_, '_> {
+    pub(super) fn set_status(&self, attempt: &mut Attempt, status: Status) {
+        (attempt.status, attempt.since) = (status, self.now);
+    }
+
+    /// Writes an attempt. One that has ended is due for as long as statements owe a line of it.
+    pub(super) fn save(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
+        let (is_debited, is_credited) = (attempt.is(Mark::Debited), attempt.is(Mark::Credited));
+        let is_owed = match attempt.status {
+            Status::Settled => !is_debited,
+            Status::Returned => !(is_debited && is_credited),
+            _ => is_debited != is_credited,
+        };
+        if attempt.status >= Status::Settled {
+            attempt.due = (is_owed && self.terms(&attempt.rail)?.scheme != Scheme::Test)
+                .then_some(attempt.since + PATIENCE);
+        }
+        attempt.update(self.change)
+    }
+
+    /// Takes in news of an attempt. Returns true if they were new.
+    pub(super) fn hear(&mut self, attempt: Attempt, news: &News) -> Result<bool, SqlError> {
+        self.hear_and_mark(attempt, news, None)
+    }
+
+    /// The same for news from a statement, whose line is noted by a mark.
+    pub(super) fn hear_and_mark(
+        &mut self,
+        mut attempt: Attempt,
+        news: &News,
+        mark: Option<Mark>,
+    ) -> Result<bool, SqlError> {
+        // The bank knows the attempt, so it has the file.
+        if let (Status::Batched, Some(file)) = (attempt.status, attempt.file) {
+            self.hand_over(&mut store::file(self.tables(), file)?)?;
+            attempt = store::attempt(self.tables(), attempt.id)?.unwrap_or(attempt);
+        }
+        let before = (attempt.status, attempt.marks);
+        mark.into_iter().for_each(|mark| attempt.mark(mark));
+        if matches!(news, News::Returned(_)) {
+            attempt.mark(Mark::CameBack);
+        }
+        self.learn(&mut attempt, news)?;
+        let is_new = (attempt.status, attempt.marks) != before;
+        if is_new {
+            self.save(&mut attempt)?;
+        }
+        Ok(is_new)
+    }
+
+    fn learn(&mut self, it: &mut Attempt, news: &News) -> Result<(), SqlError> {
+        match (it.status, news) {
+            (
+                status,
+                News::Rejected(Refused {
+                    cause: Cause::Duplicate,
+                    reason,
+                }),
+            ) if !self.has(Mutant::DuplicateFails) => {
+                let is_open = status < Status::Settled;
+                let text = || {
+                    format!(
+                        "the bank refuses {} as a duplicate ({reason}). Ask whether it pays the first one, and `resolve` it if not",
+                        it.end_to_end()
+                    )
+                };
+                is_open.then(text).map(|text| self.find(text)).transpose()?;
+            }
+            (Status::Settled | Status::Failed, News::Accepted)
+                if self.has(Mutant::LatestReportWins) =>
+            {
+                self.set_status(it, Status::Accepted)
+            }
+            (Status::Returned, News::Returned(_)) if self.has(Mutant::ReturnAgain) => {
+                self.book(
+                    &Attempt {
+                        code: format!("{}-{}", it.code, self.change.index()),
+                        ..it.clone()
+                    },
+                    Step::Return,
+                )?;
+            }
+            (status, _) if status < Status::Settled => self.advance(it, news)?,
+            (Status::Settled, News::Credited) => it.mark(Mark::Confirmed),
+            (Status::Settled, News::Rejected(refused)) if it.is(Mark::Confirmed) => {
+                self.find(format!(
+                    "the bank has confirmed {} and also rejects it ({}). Ask it which is true",
+                    it.end_to_end(),
+                    refused.reason
+                ))?;
+            }
+            (Status::Settled, News::Rejected(refused)) => {
+                self.book(it, Step::Return)?;
+                self.book(it, Step::FeeBack)?;
+                self.end(it, Status::Failed, refused)?;
+            }
+            (Status::Settled, News::Returned(refused)) => {
+                self.book(it, Step::Return)?;
+                self.end(it, Status::Returned, refused)?;
+            }
+            (Status::Settled, _) => {}
+            (_, News::Rejected(_) | News::Returned(_)) if it.is(Mark::EndedHere) => {
+                it.unmark(Mark::EndedHere)
+            }
+            (_, News::Settled | News::Credited) if it.is(Mark::EndedHere) => self.revive(it)?,
+            (status, _) if it.is(Mark::EndedHere) => {
+                self.find(format!("the bank says that it has {}, which is {status} here. Make sure that it will not pay it", it.end_to_end()))?;
+            }
+            (status, News::Rejected(refused) | News::Returned(refused))
+                if !it.is(Mark::Explained) && refused.reason.code.is_some() =>
+            {
+                self.end(it, status, refused)?;
+            }
+            (_, News::Settled | News::Credited)
+                if !it.is(Mark::Posted) && !it.is(Mark::Contradicted) =>
+            {
+                it.mark(Mark::Contradicted);
+                self.doubt(it)?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Holds the later attempt of a payout if an earlier one may be paid, and tells a person.
+    pub(super) fn doubt(&mut self, it: &Attempt) -> Result<(), SqlError> {
+        if !it.is_in_doubt() || !it.status.is_unpaid() {
+            return Ok(());
+        }
+        let (name, status) = (it.end_to_end(), it.status);
+        let mut text = format!(
+            "{name} is {status}, and the bank also reports it as paid. Unless the money comes back, ask the bank, and `resolve` {name}"
+        );
+        for mut other in store::attempts_of(self.tables(), it.place())?
+            .into_iter()
+            .filter(|other| other.id > it.id && !other.status.is_unpaid())
+        {
+            if other.status < Status::Batched {
+                other.needs = other.needs.max(1);
+                other.more.approvals.clear();
+                let status = other.status.min(Status::AwaitingApproval);
+                self.set_status(&mut other, status);
+                other.update(self.change)?;
+            }
+            text += &format!(". {} is {}", other.end_to_end(), other.status);
+        }
+        self.find(text)
+    }
+
+    /// Takes in news of an attempt that has no end yet. After a restore, that may be one which has not left as far as the tables know.
+    fn advance(&mut self, it: &mut Attempt, news: &News) -> Result<(), SqlError> {
+        if it.status < Status::Sent {
+            self.set_status(it, Status::Sent);
+            (it.needs, it.due) = (0, Some(self.now + PATIENCE));
+        }
+        match news {
+            News::Received => {}
+            News::Accepted if it.status == Status::Accepted => {}
+            News::Accepted => self.set_status(it, Status::Accepted),
+            News::Rejected(refused) => {
+                self.book(it, Step::Void)?;
+                self.end(it, Status::Failed, refused)?;
+            }
+            News::Settled | News::Credited | News::Returned(_) => {
+                self.book(it, Step::Post)?;
+                self.book(it, Step::Fee)?;
+                it.mark(Mark::Posted);
+                self.set_status(it, Status::Settled);
+                self.learn(it, news)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends an attempt that the bank has rejected or returned, and draws the consequences of the reason.
+    fn end(&mut self, it: &mut Attempt, status: Status, refused: &Refused) -> Result<(), SqlError> {
+        // A client that has been told of the end may have paid otherwise.
+        let may_go_on = !it.status.is_unpaid()
+            && !it.is_in_doubt()
+            && it.is(Mark::Counts)
+            && it.more.recall.is_none();
+        self.set_status(it, status);
+        it.more.reason = Some(refused.reason.clone());
+        if refused.reason.code.is_some() {
+            it.mark(Mark::Explained);
+        }
+        let ordered = store::ordered(self.tables(), it.place())?;
+        match refused.cause {
+            Cause::Account => {
+                let id = it.payee(&ordered).key();
+                let notice = store::record(self.tables(), &id)?.unwrap_or_default();
+                let notice = Notice {
+                    id,
+                    blocked: Some(refused.reason.to_string()),
+                    ..notice
+                };
+                store::write_note(self.change, Notice::KIND, &notice.id, &notice)
+            }
+            Cause::Rail | Cause::Timing if may_go_on => self.reroute(it, &ordered, refused.cause),
+            _ => Ok(()),
+        }
+    }
+
+    /// Begins another attempt if a rail can carry it. It needs no new approval, since payee and amount stay.
+    fn reroute(
+        &mut self,
+        it: &mut Attempt,
+        ordered: &store::Ordered,
+        cause: Cause,
+    ) -> Result<(), SqlError> {
+        let attempts = store::attempts_of(self.tables(), it.place())?;
+        let others = || attempts.iter().filter(|other| other.id != it.id);
+        let mut avoided: Vec<&str> = others()
+            .filter(|other| other.status == Status::Rerouted)
+            .map(|other| other.rail.as_str())
+            .collect();
+        let number = attempts.len() as i64 + 1;
+        if avoided.len() >= MAX_REROUTINGS
+            || number == SPAN
+            || others().any(|other| !other.status.is_unpaid())
+        {
+            return Ok(());
+        }
+        match cause {
+            Cause::Rail => avoided.push(&it.rail),
+            _ => avoided.retain(|rail| *rail != it.rail),
+        }
+        let wish = Wish {
+            arrive_by: None,
+            ..ordered.wish.clone()
+        };
+        let Ok(plan) = separated(
+            self.planner
+                .route(&wish, it.payee(ordered).clone(), &avoided),
+        )?
+        else {
+            return Ok(());
+        };
+        self.set_status(it, Status::Rerouted);
+        it.unmark(Mark::Counts);
+        self.save(it)?;
+        self.begin(
+            it.place() * SPAN + number,
+            (it.code.clone(), it.source.clone()),
+            &wish,
+            plan,
+        )
+    }
+
+    /// Ends an attempt without the bank's word, and releases its reservation.
+    pub(super) fn end_here(
+        &mut self,
+        it: &mut Attempt,
+        status: Status,
+        reason: Option<Reason>,
+    ) -> Result<(), SqlError> {
+        self.book(it, Step::Void)?;
+        self.give_up(it, status, reason)
+    }
+
+    /// The same for one that has no reservation.
+    pub(super) fn give_up(
+        &mut self,
+        it: &mut Attempt,
+        status: Status,
+        reason: Option<Reason>,
+    ) -> Result<(), SqlError> {
+        self.set_status(it, status);
+        it.mark(Mark::EndedHere);
+        (it.needs, it.more.reason) = (0, reason);
+        self.save(it)
+    }
+
+    /// Settles an attempt that the bank has paid although it had ended otherwise, and stops a later one if it can.
+    pub(super) fn revive(&mut self, it: &mut Attempt) -> Result<(), SqlError> {
+        let mut text = format!(
+            "the bank has paid {}, which was {} here. It is settled now",
+            it.end_to_end(),
+            it.status
+        );
+        self.book(it, Step::Late)?;
+        self.set_status(it, Status::Settled);
+        [Mark::EndedHere, Mark::Contradicted]
+            .into_iter()
+            .for_each(|mark| it.unmark(mark));
+        it.more.reason = None;
+        [Mark::Counts, Mark::Confirmed, Mark::Posted]
+            .into_iter()
+            .for_each(|mark| it.mark(mark));
+        for mut other in store::attempts_of(self.tables(), it.place())?
+            .into_iter()
+            .filter(|other| other.id != it.id)
+        {
+            other.unmark(Mark::Counts);
+            if other.status < Status::Batched {
+                self.end_here(
+                    &mut other,
+                    Status::Cancelled,
+                    Some(Reason::words("the bank has paid an earlier attempt")),
+                )?;
+                continue;
+            }
+            if !other.status.is_unpaid() {
+                text += &format!(
+                    ". {} is {}, too: ask the bank to get that money back",
+                    other.end_to_end(),
+                    other.status
+                );
+            }
+            other.update(self.change)?;
+        }
+        self.find(text)
+    }
+
+    /// Settles ACH payouts whose day is over: that scheme reports only failures.
+    pub(super) fn end_silence(&mut self) -> Applied<Done> {
+        let is_planted = self.has(Mutant::SilenceIsFailure);
+        let rails = self
+            .planner
+            .rails
+            .values()
+            .filter(|terms| terms.scheme.is_ach() || is_planted);
+        let mut count = 0;
+        for (rail, is_ach) in rails
+            .map(|terms| (terms.rail.id.clone(), terms.scheme.is_ach()))
+            .collect::<Vec<_>>()
+        {
+            let news = match is_ach {
+                true => News::Settled,
+                false => News::Rejected(Refused {
+                    cause: Cause::Rail,
+                    ..Refused::default()
+                }),
+            };
+            let sql = select_attempts!(
+                "WHERE a.status IN (4, 5) AND a.rail = ?1 AND a.due <= ?2 ORDER BY a.status, a.due, a.id LIMIT ?3"
+            );
+            for attempt in self.tables().all(
+                sql,
+                params![rail, self.now, (AT_ONCE - count) as i64],
+                Attempt::from_row,
+            )? {
+                count += usize::from(self.hear(attempt, &news)?);
+            }
+        }
+        Ok(Done::counted(count))
+    }
+}

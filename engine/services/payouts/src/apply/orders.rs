@@ -1,0 +1,357 @@
+//! The things that clients do with payouts.
+
+use super::{AT_ONCE, Desk};
+use crate::{
+    Mutant,
+    command::{Applied, Done, Targets, Wish, conflict, not_found, separated},
+    fact::{News, Refused},
+    ids::{self, SPAN},
+    plan::Plan,
+    store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind, select_attempts},
+    types::{Account, Outcome, Rail, Reason, Record, Status},
+};
+use holdfast_money::Date;
+use holdfast_tables::{SqlError, params};
+
+/// The actor at a node without API keys.
+const ANONYMOUS: &str = "anonymous";
+
+impl Desk<'_, '_> {
+    pub(super) fn create(
+        &mut self,
+        wishes: Vec<Wish>,
+        list: Option<(String, usize)>,
+    ) -> Applied<Done> {
+        self.check_clock()?;
+        match &list {
+            Some((list, 0)) => store::delete_note(self.change, kind::UNFINISHED, list).map(drop)?,
+            Some((list, left)) => {
+                store::write_note(self.change, kind::UNFINISHED, list, &(self.now, left))?
+            }
+            None => {}
+        }
+        let list = list.as_ref().map(|(list, _)| list.as_str());
+        self.course.seen.get_or_insert(self.now);
+        let mut done = Done::default();
+        for mut wish in wishes {
+            if let Some(place) = self.planner.known(&wish)? {
+                done.place = place;
+                continue;
+            }
+            let plan = self.planner.plan(&wish)?;
+            let id = wish
+                .id
+                .get_or_insert_with(|| format!("PO-{}", ids::letters(self.change.new_id())));
+            self.change.concerns(list.unwrap_or(id));
+            let code = ids::code(id);
+            let source = wish
+                .source
+                .clone()
+                .unwrap_or_else(|| Book::Owed.of(wish.currency.code()));
+            wish.payee = plan.payee.clone();
+            let ordered = Ordered {
+                wish,
+                maker: self.actor.clone(),
+                list: None,
+            };
+            let sql =
+                "INSERT INTO payouts_orders (code, list, source, body) VALUES (?1, ?2, ?3, ?4)";
+            done.place = self
+                .change
+                .insert(sql, params![code, list, source, json(&ordered)])?;
+            self.begin(done.place * SPAN + 1, (code, source), &ordered.wish, plan)?;
+            done.count += 1;
+        }
+        Ok(done)
+    }
+
+    /// Begins an attempt with this id, for the order with this code and source, and has its amount reserved.
+    pub(super) fn begin(
+        &mut self,
+        id: i64,
+        (code, source): (String, String),
+        wish: &Wish,
+        mut plan: Plan,
+    ) -> Result<(), SqlError> {
+        let maker = (plan.needs > 0).then(|| self.actor.clone());
+        if self.was_forgotten(&code, id, wish.amount)? {
+            plan.needs = plan.needs.max(1);
+        }
+        let is_company = plan.payee.company == Some(true);
+        let mut attempt = Attempt {
+            id,
+            status: if self.has(Mutant::SentUnreserved) && plan.needs == 0 {
+                Status::Approved
+            } else {
+                Status::Created
+            },
+            since: self.now,
+            amount: wish.amount,
+            fee: plan.fee,
+            needs: plan.needs,
+            earliest: wish.on.map_or(0, Date::number),
+            // By a clock that is in doubt, the departure could be years away.
+            due: Some(if self.now == self.clock {
+                plan.slot.departs
+            } else {
+                self.now
+            }),
+            arrives: plan.slot.arrives.number(),
+            file: None,
+            trace: None,
+            marks: Mark::Counts as i64,
+            more: More {
+                payee: (plan.payee != wish.payee).then_some(plan.payee),
+                maker,
+                rules: plan.rules,
+                ..More::default()
+            },
+            rail: plan.rail,
+            code,
+            source,
+        };
+        if is_company {
+            attempt.mark(Mark::Company);
+        }
+        let account = self.terms(&attempt.rail)?.account.id.clone();
+        self.note_use(Rail::KIND, &attempt.rail)?;
+        self.note_use(Account::KIND, &account)?;
+        attempt.insert(self.change)?;
+        self.book(&attempt, Step::Reserve)
+    }
+
+    /// Finds a payout and acts on the attempt that counts. The action says whether it has changed anything.
+    pub(super) fn with(
+        &mut self,
+        payout: &str,
+        act: impl FnOnce(&mut Self, Attempt) -> Applied<bool>,
+    ) -> Applied<Done> {
+        let attempt = store::find(self.tables(), payout)?;
+        self.change.concerns(payout);
+        Ok(Done {
+            place: attempt.place(),
+            count: act(self, attempt)?.into(),
+            left: 0,
+        })
+    }
+
+    /// Acts on a payout, or on a part of a list. An action must write nothing before it refuses.
+    pub(super) fn each(
+        &mut self,
+        targets: Targets,
+        act: fn(&mut Self, Attempt) -> Applied<bool>,
+    ) -> Applied<Done> {
+        let (list, after) = match targets {
+            Targets::Payout(payout) => return self.with(&payout, act),
+            Targets::List { list, after } => (list.to_ascii_uppercase(), after),
+        };
+        let sql = "SELECT place FROM payouts_orders WHERE list = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
+        let places: Vec<i64> =
+            self.tables()
+                .all(sql, params![list, after, AT_ONCE as i64], |row| row.get(0))?;
+        if places.is_empty() && after == 0 {
+            return Err(not_found(format!("there is no list `{list}`")));
+        }
+        self.change.concerns(list);
+        let (mut done, mut refusal) = (Done::default(), None);
+        for place in places {
+            let counts =
+                select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
+            let attempt = self.tables().one(counts, [place], Attempt::from_row)?;
+            done.place = place;
+            match separated(act(self, attempt))? {
+                Ok(has_changed) => done.count += u32::from(has_changed),
+                Err(why) => (done.left, refusal) = (done.left + 1, refusal.or(Some(why))),
+            }
+        }
+        // The reason is worth more than a count of nothing.
+        match refusal {
+            Some(why) if done.count == 0 && after == 0 && (done.left as usize) < AT_ONCE => {
+                Err(conflict(why.words()))
+            }
+            _ => Ok(done),
+        }
+    }
+
+    pub(super) fn approve(&mut self, mut attempt: Attempt) -> Applied<bool> {
+        self.check_clock()?;
+        let (actor, name) = (&self.actor, &attempt.code);
+        if attempt.more.approvals.contains(actor) && (actor != ANONYMOUS || attempt.needs == 0) {
+            return Ok(false);
+        }
+        if attempt.status.is_unpaid() {
+            return Err(conflict(format!("{name} is {}", attempt.status)));
+        }
+        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval {
+            return Ok(false);
+        }
+        let mut rules = self
+            .planner
+            .rules
+            .iter()
+            .filter(|rule| attempt.more.rules.contains(&rule.id));
+        let closed = rules.find(|rule| {
+            rule.approvers
+                .as_ref()
+                .is_some_and(|all| !all.is_empty() && !all.contains(actor))
+        });
+        if let Some(rule) = closed {
+            return Err(conflict(format!(
+                "the key {actor} is not among the approvers of the rule `{}`",
+                rule.id
+            )));
+        }
+        if attempt.more.approvals.contains(actor) {
+            return Err(conflict(format!(
+                "{name} needs the approval of somebody else, and only API keys tell people apart"
+            )));
+        }
+        if attempt.more.maker.as_ref() == Some(actor)
+            && actor != ANONYMOUS
+            && !self.has(Mutant::MakerApproves)
+        {
+            return Err(conflict(format!(
+                "the key {actor} has made {name}, so another must approve it"
+            )));
+        }
+        attempt.more.approvals.push(actor.clone());
+        attempt.needs -= 1;
+        let slot = self.planner.timetable.slot(&attempt.rail, 0);
+        if let Some(slot) =
+            slot.filter(|slot| attempt.needs == 0 && Some(slot.departs) > attempt.due)
+        {
+            (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
+        }
+        if attempt.needs == 0 && attempt.status == Status::AwaitingApproval {
+            self.set_status(&mut attempt, Status::Approved);
+        }
+        attempt.update(self.change)?;
+        Ok(true)
+    }
+
+    pub(super) fn cancel(&mut self, mut attempt: Attempt) -> Applied<bool> {
+        let name = attempt.code.clone();
+        match attempt.status {
+            Status::Cancelled => return Ok(false),
+            Status::Batched | Status::Sent if self.has(Mutant::CancelledInFile) => {}
+            Status::Batched => {
+                return Err(conflict(format!(
+                    "{name} is in a file already. `engine payouts resolve-file` can withdraw the whole file"
+                )));
+            }
+            status if status.is_unpaid() => {
+                return Err(conflict(format!("{name} is {status} already")));
+            }
+            status if status > Status::Batched => {
+                return Err(conflict(format!(
+                    "{name} is {status}, so it can only be recalled"
+                )));
+            }
+            _ => {}
+        }
+        self.end_here(&mut attempt, Status::Cancelled, None)?;
+        Ok(true)
+    }
+
+    pub(super) fn retry(&mut self, mut last: Attempt, rail: Option<String>) -> Applied<bool> {
+        self.check_clock()?;
+        let (name, attempts) = (&last.code, store::attempts_of(self.tables(), last.place())?);
+        if let Some(open) = attempts.iter().find(|attempt| !attempt.status.is_unpaid()) {
+            return Err(conflict(format!(
+                "{name} is {}, so another attempt could pay it twice",
+                open.status
+            )));
+        }
+        if let Some(end) = attempts
+            .iter()
+            .find(|attempt| attempt.is_in_doubt())
+            .map(Attempt::end_to_end)
+        {
+            return Err(conflict(format!(
+                "the bank also reports {end} as paid, so another attempt could pay it twice. Ask the bank, and `resolve` {end}"
+            )));
+        }
+        let number = attempts.len() as i64 + 1;
+        if number == SPAN {
+            return Err(conflict(format!(
+                "{name} has had {} attempts: order a new payout",
+                attempts.len()
+            )));
+        }
+        let wish = store::ordered(self.tables(), last.place())?.wish;
+        let again = Wish {
+            rail: rail.or(wish.rail.clone()),
+            arrive_by: None,
+            ..wish.clone()
+        };
+        let plan = self.planner.plan(&again)?;
+        last.unmark(Mark::Counts);
+        last.update(self.change)?;
+        self.begin(
+            last.place() * SPAN + number,
+            (last.code, last.source),
+            &wish,
+            plan,
+        )?;
+        Ok(true)
+    }
+
+    /// Takes an operator's word for what the bank has done.
+    pub(super) fn resolve(
+        &mut self,
+        mut attempt: Attempt,
+        outcome: Outcome,
+        note: String,
+    ) -> Applied<bool> {
+        let reason = Reason::words(format!("resolved by {}: {note}", self.actor));
+        if attempt.status.is_unpaid() && attempt.is_in_doubt() {
+            return self.end_doubt(attempt, outcome);
+        }
+        let (name, status) = (&attempt.code, attempt.status);
+        let is_at_bank = matches!(status, Status::Sent | Status::Accepted);
+        match (outcome, status) {
+            (Outcome::Settled, Status::Settled)
+            | (Outcome::Failed, Status::Failed)
+            | (Outcome::Returned, Status::Returned) => Ok(false),
+            // After a restore, the bank may have paid one that has not left as far as the tables know.
+            (Outcome::Settled, _)
+                if is_at_bank || status == Status::AwaitingApproval && self.course.was_restored =>
+            {
+                Ok(self.hear(attempt, &News::Settled)?)
+            }
+            (Outcome::Returned, _) if is_at_bank || status == Status::Settled => Ok(self.hear(
+                attempt,
+                &News::Returned(Refused {
+                    reason,
+                    ..Refused::default()
+                }),
+            )?),
+            (Outcome::Failed, _) if is_at_bank => Ok(self
+                .end_here(&mut attempt, Status::Failed, Some(reason))
+                .map(|()| true)?),
+            (Outcome::Failed, Status::Settled) => Err(conflict(format!(
+                "{name} is settled: if the money has come back, it is `returned`"
+            ))),
+            _ => Err(conflict(format!(
+                "{name} is {status}, and does not wait for the bank"
+            ))),
+        }
+    }
+
+    /// Takes an operator's word on an attempt of which the bank has said two things.
+    fn end_doubt(&mut self, mut attempt: Attempt, outcome: Outcome) -> Applied<bool> {
+        attempt.unmark(Mark::Suspect);
+        match outcome {
+            Outcome::Settled if attempt.is(Mark::Posted) => {
+                return Err(conflict(format!(
+                    "{} has come back once: leave the payout as it is, and `assign` the line to its source",
+                    attempt.end_to_end()
+                )));
+            }
+            Outcome::Settled => self.revive(&mut attempt)?,
+            _ => attempt.mark(Mark::CameBack),
+        }
+        self.save(&mut attempt)?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,95 @@
+//! Keeps restored tables from sending again what has left since their backup was taken.
+
+use super::Desk;
+use crate::{
+    course::DAY,
+    fact::About,
+    ids,
+    store::{self, kind},
+    types::{FileState, time},
+};
+use holdfast_tables::SqlError;
+
+/// The ACH trace numbers that a restore skips, since some may have been given after the backup.
+const SKIPPED_TRACES: i64 = 1_000_000;
+/// The most days by which a file leaves before its banking day, as before a long weekend.
+const DAYS_AHEAD: i64 = 5;
+
+impl Desk<'_, '_> {
+    /// Pauses, and puts the files that had not left in doubt. No copy of them is moved until an operator says so.
+    pub(super) fn restored(&mut self) -> Result<(), SqlError> {
+        (self.course.is_restored, self.course.was_restored) = (true, true);
+        self.course.traces += SKIPPED_TRACES;
+        for state in [FileState::Cut, FileState::Written] {
+            for mut file in store::files_in(self.tables(), state, 0, i64::MAX)? {
+                self.set_state(&mut file, FileState::Staged)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets files leave again. After a restore, the payouts that may have left since the backup need an approval first.
+    pub(super) fn resume(&mut self) -> Result<(), SqlError> {
+        (self.course.is_paused, self.now) = (false, self.clock);
+        self.course.seen = self.course.seen.map(|_| self.clock);
+        if !std::mem::take(&mut self.course.is_restored) {
+            return Ok(());
+        }
+        let sql = "UPDATE payouts_attempts SET needs = 1, status = min(status, 1), since = ?2, more = json_remove(more, '$.approvals') \
+                   WHERE due IS NOT NULL AND status <= 2 AND needs = 0 AND earliest <= ?1";
+        match self.change.execute(sql, [self.now / DAY + DAYS_AHEAD, self.now])? {
+            0 => Ok(()),
+            held => self.find(format!(
+                "{held} payouts may have left after the restored backup was taken. Since {} they await an approval: approve those that the \
+                 bank does not have",
+                time(self.now)
+            )),
+        }
+    }
+
+    /// Remembers an attempt that a bank knows and these tables do not, since a client or a retry may begin it again.
+    pub(super) fn note_forgotten(&self, about: &About) -> Result<(), SqlError> {
+        let name = match about {
+            _ if !self.course.was_restored => None,
+            About {
+                ach: Some(entry),
+                amount: Some(amount),
+                ..
+            } => ids::ach_name(&entry.id, *amount),
+            About {
+                end_to_end: Some(end),
+                ..
+            } => ids::split_end_to_end(end).map(|(code, number)| ids::end_to_end(&code, number)),
+            _ => None,
+        };
+        name.map_or(Ok(()), |name| {
+            store::write_note(self.change, kind::FORGOTTEN, &name, &true)
+        })
+    }
+
+    /// Returns true if a bank has had the attempt that is about to begin, and tells the operator.
+    pub(super) fn was_forgotten(
+        &mut self,
+        code: &str,
+        attempt: i64,
+        amount: i64,
+    ) -> Result<bool, SqlError> {
+        if !self.course.was_restored {
+            return Ok(false);
+        }
+        let end = ids::end_to_end(code, attempt);
+        for name in [
+            Some(end.clone()),
+            ids::ach_name(&ids::ach_id(code, attempt), amount),
+        ]
+        .into_iter()
+        .flatten()
+        {
+            if store::note::<bool>(self.tables(), kind::FORGOTTEN, &name)?.is_some() {
+                self.find(format!("the bank has had {end} before the restore, so it awaits an approval. `resolve` it as settled, or cancel it"))?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

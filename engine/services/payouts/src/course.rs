@@ -1,0 +1,66 @@
+//! The service's own state, and its brake. Money cannot be called back, so no file leaves after a clock has jumped or a backup was
+//! restored, until an operator has looked.
+
+use crate::{store, types::time};
+use holdfast_tables::{Change, Reader, SqlError};
+use serde::{Deserialize, Serialize};
+
+/// The seconds of a day.
+pub(crate) const DAY: i64 = 86_400;
+/// The most time by which a clock may be ahead of the last one that a leader has noted, and behind it.
+const AHEAD: i64 = 10 * DAY;
+const BEHIND: i64 = 2 * DAY;
+const KIND: &str = "course";
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Course {
+    /// The time that a leader has last noted, from the first payout on.
+    pub seen: Option<i64>,
+    pub is_paused: bool,
+    /// The tables were restored, and payouts have not resumed since.
+    pub is_restored: bool,
+    /// They were restored at any time.
+    pub was_restored: bool,
+    /// The last entry that the ledger has answered.
+    pub booked: i64,
+    /// The number of ACH trace numbers that were given.
+    pub traces: i64,
+}
+
+impl Course {
+    pub fn read(tables: Reader<'_>) -> Result<Course, SqlError> {
+        Ok(store::note(tables, KIND, "")?.unwrap_or_default())
+    }
+
+    pub fn write(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        store::write_note(change, KIND, "", self)
+    }
+
+    pub fn doubts(&self, now: i64) -> bool {
+        self.seen
+            .is_some_and(|seen| !(seen - BEHIND..=seen + AHEAD).contains(&now))
+    }
+
+    /// Returns true if a leader should note the time.
+    pub fn is_stale(&self, now: i64) -> bool {
+        self.seen.is_some_and(|seen| now >= seen + DAY) && !self.doubts(now)
+    }
+
+    /// Returns the reason why no file leaves, with the remedy.
+    pub fn brake(&self, now: i64) -> Option<String> {
+        let cause = match self.seen {
+            _ if self.is_restored => {
+                "a backup was restored. First give `engine payouts read` the files that were sent and received after it".to_owned()
+            }
+            Some(seen) if self.doubts(now) => {
+                format!("this node's clock says {}, and payouts were last worked on at {}. Mend the clock, unless it is right", time(now), time(seen))
+            }
+            _ if self.is_paused => "an operator has said so".to_owned(),
+            _ => return None,
+        };
+        Some(format!(
+            "payouts are paused: {cause}. `engine payouts resume` lets them go on"
+        ))
+    }
+}

@@ -1,0 +1,130 @@
+//! ACH files.
+
+use super::{Draft, Heard, Item};
+use crate::{
+    fact::{About, AchEntry, Cause, Fact, News, Refused},
+    ids,
+    types::{Payee, Reason, Scheme},
+};
+use holdfast_nacha::{self as nacha, Class, Credit, Notice, NoticeKind, Order};
+
+pub(super) fn write(Draft { file, items, .. }: Draft) -> Result<Vec<u8>, String> {
+    let credit = |Item {
+                      attempt,
+                      payee,
+                      reference,
+                  }: Item| Credit {
+        class: if payee.company == Some(true) {
+            Class::Ccd
+        } else {
+            Class::Ppd
+        },
+        routing: payee.routing.unwrap_or_default(),
+        account: payee.account_number.unwrap_or_default(),
+        savings: payee.savings == Some(true),
+        amount: attempt.amount,
+        id: ids::ach_id(&attempt.code, attempt.id),
+        name: payee.name.unwrap_or_default(),
+        sequence: attempt.trace.unwrap_or_default() as u32,
+        text: reference,
+    };
+    let (effective, (day, time), account) = (file.date(), file.leaving.local, file.account);
+    let order = Order {
+        destination: account.routing.unwrap_or_default(),
+        destination_name: account.bank_name.unwrap_or_default(),
+        origin: account
+            .origin
+            .or(account.company_id.clone())
+            .unwrap_or_default(),
+        company_name: account.name.unwrap_or_default(),
+        company_id: account.company_id.unwrap_or_default(),
+        description: file.description.unwrap_or_else(|| "PAYMENT".to_owned()),
+        created: (day, time.hour, time.minute),
+        modifier: file.modifier,
+        reference: ids::hashed(&[&file.id])[..8].to_owned(),
+        effective,
+        same_day: (file.scheme == Scheme::AchSameDay).then_some((time.hour, time.minute)),
+        credits: items.into_iter().map(credit).collect(),
+    };
+    nacha::write(&order).map_err(|error| error.to_string())
+}
+
+pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
+    let file = nacha::read(bytes).map_err(|fault| fault.to_string())?;
+    Ok(Heard {
+        format: "nacha".to_owned(),
+        facts: file.notices().into_iter().map(fact).collect(),
+        faults: file.faults.iter().map(ToString::to_string).collect(),
+    })
+}
+
+fn fact(
+    Notice {
+        line,
+        trace,
+        id,
+        account,
+        amount,
+        is_credit,
+        kind,
+        ..
+    }: Notice,
+) -> Fact {
+    let about = |amount| About {
+        ach: Some(AchEntry { trace, id, account }),
+        amount,
+        ..About::default()
+    };
+    match kind {
+        _ if !is_credit => Fact::Odd(format!(
+            "line {line} is about a debit, and payouts are credits"
+        )),
+        NoticeKind::Forward => Fact::Attempt {
+            about: about(Some(amount)),
+            news: News::Received,
+        },
+        NoticeKind::Return { code, information } => {
+            let known = nacha::return_reason(&code);
+            let text = format!(
+                "{} {information}",
+                known
+                    .as_ref()
+                    .map_or("the code is not known here", |known| known.meaning)
+            );
+            let cause = if known.is_some_and(|known| known.account_is_unusable) {
+                Cause::Account
+            } else {
+                Cause::Other
+            };
+            let reason = Reason {
+                code: Some(code),
+                text: text.trim_end().to_owned(),
+            };
+            Fact::Attempt {
+                about: about(Some(amount)),
+                news: News::Returned(Refused { reason, cause }),
+            }
+        }
+        NoticeKind::Change { code, correction } => Fact::Corrected {
+            about: about(None),
+            other: correction.other.map(|data| {
+                format!(
+                    "{code} ({}) {data}",
+                    nacha::change_meaning(&code).unwrap_or("not known here")
+                )
+            }),
+            corrected: Payee {
+                name: correction.name,
+                routing: correction.routing,
+                account_number: correction.account,
+                savings: correction.savings,
+                ..Payee::default()
+            },
+        },
+        NoticeKind::Dishonored { code }
+        | NoticeKind::Contested { code }
+        | NoticeKind::RefusedChange { code } => Fact::Odd(format!(
+            "in line {line}, banks dispute the answer to the entry {trace:015} ({code}). Ask the bank where the money is"
+        )),
+    }
+}

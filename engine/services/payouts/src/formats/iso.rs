@@ -1,0 +1,243 @@
+//! Messages of ISO 20022.
+
+use super::{Draft, Heard, Item, statement};
+use crate::{
+    fact::{About, Cause, Fact, News, Refused},
+    types::{Format, Payee, Reason, RecallState, Scheme},
+};
+use holdfast_iso20022::{
+    self as iso, Address, Body, Level, Party, ReasonKind, Refs, Service, Transfer, Verdict,
+};
+use xxhash_rust::xxh3::xxh3_128;
+
+fn party(payee: Payee) -> Party {
+    let Payee {
+        street,
+        postcode,
+        region,
+        ..
+    } = payee;
+    Party {
+        name: payee.name.unwrap_or_default(),
+        iban: payee.iban,
+        account: payee.account_number,
+        bic: payee.bic,
+        routing: payee.routing,
+        address: payee
+            .town
+            .zip(payee.country)
+            .map(|(town, country)| Address {
+                street,
+                postcode,
+                town,
+                region,
+                country,
+            }),
+    }
+}
+
+pub(super) fn write(
+    Draft {
+        file,
+        items,
+        original,
+    }: Draft,
+) -> Vec<u8> {
+    let first = original.as_ref().unwrap_or(&file);
+    let transfers = items.into_iter().map(
+        |Item {
+             attempt,
+             payee,
+             reference,
+         }| Transfer {
+            // It must differ from those of all other senders, and a payout's id may be `1`.
+            uetr: (!file.scheme.is_sepa())
+                .then(|| xxh3_128(format!("{} {}", first.id, attempt.end_to_end()).as_bytes())),
+            end_to_end: attempt.end_to_end(),
+            amount: attempt.amount,
+            creditor: party(payee),
+            text: reference,
+        },
+    );
+    let mut order = iso::Order {
+        id: file.id.clone(),
+        created: file.created.cast_unsigned(),
+        date: file.date(),
+        service: match file.scheme {
+            Scheme::Sepa => Service::Sepa,
+            Scheme::SepaInstant => Service::SepaInstant,
+            Scheme::Instant => Service::Instant,
+            _ => Service::Wire,
+        },
+        currency: file.currency,
+        debtor: party(file.account.payee()),
+        batch_booking: file.batch_booking,
+        transfers: transfers.collect(),
+    };
+    match (file.format, file.recalls.clone()) {
+        (_, Some((_, reason))) => iso::write_recall(&iso::Recall {
+            original_id: first.id.clone(),
+            original_name: if first.format == Format::Pacs008 {
+                "pacs.008.001.08"
+            } else {
+                "pain.001.001.09"
+            },
+            transfer: order.transfers.remove(0),
+            id: order.id,
+            created: order.created,
+            debtor: order.debtor,
+            date: order.date,
+            currency: order.currency,
+            reason,
+        }),
+        (Format::Pacs008, _) => iso::write_transfer(&order),
+        _ => iso::write_order(&order),
+    }
+}
+
+pub(super) fn read(bytes: &[u8]) -> Result<Heard, String> {
+    let message = iso::read(bytes).map_err(|fault| fault.to_string())?;
+    let recall = |refs, state, reason| Fact::Recall {
+        about: about(refs, None),
+        state,
+        reason: refused(reason).reason,
+    };
+    let facts = match message.body {
+        Body::Payments(all) => {
+            let received = |it: iso::Payment| Fact::Attempt {
+                about: about(it.refs, Some(it.money.amount)),
+                news: News::Received,
+            };
+            all.into_iter().map(received).collect()
+        }
+        Body::Statuses(all) => all.into_iter().filter_map(status).collect(),
+        Body::Returns(all) => all.into_iter().map(returned).collect(),
+        Body::Recalls(all) => all
+            .into_iter()
+            .map(|it| recall(it.refs, RecallState::Requested, it.reason))
+            .collect(),
+        Body::Resolutions(all) => {
+            let state = |verdict| match verdict {
+                Verdict::Accepted => RecallState::Accepted,
+                Verdict::Refused => RecallState::Refused,
+                Verdict::Pending => RecallState::Requested,
+            };
+            let resolved = |mut it: iso::Resolution| {
+                it.refs.message = it.case.or(it.refs.message);
+                recall(it.refs, state(it.verdict), it.reason)
+            };
+            all.into_iter().map(resolved).collect()
+        }
+        Body::Statements(all) => statement::facts(all, &message.name),
+    };
+    Ok(Heard {
+        format: message.name,
+        facts,
+        faults: Vec::new(),
+    })
+}
+
+fn about(refs: Refs, amount: Option<i64>) -> About {
+    About {
+        end_to_end: refs.end_to_end,
+        file: refs.batch.or(refs.message),
+        ach: None,
+        amount,
+    }
+}
+
+pub(super) fn refused(reason: iso::Reason) -> Refused {
+    let known = reason.code.as_deref().and_then(iso::reason);
+    let cause = match known.as_ref().map(|known| known.kind) {
+        Some(ReasonKind::Account) => Cause::Account,
+        Some(ReasonKind::Rail) => Cause::Rail,
+        Some(ReasonKind::Timing) => Cause::Timing,
+        Some(ReasonKind::Duplicate) => Cause::Duplicate,
+        _ => Cause::Other,
+    };
+    let text = match (known, reason.text) {
+        (Some(known), Some(text)) => format!("{} ({text})", known.words),
+        (Some(known), None) => known.words.to_owned(),
+        (None, text) => text.unwrap_or_else(|| "the bank gives no words for it".to_owned()),
+    };
+    Refused {
+        reason: Reason {
+            code: reason.code,
+            text,
+        },
+        cause,
+    }
+}
+
+fn status(it: iso::Status) -> Option<Fact> {
+    let is_of_recall = it
+        .original_name
+        .as_ref()
+        .is_some_and(|name| name.to_ascii_lowercase().starts_with("camt"));
+    let is_of_one = it.level == Level::Transaction;
+    let mut about = about(it.refs, it.money.map(|money| money.amount));
+    let news = match it.code.as_str() {
+        // The status of a recall is not that of its payout.
+        "RJCT" if is_of_recall && is_of_one => {
+            about.amount = None;
+            return Some(Fact::Recall {
+                about,
+                state: RecallState::Refused,
+                reason: refused(it.reason).reason,
+            });
+        }
+        code if is_of_recall && code != "RJCT" => return None,
+        "RCVD" | "ACTC" | "PATC" | "PDNG" | "ACWP" => News::Received,
+        "ACCP" | "ACSP" | "ACWC" | "ACFC" | "ACPD" | "PART" => News::Accepted,
+        "ACSC" => News::Settled,
+        "ACCC" => News::Credited,
+        "RJCT" | "CANC" => News::Rejected(refused(it.reason)),
+        code => {
+            return Some(Fact::Odd(format!(
+                "{} has the status {code}. Ask the bank what that means",
+                about.end_to_end.or(about.file)?
+            )));
+        }
+    };
+    Some(match (is_of_one, news) {
+        (true, news) => Fact::Attempt { about, news },
+        // The account that a whole file is rejected for is ours.
+        (
+            false,
+            News::Rejected(Refused {
+                reason,
+                cause: Cause::Account,
+            }),
+        ) => Fact::File {
+            id: about.file?,
+            news: News::Rejected(Refused {
+                reason,
+                cause: Cause::Other,
+            }),
+        },
+        (false, news) => Fact::File {
+            id: about.file?,
+            news,
+        },
+    })
+}
+
+fn returned(it: iso::Return) -> Fact {
+    let (back, original) = (it.returned, it.original);
+    let about = about(it.refs, original.as_ref().map(|money| money.amount));
+    match original {
+        Some(original)
+            if original.currency == back.currency && back.amount < original.amount / 2 =>
+        {
+            Fact::Odd(format!(
+                "only {} of {} comes back, so it counts as paid",
+                back.currency.show(back.amount),
+                about.end_to_end.unwrap_or_else(|| "a payment".to_owned())
+            ))
+        }
+        _ => Fact::Attempt {
+            about,
+            news: News::Returned(refused(it.reason)),
+        },
+    }
+}

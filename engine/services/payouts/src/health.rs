@@ -1,0 +1,220 @@
+//! Finds what is stuck. Everything that waits has a time by which it is to be over, and this is where those are read.
+
+use crate::{
+    Troubles,
+    course::{Course, DAY},
+    proposer::now,
+    rails::{self, MAX_RECORDS, Terms},
+    store::{self, Attempt, Statements, kind, select_attempts},
+    types::{Account, FileState, Status, Webhook, time},
+};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_replica::Consistency;
+use holdfast_tables::{Reader, SqlError, TablesHandle, params};
+
+/// The seconds that the node's own work may take, and those for which a webhook may be behind.
+const SLOW: i64 = 60;
+const SLOW_HOOK: i64 = 300;
+
+/// The work that is not done.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// The numbers of entries, files, findings and lines that wait, up to 10,000 each.
+    pub waiting: Vec<(&'static str, u64)>,
+    /// The things that need a person, each with its remedy, the most urgent first.
+    pub troubles: Vec<String>,
+}
+
+/// Reads the work that is not done, as this node has it.
+pub fn backlog<'a>(
+    host: &Host,
+    tables: &'a TablesHandle,
+    own: &Troubles,
+) -> BoxFuture<'a, Option<Backlog>> {
+    let (now, own) = (now(host), own.all());
+    Box::pin(async move {
+        tables
+            .read(Consistency::Stale, move |tables| read(tables, now, own))
+            .await
+            .ok()
+    })
+}
+
+pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Backlog, SqlError> {
+    let course = Course::read(tables)?;
+    let count = |sql| {
+        tables
+            .one(sql, [], |row| row.get::<_, i64>(0))
+            .map(i64::cast_unsigned)
+    };
+    let (findings, entries) = (
+        count(
+            "SELECT count(*) FROM (SELECT 1 FROM payouts_findings WHERE is_open = 1 LIMIT 10000)",
+        )?,
+        (store::last_entry(tables)? - course.booked)
+            .clamp(0, 10_000)
+            .cast_unsigned(),
+    );
+    let waiting = vec![
+        ("entries", entries),
+        (
+            "files",
+            count(
+                "SELECT count(*) FROM (SELECT 1 FROM payouts_files WHERE state < 3 LIMIT 10000)",
+            )?,
+        ),
+        ("findings", findings),
+        (
+            "lines",
+            count(
+                "SELECT count(*) FROM (SELECT 1 FROM payouts_lines WHERE state < 2 LIMIT 10000)",
+            )?,
+        ),
+    ];
+    let mut troubles: Vec<String> = course.brake(now).into_iter().chain(own).collect();
+    let first = tables.first(
+        "SELECT text FROM payouts_findings WHERE is_open = 1 ORDER BY place LIMIT 1",
+        [],
+        |row| row.get::<_, String>(0),
+    )?;
+    troubles.extend(first.map(|text| {
+        format!("{text}. `engine payouts findings` lists all {findings}, and `dismiss` closes them")
+    }));
+    if let Some(entry) = store::entries(tables, course.booked, 1)?
+        .pop()
+        .filter(|entry| entry.time < now - SLOW)
+    {
+        troubles.push(format!("the ledger has not booked since {}. Have all members ledger.enabled and payouts.enabled?", time(entry.time)));
+    }
+    let sql =
+        "SELECT id, body ->> 1 FROM payouts_records WHERE kind = ?1 AND body ->> 0 < ?2 LIMIT 1";
+    troubles.extend(tables.first(sql, params![kind::UNFINISHED, now - SLOW], |row| <(String, i64)>::try_from(row))?.map(|(list, left)| {
+        format!("the import of the list {list} was cut short, and {left} rows are not ordered. Import it again, or `dismiss all`")
+    }));
+    troubles.extend(of_files(tables, now)?);
+    for terms in rails::read(tables)?.values() {
+        troubles.extend(of_rail(tables, terms, now)?);
+    }
+    troubles.extend(of_statements(tables)?);
+    for Webhook { id, .. } in store::records(tables, "", MAX_RECORDS)? {
+        let delivered: i64 = store::note(tables, kind::DELIVERED, &id)?.unwrap_or_default();
+        let next = tables.first(
+            "SELECT time FROM payouts_events WHERE sequence = ?1",
+            [delivered + 1],
+            |row| row.get::<_, i64>(0),
+        )?;
+        troubles.extend(next.filter(|next| *next < now - SLOW_HOOK).map(|next| {
+            format!(
+                "the webhook `{id}` has not taken the events since {}",
+                time(next)
+            )
+        }));
+    }
+    Ok(Backlog { waiting, troubles })
+}
+
+fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {
+    let mut troubles = Vec::new();
+    for state in [FileState::Staged, FileState::Written, FileState::Cut] {
+        let Some(file) = store::files_in(tables, state, 0, 1)?
+            .pop()
+            .filter(|file| file.since < now - SLOW)
+        else {
+            continue;
+        };
+        let (id, name) = (&file.id, file.name.as_deref().unwrap_or("not written"));
+        troubles.push(match state {
+            FileState::Cut => format!("the file {id} is not written: the leader's log says why"),
+            FileState::Written => format!("the file {id} has not left. If a member has an outbox, `check` there says why. If none has, `engine payouts take {id}` gives it to you for the bank"),
+            _ => format!(
+                "it is not known whether the bank has the file {id} ({name}). Start the node that was handing it over, or ask the bank and say \
+                 `engine payouts resolve-file {id} arrived` or `lost`"
+            ),
+        });
+    }
+    Ok(troubles)
+}
+
+/// Finds the attempt with this status on a rail that has been due for longest, between two times.
+fn overdue(
+    tables: Reader<'_>,
+    terms: &Terms,
+    status: Status,
+    (from, until): (i64, i64),
+) -> Result<Option<Attempt>, SqlError> {
+    let sql = select_attempts!(
+        "WHERE a.status = ?1 AND a.rail = ?2 AND a.due >= ?3 AND a.due < ?4 ORDER BY a.due LIMIT 1"
+    );
+    tables.first(
+        sql,
+        params![status as i64, terms.rail.id, from, until],
+        Attempt::from_row,
+    )
+}
+
+fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, SqlError> {
+    let (rail, mut troubles) = (&terms.rail.id, Vec::new());
+    for (status, grace) in [
+        (Status::Sent, SLOW),
+        (Status::Accepted, SLOW),
+        (Status::Approved, SLOW),
+        (Status::AwaitingApproval, DAY),
+    ] {
+        let Some(it) = overdue(tables, terms, status, (i64::MIN, now - grace))? else {
+            continue;
+        };
+        let (name, due) = (it.end_to_end(), time(it.due.unwrap_or_default()));
+        troubles.push(match status {
+            Status::AwaitingApproval => format!("{name} was to leave at {due}, and awaits an approval: approve or cancel it"),
+            Status::Approved if !terms.is_enabled() => format!("{name} was to leave at {due}, and the rail `{rail}` is disabled"),
+            Status::Approved => format!("{name} was to leave on the rail `{rail}` at {due}, and is in no file"),
+            _ => format!("the bank was to settle or reject {name} by {due}. Ask it, and `engine payouts resolve` it. It is not tried again until then"),
+        });
+    }
+    // Only the days that statements cover can lack a line.
+    let statements: Statements =
+        store::note(tables, kind::STATEMENTS, &terms.account.id)?.unwrap_or_default();
+    if let Some((first, last)) = statements.opening.zip(statements.closing) {
+        let covered = ((first.date.number() + 6) * DAY, last.date.number() * DAY);
+        for status in [
+            Status::Settled,
+            Status::Returned,
+            Status::Failed,
+            Status::Cancelled,
+            Status::Rerouted,
+        ] {
+            troubles.extend(overdue(tables, terms, status, covered)?.map(|it| {
+                let way = if it.is(store::Mark::Debited) { "come back" } else { "leave" };
+                format!("{} is {status}, and no statement shows its money {way}. Look at `engine payouts unmatched`, or ask the bank", it.end_to_end())
+            }));
+        }
+    }
+    Ok(troubles)
+}
+
+fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
+    let sql = "SELECT id, body ->> 'why' FROM payouts_lines WHERE state < 2 AND state = 0 ORDER BY place LIMIT 1";
+    let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
+    let mut troubles: Vec<String> = suspect
+        .map(|(id, why)| {
+            format!("the bank's line {id} does not fit: {why}. See `engine payouts unmatched`")
+        })
+        .into_iter()
+        .collect();
+    for Account { id, currency, .. } in store::records(tables, "", MAX_RECORDS)? {
+        let statements: Statements =
+            store::note(tables, kind::STATEMENTS, &id)?.unwrap_or_default();
+        if let (Some(first), Some(last), Some(currency)) =
+            (statements.opening, statements.closing, currency)
+            && let gap = last
+                .amount
+                .saturating_sub(first.amount)
+                .saturating_sub(statements.lines)
+            && gap != 0
+        {
+            let gap = currency.show(gap);
+            troubles.push(format!("the statements of `{id}` from {} to {} lack lines of {gap}: one of them is missing", first.date, last.date));
+        }
+    }
+    Ok(troubles)
+}

@@ -1,0 +1,38 @@
+//! Payouts that leave once, whatever fails.
+//!
+//! [`Payouts`] is a service of tables. A payout has one or more *attempts*, each on one *rail*. An attempt is reserved in the ledger, put
+//! into a *file*, and handed to the bank. The bank's answers become *facts*, which may come in any order and any number of times. The
+//! [`Worker`] does all that happens outside the tables.
+//!
+//! These hold after every command:
+//! - A payout gets another attempt only if the bank or an operator has said that all earlier ones have failed. Silence never says so.
+//! - An attempt is in at most one file, and only after the ledger has confirmed its reservation.
+//! - The bytes of a file never change.
+//! - Each line of a statement is booked once: against payouts, or into suspense.
+//!
+//! [`api`] has the operations for clients. Formats and calendars are in the crates `holdfast-nacha`, `holdfast-iso20022` and
+//! `holdfast-banking`.
+
+pub mod api;
+mod apply;
+mod command;
+mod course;
+mod fact;
+mod formats;
+mod health;
+mod ids;
+mod mutant;
+mod plan;
+mod proposer;
+mod rails;
+mod section;
+mod store;
+pub mod types;
+mod view;
+mod worker;
+
+pub use apply::Payouts;
+pub use health::{Backlog, backlog};
+pub use mutant::Mutant;
+pub use section::{DropSection, PayoutsSection};
+pub use worker::{Books, Movement, Outside, Phase, Troubles, Worker};

@@ -1,0 +1,51 @@
+/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mutant {
+    /// P1: an attempt without an answer counts as failed, and another rail is tried.
+    SilenceIsFailure,
+    /// P2: a return that comes again is taken again.
+    ReturnAgain,
+    /// P3: a file goes straight into the outbox, so it goes there again if that was not noted.
+    HandedInOneStep,
+    /// P4: an attempt can be sent before the ledger has confirmed its reservation.
+    SentUnreserved,
+    /// P5: the latest status report wins, even if it is older than what is known.
+    LatestReportWins,
+    /// P6: an ACH return is matched by its amount.
+    ReturnByAmount,
+    /// P7: the refusal of a duplicate fails the original.
+    DuplicateFails,
+    /// P8: a line of a statement that comes again is booked again.
+    LineAgain,
+    /// P9: an answer leaves the inbox although it may not be in the log.
+    AnswerMovedFirst,
+    /// P10: a payout can be cancelled while it is in a file.
+    CancelledInFile,
+    /// P11: a file is dated without regard to bank holidays.
+    HolidaysIgnored,
+    /// P12: a payout's maker may approve it.
+    MakerApproves,
+}
+
+impl Mutant {
+    /// Every bug.
+    pub const ALL: [Mutant; 12] = [
+        Mutant::SilenceIsFailure,
+        Mutant::ReturnAgain,
+        Mutant::HandedInOneStep,
+        Mutant::SentUnreserved,
+        Mutant::LatestReportWins,
+        Mutant::ReturnByAmount,
+        Mutant::DuplicateFails,
+        Mutant::LineAgain,
+        Mutant::AnswerMovedFirst,
+        Mutant::CancelledInFile,
+        Mutant::HolidaysIgnored,
+        Mutant::MakerApproves,
+    ];
+
+    /// Returns true if this bug is the planted one.
+    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
+        cfg!(debug_assertions) && planted == Some(self)
+    }
+}

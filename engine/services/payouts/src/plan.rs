@@ -1,0 +1,204 @@
+//! Decides whether a payout can be made, on which rail, and who must approve it. It only reads, so a whole list can be checked first.
+
+use crate::{
+    command::{Applied, Wish, conflict, invalid, not_found},
+    ids,
+    rails::{self, MAX_RECORDS, Rails, Slot, Terms, Timetable},
+    store,
+    types::{Notice, Payee, Recipient, Rule, Scheme, Speed},
+};
+use holdfast_money::Date;
+use holdfast_tables::{Reader, SqlError};
+
+/// The most characters of the text in an ACH entry.
+const ACH_REFERENCE: usize = 80;
+
+/// The way of one attempt.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    pub payee: Payee,
+    pub rail: String,
+    pub fee: i64,
+    pub slot: Slot,
+    /// The number of approvals, and the rules that want them.
+    pub needs: u32,
+    pub rules: Vec<String>,
+}
+
+pub(crate) struct Planner<'a> {
+    tables: Reader<'a>,
+    pub rails: Rails,
+    pub rules: Vec<Rule>,
+    pub timetable: Timetable,
+    /// Any account may be blocked.
+    pub has_notices: bool,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(tables: Reader<'a>, timetable: Timetable) -> Result<Planner<'a>, SqlError> {
+        Ok(Planner {
+            rails: rails::read(tables)?,
+            rules: store::records(tables, "", MAX_RECORDS)?,
+            has_notices: !store::records::<Notice>(tables, "", 1)?.is_empty(),
+            tables,
+            timetable,
+        })
+    }
+
+    /// Returns the place of the payout that was ordered with this id before. Refuses an id that another payout has.
+    pub fn known(&self, wish: &Wish) -> Applied<Option<i64>> {
+        let Some(id) = &wish.id else { return Ok(None) };
+        let Some(place) = store::place_of(self.tables, &ids::code(id))? else {
+            return Ok(None);
+        };
+        let known = store::ordered(self.tables, place)?.wish;
+        let differences = [
+            (
+                "amount",
+                (known.amount, known.currency) != (wish.amount, wish.currency),
+            ),
+            (
+                "recipient",
+                known.recipient != wish.recipient
+                    || (wish.recipient.is_none() && known.payee.key() != wish.payee.key()),
+            ),
+            ("reference", known.reference != wish.reference),
+            ("source", known.source != wish.source),
+            ("day", known.on != wish.on),
+        ];
+        match differences.iter().find(|(_, differs)| *differs) {
+            Some((member, _)) => Err(conflict(format!(
+                "there is a payout `{id}` already, with another {member}"
+            ))),
+            None => Ok(Some(place)),
+        }
+    }
+
+    /// Plans an attempt that a client asks for.
+    pub fn plan(&self, wish: &Wish) -> Applied<Plan> {
+        let payee = match &wish.recipient {
+            Some(id) => {
+                let recipient = store::record::<Recipient>(self.tables, id)?;
+                recipient
+                    .ok_or_else(|| not_found(format!("there is no recipient `{id}`")))?
+                    .payee()
+            }
+            None => wish.payee.clone(),
+        };
+        let notice = self
+            .has_notices
+            .then(|| store::record::<Notice>(self.tables, &payee.key()))
+            .transpose()?;
+        if let Some(Notice {
+            id,
+            blocked: Some(reason),
+            ..
+        }) = notice.flatten()
+        {
+            return Err(conflict(format!(
+                "a payout to {id} has come back before ({reason}). `engine payouts forget-notice {id}` allows it again"
+            )));
+        }
+        let mut plan = self.route(wish, payee, &[])?;
+        for rule in self
+            .rules
+            .iter()
+            .filter(|rule| rule.concerns(wish.amount, wish.currency))
+        {
+            if rule.refuse == Some(true) {
+                return Err(conflict(format!(
+                    "the rule `{}` refuses a payout of {}",
+                    rule.id,
+                    wish.currency.show(wish.amount)
+                )));
+            }
+            plan.needs = plan.needs.max(rule.approvals.unwrap_or(1).into());
+            plan.rules.push(rule.id.clone());
+        }
+        Ok(plan)
+    }
+
+    /// Chooses a rail other than those to avoid.
+    pub fn route(&self, wish: &Wish, payee: Payee, avoided: &[&str]) -> Applied<Plan> {
+        if let Some(rail) = wish
+            .rail
+            .as_ref()
+            .filter(|rail| !self.rails.contains_key(*rail))
+        {
+            return Err(not_found(format!(
+                "there is no rail `{rail}`: `engine payouts rails` lists them"
+            )));
+        }
+        // The test rail pays nobody, so it must not stand in for a real one.
+        let is_real = |terms: &Terms| terms.scheme != Scheme::Test;
+        let has_real = self.rails.values().any(is_real);
+        let offered = self.rails.values().filter(|terms| match &wish.rail {
+            _ if avoided.contains(&terms.rail.id.as_str()) => false,
+            Some(rail) => *rail == terms.rail.id,
+            None => is_real(terms) || !has_real,
+        });
+        let usable = offered
+            .clone()
+            .filter_map(|terms| Some((terms, self.slot(terms, wish, &payee).ok()?)));
+        let best = match wish.speed.unwrap_or_default() {
+            Speed::Cheapest => {
+                usable.min_by_key(|(terms, slot)| (terms.cost, terms.scheme, slot.arrives))
+            }
+            Speed::Fastest => usable.min_by_key(|(terms, slot)| {
+                (
+                    slot.arrives,
+                    !terms.scheme.is_instant(),
+                    slot.departs,
+                    terms.cost,
+                )
+            }),
+        };
+        let Some((terms, slot)) = best else {
+            let why = offered.filter_map(|terms| {
+                Some(format!(
+                    "`{}` {}",
+                    terms.rail.id,
+                    self.slot(terms, wish, &payee).err()?
+                ))
+            });
+            return Err(invalid(match why.collect::<Vec<_>>().join("; ") {
+                why if why.is_empty() => {
+                    "there is no rail yet: see `engine payouts set-account` and `set-rail`"
+                        .to_owned()
+                }
+                why => format!("no rail can carry it: {why}"),
+            }));
+        };
+        Ok(Plan {
+            payee,
+            rail: terms.rail.id.clone(),
+            fee: terms.fee,
+            slot,
+            needs: 0,
+            rules: Vec::new(),
+        })
+    }
+
+    fn slot(&self, terms: &Terms, wish: &Wish, payee: &Payee) -> Result<Slot, String> {
+        if let Some(obstacle) = terms.obstacle(payee, wish.amount, wish.currency) {
+            return Err(obstacle);
+        }
+        if terms.scheme.is_ach()
+            && wish
+                .reference
+                .as_ref()
+                .is_some_and(|text| text.len() > ACH_REFERENCE)
+        {
+            return Err(format!("takes a reference of {ACH_REFERENCE} characters"));
+        }
+        let slot = self
+            .timetable
+            .slot(&terms.rail.id, wish.on.map_or(0, Date::number));
+        match (slot.ok_or("was added just now: ask again")?, wish.arrive_by) {
+            (slot, Some(last)) if slot.arrives > last => {
+                Err(format!("would arrive on {}", slot.arrives))
+            }
+            (slot, _) => Ok(slot),
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! Rails at work: the terms of each scheme, whom a rail can pay, and its times.
+//!
+//! Only proposers look at calendars and time zones. A command brings the times along, so replicas of two versions decide alike.
+
+use crate::{
+    Mutant, store,
+    types::{Account, Amount, Format, Payee, Rail, Record, Scheme},
+};
+use holdfast_banking::{self as banking, Calendar, Flow, Hours, TimeOfDay};
+use holdfast_money::{Currency, Date, MAX_AMOUNT};
+use holdfast_tables::{Reader, SqlError};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most records of a kind that every command reads.
+pub(crate) const MAX_RECORDS: usize = 100;
+/// The most payouts in a file.
+pub(crate) const MAX_FILE_SIZE: u16 = 10_000;
+/// The time in which a bank is to answer an instant transfer, in seconds.
+const INSTANT_PATIENCE: i64 = 15 * 60;
+/// The banking days after the expected arrival in which a bank is to answer other transfers.
+const DAYS_OF_PATIENCE: u32 = 2;
+
+impl Scheme {
+    pub(crate) fn is_ach(self) -> bool {
+        matches!(self, Scheme::Ach | Scheme::AchSameDay)
+    }
+
+    pub(crate) fn is_sepa(self) -> bool {
+        matches!(self, Scheme::Sepa | Scheme::SepaInstant)
+    }
+
+    pub(crate) fn is_instant(self) -> bool {
+        matches!(self, Scheme::SepaInstant | Scheme::Instant | Scheme::Test)
+    }
+
+    /// Returns its usual terms at an account in this currency.
+    pub(crate) fn usual(self, currency: Currency) -> Rail {
+        let new_york = (Calendar::FederalReserve, "America/New_York");
+        let (calendar, zone) = match currency.code() {
+            "USD" => new_york,
+            "EUR" => (Calendar::Target, "Europe/Berlin"),
+            "GBP" => (Calendar::England, "Europe/London"),
+            _ => (Calendar::Weekdays, "UTC"),
+        };
+        let (cut_offs, days, max, format, file_size): (&[(u8, u8)], _, _, _, _) = match self {
+            Scheme::Ach => (&[(17, 0)], 1, Some("99999999.99"), Format::Nacha, 5_000),
+            Scheme::AchSameDay => (
+                &[(10, 30), (14, 45), (16, 45)],
+                0,
+                Some("1000000.00"),
+                Format::Nacha,
+                5_000,
+            ),
+            Scheme::Sepa => (&[(15, 0)], 1, Some("999999999.99"), Format::Pain001, 5_000),
+            Scheme::SepaInstant => (&[], 0, Some("999999999.99"), Format::Pain001, 5_000),
+            Scheme::Instant => (&[], 0, Some("10000000"), Format::Pacs008, 1),
+            Scheme::Wire => (&[(17, 0)], 0, None, Format::Pacs008, 1),
+            Scheme::Test => (&[], 0, None, Format::Pain001, 5_000),
+        };
+        Rail {
+            scheme: Some(self),
+            enabled: Some(true),
+            max_amount: max.map(|max| Amount(max.to_owned())),
+            cut_offs: Some(
+                cut_offs
+                    .iter()
+                    .map(|&(hour, minute)| TimeOfDay { hour, minute })
+                    .collect(),
+            ),
+            lead_minutes: Some(if self.is_instant() { 0 } else { 30 }),
+            zone: Some(zone.to_owned()),
+            calendar: Some(if self.is_instant() {
+                Calendar::EveryDay
+            } else {
+                calendar
+            }),
+            days: Some(days),
+            file_size: Some(file_size),
+            format: Some(format),
+            ..Rail::default()
+        }
+    }
+}
+
+impl Rail {
+    /// Returns its banking days and cut-offs.
+    pub(crate) fn hours(&self) -> Hours {
+        let has_batches = matches!(
+            self.scheme,
+            Some(Scheme::Ach | Scheme::AchSameDay | Scheme::Sepa)
+        );
+        Hours {
+            calendar: self.calendar.unwrap_or(Calendar::Weekdays),
+            holidays: self.holidays.clone().unwrap_or_default(),
+            zone: self.zone.clone().unwrap_or_else(|| "UTC".to_owned()),
+            cut_offs: self.cut_offs.clone().unwrap_or_default(),
+            lead: self.lead_minutes.unwrap_or(0).into(),
+            days: self.days.unwrap_or(0).into(),
+            flow: if has_batches {
+                Flow::Batches
+            } else {
+                Flow::Continuous
+            },
+        }
+    }
+}
+
+/// A whole rail with its account. Amounts are minor units.
+#[derive(Clone, Debug)]
+pub(crate) struct Terms {
+    pub rail: Rail,
+    pub account: Account,
+    pub scheme: Scheme,
+    pub currency: Currency,
+    pub format: Format,
+    pub cost: i64,
+    pub fee: i64,
+    pub max_amount: i64,
+    pub daily_limit: i64,
+}
+
+/// All rails, by their ids.
+pub(crate) type Rails = BTreeMap<String, Terms>;
+
+/// Reads all rails.
+pub(crate) fn read(tables: Reader<'_>) -> Result<Rails, SqlError> {
+    let accounts = store::records::<Account>(tables, "", MAX_RECORDS)?;
+    let rails = store::records::<Rail>(tables, "", MAX_RECORDS)?;
+    let terms = rails.into_iter().filter_map(|rail| {
+        let account = accounts
+            .iter()
+            .find(|one| Some(one.id()) == rail.account.as_deref())?;
+        Some((rail.id.clone(), Terms::of(rail, account.clone()).ok()?))
+    });
+    Ok(terms.collect())
+}
+
+impl Terms {
+    /// Joins a rail and its account, or says why they cannot work together.
+    pub fn of(rail: Rail, account: Account) -> Result<Terms, String> {
+        let scheme = rail.scheme.ok_or("a rail needs a `scheme`")?;
+        let currency = account.currency.ok_or("the account has no currency")?;
+        let format = rail.format.ok_or("a rail needs a `format`")?;
+        let amount = |name: &str, amount: &Option<Amount>, usual: i64| {
+            amount.as_ref().map_or(Ok(usual), |amount| {
+                amount
+                    .minor(currency)
+                    .map_err(|why| format!("`{name}`: {why}"))
+            })
+        };
+        let lack = match scheme {
+            _ if scheme.is_ach()
+                && (currency.code() != "USD"
+                    || account.routing.is_none()
+                    || account.company_id.is_none()) =>
+            {
+                Some("ACH needs an account in USD with a `routing` and a `company_id`")
+            }
+            _ if scheme.is_sepa() && (currency != Currency::EUR || account.iban.is_none()) => {
+                Some("SEPA needs an account in EUR with an `iban`")
+            }
+            _ if scheme.is_ach() != (format == Format::Nacha) || format == Format::Camt056 => {
+                Some("`format` is nacha for ACH, and else pain.001 or pacs.008")
+            }
+            _ if format == Format::Pacs008
+                && account.bic.is_none()
+                && account.routing.is_none() =>
+            {
+                Some("pacs.008 needs an account with a `bic` or a `routing`")
+            }
+            _ if !rail
+                .file_size
+                .is_some_and(|size| (1..=MAX_FILE_SIZE).contains(&size)) =>
+            {
+                Some("`file_size` is between 1 and 10,000")
+            }
+            _ => None,
+        };
+        if let Some(lack) = lack {
+            return Err(lack.to_owned());
+        }
+        // An amount in an ACH file has ten digits.
+        let most = if scheme.is_ach() {
+            9_999_999_999
+        } else {
+            MAX_AMOUNT / i64::from(MAX_FILE_SIZE)
+        };
+        Ok(Terms {
+            cost: amount("cost", &rail.cost, 0)?,
+            fee: amount("fee", &rail.fee, 0)?,
+            max_amount: amount("max_amount", &rail.max_amount, most)?.min(most),
+            daily_limit: amount("daily_limit", &rail.daily_limit, i64::MAX)?,
+            rail,
+            account,
+            scheme,
+            currency,
+            format,
+        })
+    }
+
+    pub fn is_enabled(&self) -> bool {
+        self.rail.enabled != Some(false)
+    }
+
+    /// Says why it cannot carry a payout.
+    pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
+        let (scheme, most) = (self.scheme, self.max_amount.min(self.daily_limit));
+        let iban = payee.iban.as_deref();
+        let is_at_home = || match (iban, &self.account.iban) {
+            (Some(theirs), Some(ours)) => theirs[..2] == ours[..2],
+            _ => payee.routing.is_some() == self.account.routing.is_some(),
+        };
+        let words = match scheme {
+            _ if !self.is_enabled() => "is disabled",
+            _ if currency != self.currency => return Some(format!("pays in {}", self.currency)),
+            _ if amount > most => return Some(format!("takes at most {}", currency.show(most))),
+            _ if scheme.is_ach() && payee.routing.is_none() => {
+                "needs a `routing` and an `account_number`"
+            }
+            _ if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) => {
+                "needs the IBAN of a country in SEPA"
+            }
+            _ if scheme.is_sepa()
+                && iban.is_some_and(banking::needs_address)
+                && !(payee.has_address() && self.account.payee().has_address()) =>
+            {
+                "needs the `town` and `country` of the recipient and of our account outside the EEA"
+            }
+            Scheme::Wire | Scheme::Instant if payee.bic.is_none() && payee.routing.is_none() => {
+                "needs a `bic` or a `routing`"
+            }
+            Scheme::Wire if !payee.has_address() => "needs the recipient's `town` and `country`",
+            Scheme::Instant if !is_at_home() => "stays within the country",
+            _ => return None,
+        };
+        Some(words.to_owned())
+    }
+
+    /// Returns the times of a file that is cut now.
+    pub fn leaving(&self, now: i64, mutant: Option<Mutant>) -> Leaving {
+        let mut hours = self.rail.hours();
+        if Mutant::HolidaysIgnored.is_in(mutant) {
+            (hours.calendar, hours.holidays) = (Calendar::Weekdays, Vec::new());
+        }
+        let departure = hours.leaving(now.cast_unsigned());
+        let end_of = |day: Date| hours.start_of(day.plus(1)).cast_signed();
+        let patience = match self.scheme {
+            scheme if scheme.is_ach() => end_of(departure.arrives) - now,
+            scheme if scheme.is_instant() => INSTANT_PATIENCE,
+            _ => end_of(hours.plus_days(departure.arrives, DAYS_OF_PATIENCE)) - now,
+        };
+        let next = hours.next(end_of(departure.day).cast_unsigned());
+        Leaving {
+            day: departure.day,
+            arrives: departure.arrives,
+            local: hours.local(now.cast_unsigned()),
+            patience,
+            next_day: (next.at.cast_signed(), next.arrives),
+        }
+    }
+}
+
+/// The times of a file.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Leaving {
+    /// The banking day whose cut-off it meets.
+    pub day: Date,
+    pub arrives: Date,
+    /// The time at the bank.
+    pub local: (Date, TimeOfDay),
+    /// The seconds after its handover by which the bank is to have answered. ACH counts as settled then.
+    pub patience: i64,
+    /// The departure and the arrival of payouts that the daily limit holds back.
+    pub next_day: (i64, Date),
+}
+
+/// The next departure of a rail.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Slot {
+    pub departs: i64,
+    pub arrives: Date,
+}
+
+/// The next departures of all rails: from now on under day 0, and from the days on which payouts are to be paid.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Timetable(BTreeMap<String, BTreeMap<i64, Slot>>);
+
+impl Timetable {
+    pub fn of<'r>(
+        rails: impl Iterator<Item = &'r Rail>,
+        now: i64,
+        days: &BTreeSet<Date>,
+    ) -> Timetable {
+        let slots = |rail: &Rail| {
+            let hours = rail.hours();
+            let slot = |from: u64| {
+                let next = hours.next(from.max(now.cast_unsigned()));
+                Slot {
+                    departs: next.at.cast_signed(),
+                    arrives: next.arrives,
+                }
+            };
+            let later = days
+                .iter()
+                .map(|day| (day.number(), slot(hours.start_of(*day))));
+            (rail.id.clone(), later.chain([(0, slot(0))]).collect())
+        };
+        Timetable(rails.map(slots).collect())
+    }
+
+    /// Returns the first departure on or after a day. Without that day, it is the next one.
+    pub fn slot(&self, rail: &str, day: i64) -> Option<Slot> {
+        let slots = self.0.get(rail)?;
+        slots.get(&day).or(slots.get(&0)).copied()
+    }
+}

@@ -1,0 +1,141 @@
+//! The section `[payouts]` of a node's configuration.
+
+use serde::Deserialize;
+use std::{collections::BTreeMap, fmt};
+use url::Url;
+
+/// `[payouts]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct PayoutsSection {
+    /// Lets this node book, write and hand over files, read answers and call webhooks. It also needs a ledger for that.
+    pub enabled: bool,
+    /// The folder or WebDAV URL from which the bank takes files.
+    pub outbox: Option<String>,
+    /// The folder or WebDAV URL into which the bank puts its answers.
+    pub inbox: Option<String>,
+    /// The name with which the node logs in at a WebDAV server.
+    pub user: Option<String>,
+    /// Its password.
+    pub password: Option<Password>,
+    /// The most bytes of a list or an answer that a client sends.
+    #[serde(deserialize_with = "holdfast_api::units::bytes")]
+    pub upload_bytes: u64,
+    /// Other outboxes and inboxes, by the id of the account that uses them.
+    pub accounts: BTreeMap<String, DropSection>,
+}
+
+/// The outbox and the inbox of one bank.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DropSection {
+    /// As in [`PayoutsSection`].
+    pub outbox: Option<String>,
+    /// As in [`PayoutsSection`].
+    pub inbox: Option<String>,
+    /// As in [`PayoutsSection`].
+    pub user: Option<String>,
+    /// As in [`PayoutsSection`].
+    pub password: Option<Password>,
+}
+
+/// A password. It is never printed.
+#[derive(Clone, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct Password(pub String);
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Password")
+    }
+}
+
+impl Default for PayoutsSection {
+    fn default() -> Self {
+        PayoutsSection {
+            enabled: true,
+            outbox: None,
+            inbox: None,
+            user: None,
+            password: None,
+            upload_bytes: 128 << 20,
+            accounts: BTreeMap::new(),
+        }
+    }
+}
+
+impl PayoutsSection {
+    /// Lists all drops with their accounts. The first, without an account, serves all others.
+    pub(crate) fn drops(&self) -> Vec<(Option<String>, DropSection)> {
+        let PayoutsSection {
+            outbox,
+            inbox,
+            user,
+            password,
+            accounts,
+            ..
+        } = self.clone();
+        let mut all = vec![(
+            None,
+            DropSection {
+                outbox,
+                inbox,
+                user,
+                password,
+            },
+        )];
+        all.extend(accounts.into_iter().map(|(id, drop)| (Some(id), drop)));
+        all
+    }
+
+    /// Returns true if it names an outbox or an inbox that the node is to use.
+    pub fn has_drop(&self) -> bool {
+        let mut drops = self.drops().into_iter();
+        self.enabled && drops.any(|(_, drop)| drop.outbox.or(drop.inbox).is_some())
+    }
+
+    /// Tells what cannot work, naming the key.
+    pub fn fault(&self) -> Option<String> {
+        let drops = self.drops();
+        let bare = |place: &Option<String>| Some(place.as_ref()?.trim_end_matches('/').to_owned());
+        drops.iter().find_map(|(account, drop)| {
+            let table = account
+                .as_ref()
+                .map_or("payouts".to_owned(), |id| format!("payouts.accounts.{id}"));
+            let places = [("outbox", &drop.outbox), ("inbox", &drop.inbox)];
+            let mut faults = places.into_iter().filter_map(|(key, place)| {
+                Some(format!("{table}.{key} {}", fault_of(place.as_ref()?)?))
+            });
+            let is_outbox =
+                |(_, other): &(_, DropSection)| bare(&other.outbox) == bare(&drop.inbox);
+            match faults.next() {
+                None if drop.inbox.is_some() && drops.iter().any(is_outbox) => Some(format!(
+                    "{table}.inbox is an outbox, too: the node would take its own files away"
+                )),
+                None if drop.user.is_some() != drop.password.is_some() => Some(format!(
+                    "{table}.user and {table}.password are needed together"
+                )),
+                fault => fault,
+            }
+        })
+    }
+}
+
+fn fault_of(place: &str) -> Option<&'static str> {
+    match Url::parse(place) {
+        _ if !place.contains("://") => {
+            let is_bad = place.is_empty()
+                || place.starts_with('~')
+                || place.split('/').any(|part| part == "..");
+            is_bad.then_some("must be a folder without `..` or `~`, or a WebDAV URL")
+        }
+        Ok(url) if !matches!(url.scheme(), "http" | "https") => Some(
+            "must be a folder or a WebDAV URL. For SFTP, mount the server with sshfs, or put `rclone serve webdav` before it",
+        ),
+        Ok(url) if !url.username().is_empty() || url.password().is_some() => {
+            Some("takes no name or password: they have the keys `user` and `password`")
+        }
+        Ok(_) => None,
+        Err(_) => Some("must be like https://files.example.org/outbox"),
+    }
+}

@@ -1,0 +1,292 @@
+//! Orders and their attempts.
+
+use super::{column, json};
+use crate::{
+    command::{Applied, Wish, not_found},
+    ids::{self, SPAN},
+    types::{Payee, Reason, RecallState, Status},
+};
+use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use serde::{Deserialize, Serialize};
+
+/// A payout as it was ordered, with its id and its payee.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Ordered {
+    pub wish: Wish,
+    pub maker: String,
+    #[serde(skip)]
+    pub list: Option<String>,
+}
+
+/// A bit of an attempt's `marks`. Statements of SQL have these numbers, too.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mark {
+    /// Its status is that of its payout.
+    Counts = 1,
+    /// A statement shows its debit.
+    Debited = 2,
+    /// A statement shows that the money has come back.
+    Credited = 4,
+    /// Its payee is a company.
+    Company = 8,
+    /// The recipient is known to have the money, so only a return can undo it.
+    Confirmed = 16,
+    /// Not the bank has ended it, but the ledger or a person.
+    EndedHere = 32,
+    /// Its reservation was posted.
+    Posted = 64,
+    /// The bank has given a reason, and it was acted on.
+    Explained = 128,
+    /// The bank has said that it has paid it, after it had rejected it.
+    Contradicted = 256,
+    /// The bank has said that the money has come back.
+    CameBack = 512,
+    /// A statement has a debit that names it and does not fit.
+    Suspect = 1024,
+}
+
+/// The members that few attempts have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct More {
+    /// The payee, if it is not that of the order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payee: Option<Payee>,
+    /// The key that has asked for it, if it needs approvals.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maker: Option<String>,
+    /// The rules that want them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub approvals: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recall: Option<RecallState>,
+}
+
+/// An attempt, with the code and the source of its order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Attempt {
+    pub id: i64,
+    pub status: Status,
+    pub since: i64,
+    pub rail: String,
+    pub amount: i64,
+    pub fee: i64,
+    /// The number of approvals that it lacks.
+    pub needs: u32,
+    /// The first banking day on which it may leave, or 0.
+    pub earliest: i64,
+    pub due: Option<i64>,
+    pub arrives: i64,
+    pub file: Option<i64>,
+    pub trace: Option<i64>,
+    pub marks: i64,
+    pub more: More,
+    pub code: String,
+    pub source: String,
+}
+
+/// Begins a query for [`Attempt::from_row`], with the attempts as `a` and their orders as `o`.
+macro_rules! select_attempts {
+    ($rest:literal) => {
+        concat!("SELECT a.*, o.code, o.source FROM payouts_attempts a CROSS JOIN payouts_orders o ON o.place = a.id / 16 ", $rest)
+    };
+}
+pub(crate) use select_attempts;
+
+impl Status {
+    /// Reads a column.
+    pub(crate) fn from_row(row: &Row<'_>, at: usize) -> Result<Status, SqlError> {
+        let number: u8 = row.get(at)?;
+        Status::ALL
+            .get(usize::from(number))
+            .copied()
+            .ok_or(SqlError::IntegralValueOutOfRange(at, number.into()))
+    }
+}
+
+impl Attempt {
+    pub fn from_row(row: &Row<'_>) -> Result<Attempt, SqlError> {
+        let has_more = row.get_ref(13)?.as_str().is_ok();
+        Ok(Attempt {
+            id: row.get(0)?,
+            status: Status::from_row(row, 1)?,
+            since: row.get(2)?,
+            rail: row.get(3)?,
+            amount: row.get(4)?,
+            fee: row.get(5)?,
+            needs: row.get(6)?,
+            earliest: row.get(7)?,
+            due: row.get(8)?,
+            arrives: row.get(9)?,
+            file: row.get(10)?,
+            trace: row.get(11)?,
+            marks: row.get(12)?,
+            more: if has_more {
+                column(row, 13)?
+            } else {
+                More::default()
+            },
+            code: row.get(14)?,
+            source: row.get(15)?,
+        })
+    }
+
+    pub fn place(&self) -> i64 {
+        self.id / SPAN
+    }
+
+    pub fn end_to_end(&self) -> String {
+        ids::end_to_end(&self.code, self.id)
+    }
+
+    pub fn is(&self, mark: Mark) -> bool {
+        self.marks & mark as i64 != 0
+    }
+
+    pub fn mark(&mut self, mark: Mark) {
+        self.marks |= mark as i64;
+    }
+
+    pub fn unmark(&mut self, mark: Mark) {
+        self.marks &= !(mark as i64);
+    }
+
+    /// Returns true if the bank may have paid it although it has ended otherwise.
+    pub fn is_in_doubt(&self) -> bool {
+        self.is(Mark::Suspect) || self.is(Mark::Contradicted) && !self.is(Mark::CameBack)
+    }
+
+    pub fn payee<'a>(&'a self, ordered: &'a Ordered) -> &'a Payee {
+        self.more.payee.as_ref().unwrap_or(&ordered.wish.payee)
+    }
+
+    fn more(&self) -> Option<String> {
+        (self.more != More::default()).then(|| json(&self.more))
+    }
+
+    pub fn insert(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        let sql = "INSERT INTO payouts_attempts VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, NULL, NULL, ?11, ?12)";
+        let Attempt {
+            id,
+            since,
+            rail,
+            amount,
+            fee,
+            needs,
+            earliest,
+            due,
+            arrives,
+            marks,
+            ..
+        } = self;
+        change
+            .execute(
+                sql,
+                params![
+                    id,
+                    self.status as i64,
+                    since,
+                    rail,
+                    amount,
+                    fee,
+                    needs,
+                    earliest,
+                    due,
+                    arrives,
+                    marks,
+                    self.more()
+                ],
+            )
+            .map(drop)
+    }
+
+    pub fn update(&self, change: &Change<'_>) -> Result<(), SqlError> {
+        let sql = "UPDATE payouts_attempts SET status = ?2, since = ?3, needs = ?4, due = ?5, arrives = ?6, marks = ?7, more = ?8 WHERE id = ?1";
+        let Attempt {
+            id,
+            since,
+            needs,
+            due,
+            arrives,
+            marks,
+            ..
+        } = self;
+        change
+            .execute(
+                sql,
+                params![
+                    id,
+                    self.status as i64,
+                    since,
+                    needs,
+                    due,
+                    arrives,
+                    marks,
+                    self.more()
+                ],
+            )
+            .map(drop)
+    }
+}
+
+pub(crate) fn attempt(tables: Reader<'_>, id: i64) -> Result<Option<Attempt>, SqlError> {
+    tables.first(select_attempts!("WHERE a.id = ?1"), [id], Attempt::from_row)
+}
+
+/// Reads the attempts of the payout at a place, the first one first.
+pub(crate) fn attempts_of(tables: Reader<'_>, place: i64) -> Result<Vec<Attempt>, SqlError> {
+    tables.all(
+        select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 ORDER BY a.id"),
+        [place],
+        Attempt::from_row,
+    )
+}
+
+pub(crate) fn place_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError> {
+    tables.first(
+        "SELECT place FROM payouts_orders WHERE code = ?1",
+        [code],
+        |row| row.get(0),
+    )
+}
+
+pub(crate) fn attempt_by_end_to_end(
+    tables: Reader<'_>,
+    text: &str,
+) -> Result<Option<Attempt>, SqlError> {
+    let Some((code, number)) = ids::split_end_to_end(text) else {
+        return Ok(None);
+    };
+    place_of(tables, &code)?.map_or(Ok(None), |place| attempt(tables, place * SPAN + number))
+}
+
+pub(crate) fn ordered(tables: Reader<'_>, place: i64) -> Result<Ordered, SqlError> {
+    tables.one(
+        "SELECT body, list FROM payouts_orders WHERE place = ?1",
+        [place],
+        |row| {
+            Ok(Ordered {
+                list: row.get(1)?,
+                ..column(row, 0)?
+            })
+        },
+    )
+}
+
+/// Finds the attempt that counts for a payout. The payout is named by its id, or by the end-to-end id of any attempt.
+pub(crate) fn find(tables: Reader<'_>, name: &str) -> Applied<Attempt> {
+    let place = match place_of(tables, &ids::code(name))? {
+        None => attempt_by_end_to_end(tables, name)?.map(|attempt| attempt.place()),
+        place => place,
+    };
+    let attempts = place.map(|place| attempts_of(tables, place)).transpose()?;
+    let found = attempts
+        .into_iter()
+        .flatten()
+        .find(|attempt| attempt.is(Mark::Counts));
+    found.ok_or_else(|| not_found(format!("there is no payout `{name}`")))
+}

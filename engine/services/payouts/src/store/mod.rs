@@ -1,0 +1,156 @@
+//! The rows of the tables.
+
+mod attempts;
+mod entries;
+mod files;
+
+pub(crate) use attempts::{
+    Attempt, Mark, More, Ordered, attempt, attempt_by_end_to_end, attempts_of, find, ordered,
+    place_of, select_attempts,
+};
+pub(crate) use entries::{Book, Entry, Step, entries};
+pub(crate) use files::{FileRow, content, file, file_by_id, files_in, find_file};
+
+use crate::types::{Notice, Payee, Record};
+use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use serde::{Serialize, de::DeserializeOwned};
+
+/// The kinds of notes that the service keeps beside the clients' records.
+pub(crate) mod kind {
+    /// A rail or an account has been used, by `rail:<id>` or `account:<id>`.
+    pub const USED: &str = "used";
+    /// The last day on which a rail has sent, and its sum.
+    pub const SENT: &str = "sent";
+    /// The last day on which an account has sent an ACH file, and their number.
+    pub const ACH_FILES: &str = "ach-files";
+    /// The [`Statements`](super::Statements) of an account.
+    pub const STATEMENTS: &str = "statements";
+    /// The last event that a webhook has had.
+    pub const DELIVERED: &str = "delivered";
+    /// An attempt that a bank knows, and that a restore has lost.
+    pub const FORGOTTEN: &str = "forgotten";
+    /// The time at which a part of a list was ordered, and the number of rows that were still to come.
+    pub const UNFINISHED: &str = "unfinished";
+    /// The ids and names of the latest files that were withdrawn after they may have reached an outbox.
+    pub const WITHDRAWN: &str = "withdrawn";
+}
+
+/// The state of a line that names a payout or a file and does not fit it, of another unmatched one, and of a matched one.
+pub(crate) mod line_state {
+    pub const SUSPECT: i64 = 0;
+    pub const FOREIGN: i64 = 1;
+    pub const MATCHED: i64 = 2;
+    /// A line of a notification that an operator has dealt with. Its twin in a statement is still booked.
+    pub const DISMISSED: i64 = 3;
+}
+
+/// All statements of an account together.
+#[derive(Clone, Copy, Debug, Default, Serialize, serde::Deserialize)]
+pub(crate) struct Statements {
+    /// The opening balance of the earliest, and the closing balance of the latest.
+    pub opening: Option<crate::fact::Balance>,
+    pub closing: Option<crate::fact::Balance>,
+    /// The sum of all lines.
+    pub lines: i64,
+}
+
+/// A line that is not matched.
+#[derive(Clone, Debug, Serialize, serde::Deserialize)]
+pub(crate) struct OpenLine {
+    /// The id of our account.
+    pub account: String,
+    pub line: crate::fact::Line,
+    pub why: String,
+}
+
+pub(crate) fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("plain data encodes")
+}
+
+/// Reads a column of JSON.
+pub(crate) fn column<T: DeserializeOwned>(row: &Row<'_>, at: usize) -> Result<T, SqlError> {
+    let value = row.get_ref(at)?;
+    let failed = |error: Box<dyn std::error::Error + Send + Sync>| {
+        SqlError::FromSqlConversionFailure(at, value.data_type(), error)
+    };
+    serde_json::from_str(value.as_str().map_err(|error| failed(error.into()))?)
+        .map_err(|error| failed(error.into()))
+}
+
+pub(crate) fn note<T: DeserializeOwned>(
+    tables: Reader<'_>,
+    kind: &str,
+    id: &str,
+) -> Result<Option<T>, SqlError> {
+    tables.first(
+        "SELECT body FROM payouts_records WHERE kind = ?1 AND id = ?2",
+        [kind, id],
+        |row| column(row, 0),
+    )
+}
+
+pub(crate) fn write_note(
+    change: &Change<'_>,
+    kind: &str,
+    id: &str,
+    body: &impl Serialize,
+) -> Result<(), SqlError> {
+    change
+        .execute(
+            "INSERT OR REPLACE INTO payouts_records VALUES (?1, ?2, ?3)",
+            [kind, id, &json(body)],
+        )
+        .map(drop)
+}
+
+/// Deletes a note or a record. Returns true if it was there.
+pub(crate) fn delete_note(change: &Change<'_>, kind: &str, id: &str) -> Result<bool, SqlError> {
+    Ok(change.execute(
+        "DELETE FROM payouts_records WHERE kind = ?1 AND id = ?2",
+        [kind, id],
+    )? > 0)
+}
+
+pub(crate) fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R>, SqlError> {
+    note(tables, R::KIND, id)
+}
+
+/// Reads the records behind an id.
+pub(crate) fn records<R: Record>(
+    tables: Reader<'_>,
+    after: &str,
+    limit: usize,
+) -> Result<Vec<R>, SqlError> {
+    let sql = "SELECT body FROM payouts_records WHERE kind = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
+    tables.all(sql, params![R::KIND, after, limit as i64], |row| {
+        column(row, 0)
+    })
+}
+
+/// Returns the number of the last event.
+pub(crate) fn last_event(tables: Reader<'_>) -> Result<i64, SqlError> {
+    tables.one(
+        "SELECT coalesce(max(sequence), 0) FROM payouts_events",
+        [],
+        |row| row.get(0),
+    )
+}
+
+/// Returns the number of the last entry.
+pub(crate) fn last_entry(tables: Reader<'_>) -> Result<i64, SqlError> {
+    tables.one(
+        "SELECT coalesce(max(sequence), 0) FROM payouts_entries",
+        [],
+        |row| row.get(0),
+    )
+}
+
+/// Returns a payee with the details that its bank has asked for.
+pub(crate) fn corrected(tables: Reader<'_>, payee: Payee) -> Result<Payee, SqlError> {
+    let notice = record::<Notice>(tables, &payee.key())?;
+    Ok(payee.with(
+        notice
+            .and_then(|notice| notice.corrected)
+            .unwrap_or_default(),
+    ))
+}

@@ -1,0 +1,40 @@
+//! Requests, replies and records.
+
+mod amount;
+mod bank;
+mod payee;
+mod payout;
+mod records;
+
+pub use amount::Amount;
+pub use bank::{
+    Answer, BankLine, Candidate, File, FileState, FileVerdict, Finding, Reconciliation,
+};
+pub use payee::Payee;
+pub use payout::{
+    AttemptView, CreateRequest, Event, Outcome, Payout, Reason, RecallState, Speed, Status, Step,
+};
+pub use records::{Account, Format, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook};
+
+pub(crate) use payee::{check_id, tidy, tidy_text, with_payee};
+
+use serde::Serialize;
+
+/// Returns the word by which JSON names a variant.
+pub(crate) fn word(value: &impl Serialize) -> String {
+    let value = serde_json::to_value(value).expect("a variant encodes");
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+/// Writes seconds since 1970 as RFC 3339 has it.
+pub(crate) fn time(seconds: i64) -> String {
+    let nanos = seconds.max(0).cast_unsigned().saturating_mul(1_000_000_000);
+    holdfast_api::time::format(nanos)
+}
+
+/// Returns the day with this number.
+pub(crate) fn day(number: i64) -> holdfast_money::Date {
+    holdfast_money::Date::new(1970, 1, 1)
+        .expect("a day")
+        .plus(number)
+}

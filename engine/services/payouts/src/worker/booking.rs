@@ -1,0 +1,127 @@
+//! Books the entries in their order, thousands at a time.
+
+use super::{Books, Hands, Movement, Phase, words};
+use crate::{
+    command::Order,
+    course::Course,
+    proposer::read,
+    store::{self, Book, Entry, Step},
+};
+use holdfast_api::{Consistency, Problem};
+use std::{collections::BTreeSet, sync::Arc};
+
+const SUBJECT: &str = "booking in the ledger";
+/// The most entries in one request to the ledger.
+const AT_ONCE: i64 = 4_000;
+
+pub(super) async fn run(hands: Hands, books: Arc<dyn Books>) {
+    let mut booking = Booking {
+        hands: &hands,
+        books: &*books,
+        opened: BTreeSet::new(),
+        is_reviewed: false,
+    };
+    loop {
+        booking.is_reviewed &= hands.leads();
+        hands.lead(SUBJECT).await;
+        let index = hands.index();
+        let outcome = booking.look().await;
+        hands.rest(SUBJECT, index, outcome.map_err(words)).await;
+    }
+}
+
+struct Booking<'a> {
+    hands: &'a Hands,
+    books: &'a dyn Books,
+    opened: BTreeSet<String>,
+    is_reviewed: bool,
+}
+
+impl Booking<'_> {
+    async fn look(&mut self) -> Result<bool, Problem> {
+        if !self.is_reviewed {
+            self.review().await?;
+        }
+        let (after, entries) = read(&self.hands.backend, Consistency::Stale, |tables| {
+            let after = Course::read(tables)?.booked;
+            Ok((after, store::entries(tables, after, AT_ONCE)?))
+        })
+        .await?;
+        let Some(through) = entries.last().map(|entry| entry.sequence) else {
+            return Ok(false);
+        };
+        let wanted = entries.into_iter().filter(|entry| !entry.is_refused);
+        let (sequences, movements): (Vec<i64>, Vec<Movement>) = wanted
+            .map(|entry| (entry.sequence, movement(entry)))
+            .unzip();
+        for Movement {
+            debit,
+            credit,
+            currency,
+            ..
+        } in &movements
+        {
+            for name in [debit, credit] {
+                if !self.opened.contains(name) && Book::is_own(name, *currency) {
+                    self.books.open(name, *currency).await?;
+                    self.opened.insert(name.clone());
+                }
+            }
+        }
+        let statuses = self.books.book(&movements).await?;
+        let refused = sequences
+            .into_iter()
+            .zip(statuses)
+            .filter_map(|(sequence, status)| Some((sequence, status?.to_owned())));
+        self.hands
+            .proposer()
+            .propose(Order::Booked {
+                after,
+                through,
+                refused: refused.collect(),
+            })
+            .await?;
+        Ok(true)
+    }
+
+    /// Has all entries booked again if the ledger lacks the last one: it was lost, or restored to an earlier state than the tables.
+    async fn review(&mut self) -> Result<(), Problem> {
+        let last = read(&self.hands.backend, Consistency::Linearizable, |tables| {
+            let sql = "SELECT sequence FROM payouts_entries WHERE sequence <= ?1 AND NOT is_refused ORDER BY sequence DESC LIMIT 1";
+            let last: Option<i64> =
+                tables.first(sql, [Course::read(tables)?.booked], |row| row.get(0))?;
+            Ok(last
+                .map(|last| store::entries(tables, last - 1, 1))
+                .transpose()?)
+        });
+        if let Some(last) = last.await?.into_iter().flatten().next()
+            && !self.books.has(last.step.transfer(&last.subject)).await?
+        {
+            tracing::warn!(
+                last.sequence,
+                "the ledger lacks entries of payouts, so all are booked again"
+            );
+            self.opened.clear();
+            self.hands.proposer().propose(Order::BookAgain).await?;
+        }
+        self.is_reviewed = true;
+        Ok(())
+    }
+}
+
+fn movement(entry: Entry) -> Movement {
+    let reservation = || Step::Reserve.transfer(&entry.subject);
+    Movement {
+        id: entry.step.transfer(&entry.subject),
+        phase: match entry.step {
+            Step::Reserve => Phase::Reserve,
+            Step::Post => Phase::Post(reservation()),
+            Step::Void => Phase::Void(reservation()),
+            _ => Phase::Single,
+        },
+        debit: entry.debit,
+        credit: entry.credit,
+        amount: entry.amount.unsigned_abs(),
+        currency: entry.currency,
+    }
+}

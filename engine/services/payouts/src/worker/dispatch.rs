@@ -1,0 +1,132 @@
+//! Cuts the files whose time has come, and writes them.
+
+use super::{Hands, words};
+use crate::{
+    Mutant,
+    command::{Done, Order},
+    course::Course,
+    formats::Draft,
+    proposer::{Proposer, now, read},
+    rails::{self, Terms},
+    store,
+    types::{FileState, Status},
+};
+use holdfast_api::{Consistency, Problem};
+use holdfast_tables::{Reader, SqlError, params};
+
+const SUBJECT: &str = "writing files";
+/// The most files that are written between two looks.
+const FILES_AT_ONCE: i64 = 50;
+
+pub(super) async fn run(hands: Hands) {
+    loop {
+        hands.lead(SUBJECT).await;
+        let index = hands.index();
+        let outcome = match start_due(&hands).await {
+            Ok(has_cut) => write_files(&hands)
+                .await
+                .map(|has_written| has_cut || has_written),
+            Err(problem) => Err(words(problem)),
+        };
+        hands.rest(SUBJECT, index, outcome).await;
+    }
+}
+
+/// Puts some of a rail's payouts that are due by `until` into files.
+pub(crate) async fn cut(
+    proposer: &Proposer<'_>,
+    terms: &Terms,
+    until: i64,
+    mutant: Option<Mutant>,
+) -> Result<Done, Problem> {
+    let leaving = terms.leaving(now(&proposer.backend.host), mutant);
+    proposer
+        .propose(Order::Cut {
+            rail: terms.rail.id.clone(),
+            until,
+            leaving,
+        })
+        .await
+}
+
+fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result<bool, SqlError> {
+    let sql =
+        "SELECT 1 FROM payouts_attempts WHERE status = ?1 AND rail = ?2 AND due <= ?3 LIMIT 1";
+    Ok(tables
+        .first(sql, params![status as i64, terms.rail.id, now], |_| Ok(()))?
+        .is_some())
+}
+
+/// Proposes what has come due. Returns true if that has done anything.
+async fn start_due(hands: &Hands) -> Result<bool, Problem> {
+    let (now, is_planted) = (
+        now(&hands.backend.host),
+        Mutant::SilenceIsFailure.is_in(hands.mutant),
+    );
+    let (departing, has_tick) = read(&hands.backend, Consistency::Stale, move |tables| {
+        let course = Course::read(tables)?;
+        let (mut departing, mut has_tick) = (Vec::new(), course.is_stale(now));
+        for terms in rails::read(tables)?
+            .into_values()
+            .filter(|_| course.brake(now).is_none())
+        {
+            if terms.scheme.is_ach() || is_planted {
+                has_tick |= is_due(tables, &terms, Status::Sent, now)?
+                    || is_due(tables, &terms, Status::Accepted, now)?;
+            }
+            if terms.is_enabled() && is_due(tables, &terms, Status::Approved, now)? {
+                departing.push(terms);
+            }
+        }
+        Ok((departing, has_tick))
+    })
+    .await?;
+    let mut count = 0;
+    for terms in &departing {
+        count += cut(&hands.proposer(), terms, now, hands.mutant)
+            .await?
+            .count;
+    }
+    if has_tick {
+        count += hands
+            .proposer()
+            .timed(&Default::default())
+            .await?
+            .propose(Order::Tick)
+            .await?
+            .count;
+    }
+    Ok(count > 0)
+}
+
+/// Writes the oldest files that are cut. One that cannot be written does not hold up the others.
+async fn write_files(hands: &Hands) -> Result<bool, String> {
+    let files = read(&hands.backend, Consistency::Stale, |tables| {
+        Ok(store::files_in(tables, FileState::Cut, 0, FILES_AT_ONCE)?)
+    });
+    let (mut has_written, mut fault) = (false, None);
+    for file in files.await.map_err(words)? {
+        let (place, id) = (file.place, file.id.clone());
+        let draft = read(&hands.backend, Consistency::Stale, |tables| {
+            Ok(Draft::read(tables, file)?)
+        })
+        .await
+        .map_err(words)?;
+        match hands.backend.host.blocking(|_| draft.write()).await {
+            Ok((name, deflated)) => {
+                hands
+                    .proposer()
+                    .carry(Order::Written { file: place, name }, deflated)
+                    .await
+                    .map_err(words)?;
+                has_written = true;
+            }
+            Err(why) => {
+                fault = Some(format!(
+                    "{id}: {why}. `engine payouts resolve-file {id} withdrawn` gives it up"
+                ))
+            }
+        }
+    }
+    fault.filter(|_| !has_written).map_or(Ok(has_written), Err)
+}

@@ -1,0 +1,292 @@
+//! A place where files are exchanged with a bank: a folder, or one on a WebDAV server. Both can rename a file in one step.
+
+use crate::DropSection;
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use bytes::Bytes;
+use holdfast_host::{Disk, Host, OpenMode, read_file, write_all_at};
+use holdfast_http::{BodyPolicy, Client, Request, Response};
+use http::Method;
+use std::{
+    fmt, io,
+    path::{Path, PathBuf},
+};
+use url::Url;
+
+/// The most bytes of a file that is read, and of a listing.
+const MAX_BYTES: u64 = 256 << 20;
+
+/// Paths within it have `/` between their parts. Errors are words for an operator.
+pub(super) enum Place {
+    Folder(Host, PathBuf),
+    Dav(Dav),
+}
+
+pub(super) struct Dav {
+    client: Client,
+    base: Url,
+    authorization: Option<String>,
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Place::Folder(_, path) => path.display().fmt(f),
+            Place::Dav(dav) => dav.base.fmt(f),
+        }
+    }
+}
+
+/// Turns "not found" into `None`.
+fn found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::IsADirectory
+            ) =>
+        {
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
+}
+
+fn sync_parent(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), |parent| disk.sync_dir(parent))
+}
+
+/// Runs a job with the whole path of `path`.
+async fn on_disk<T: Send + 'static>(
+    host: &Host,
+    (root, path): (&Path, &str),
+    job: impl FnOnce(&mut dyn Disk, &Path) -> io::Result<T> + Send + 'static,
+) -> Result<T, String> {
+    let path = if path.is_empty() {
+        root.to_owned()
+    } else {
+        root.join(path)
+    };
+    host.blocking(move |disk| {
+        job(disk, &path).map_err(|error| format!("{}: {error}", path.display()))
+    })
+    .await
+}
+
+impl Place {
+    pub fn new(host: &Host, client: &Client, location: &str, section: &DropSection) -> Place {
+        let Some(base) = Url::parse(location)
+            .ok()
+            .filter(|_| location.contains("://"))
+        else {
+            return Place::Folder(host.clone(), location.into());
+        };
+        let login = section.user.as_ref().zip(section.password.as_ref());
+        let authorization = login.map(|(user, password)| {
+            format!("Basic {}", BASE64.encode(format!("{user}:{}", password.0)))
+        });
+        Place::Dav(Dav {
+            client: client.clone(),
+            base,
+            authorization,
+        })
+    }
+
+    /// Makes a folder within the place. The place itself must be there: if it is not, a mount may be missing.
+    pub async fn make_folder(&self, name: &str) -> Result<(), String> {
+        match self {
+            Place::Folder(host, root) => {
+                on_disk(host, (root, ""), |disk, root| disk.list(root)).await?;
+                on_disk(host, (root, name), |disk, path| disk.create_dir(path)).await
+            }
+            // 405 says that it is there.
+            Place::Dav(dav) => dav
+                .ask("MKCOL", &format!("{name}/"), &[], Bytes::new(), 405)
+                .await
+                .map(drop),
+        }
+    }
+
+    /// Writes a new file durably.
+    pub async fn put(&self, path: &str, bytes: Bytes) -> Result<(), String> {
+        match self {
+            Place::Folder(host, root) => {
+                let write = move |disk: &mut dyn Disk, path: &Path| {
+                    let file = disk.open(path, OpenMode::CreateNew)?;
+                    let written =
+                        write_all_at(disk, file, 0, &bytes).and_then(|()| disk.sync(file));
+                    disk.close(file);
+                    written.and_then(|()| sync_parent(disk, path))
+                };
+                on_disk(host, (root, path), write).await
+            }
+            Place::Dav(dav) => {
+                dav.ask("PUT", path, &[], bytes.clone(), 0).await?;
+                let is_kept = self.get(path).await? == Some(bytes);
+                is_kept
+                    .then_some(())
+                    .ok_or_else(|| format!("the server has not kept /{path} as it was sent"))
+            }
+        }
+    }
+
+    /// Reads a file, if there is one.
+    pub async fn get(&self, path: &str) -> Result<Option<Bytes>, String> {
+        match self {
+            Place::Folder(host, root) => Ok(on_disk(host, (root, path), |disk, path| {
+                found(read_file(disk, path, MAX_BYTES))
+            })
+            .await?
+            .map(Bytes::from)),
+            Place::Dav(dav) => Ok(dav
+                .ask("GET", path, &[], Bytes::new(), 404)
+                .await?
+                .map(|answer| answer.body)),
+        }
+    }
+
+    /// Renames a file durably. Returns false if it is not there.
+    pub async fn rename(&self, from: &str, to: &str) -> Result<bool, String> {
+        match self {
+            Place::Folder(host, root) => {
+                let to = root.join(to);
+                let rename = move |disk: &mut dyn Disk, from: &Path| {
+                    let is_moved = found(disk.rename(from, &to))?.is_some();
+                    // An earlier try may have renamed it and failed to sync.
+                    found(sync_parent(disk, &to).and_then(|()| sync_parent(disk, from)))
+                        .map(|_| is_moved)
+                };
+                on_disk(host, (root, from), rename).await
+            }
+            Place::Dav(dav) => {
+                let to = dav.url(to);
+                Ok(dav
+                    .ask(
+                        "MOVE",
+                        from,
+                        &[("destination", to.as_str()), ("overwrite", "T")],
+                        Bytes::new(),
+                        404,
+                    )
+                    .await?
+                    .is_some())
+            }
+        }
+    }
+
+    pub async fn remove(&self, path: &str) -> Result<(), String> {
+        match self {
+            Place::Folder(host, root) => {
+                on_disk(host, (root, path), |disk, path| found(disk.remove(path)))
+                    .await
+                    .map(drop)
+            }
+            Place::Dav(dav) => dav
+                .ask("DELETE", path, &[], Bytes::new(), 404)
+                .await
+                .map(drop),
+        }
+    }
+
+    /// Lists the names in a folder, in order. On a disk, those of folders are among them.
+    pub async fn list(&self, folder: &str) -> Result<Vec<String>, String> {
+        match self {
+            Place::Folder(host, root) => {
+                on_disk(host, (root, folder), |disk, path| disk.list(path)).await
+            }
+            Place::Dav(dav) => dav.list(folder).await,
+        }
+    }
+}
+
+impl Dav {
+    fn url(&self, path: &str) -> Url {
+        let mut url = self.base.clone();
+        url.path_segments_mut()
+            .expect("HTTP has paths")
+            .pop_if_empty()
+            .extend(path.split('/'));
+        url
+    }
+
+    /// Sends a request. Returns `None` for the status `harmless`.
+    async fn ask(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: Bytes,
+        harmless: u16,
+    ) -> Result<Option<Response>, String> {
+        let failed = |why: &dyn fmt::Display| format!("{method} /{path}: {why}");
+        let mut request = Request::new(
+            Method::from_bytes(method.as_bytes()).expect("a method"),
+            self.url(path),
+        )
+        .body(body);
+        for (name, value) in headers.iter().copied().chain(
+            self.authorization
+                .as_deref()
+                .map(|value| ("authorization", value)),
+        ) {
+            request = request
+                .header(name, value)
+                .map_err(|error| failed(&error))?;
+        }
+        let answer = self
+            .client
+            .send(&request, &|_| BodyPolicy::Collect { max: MAX_BYTES })
+            .await
+            .map_err(|error| failed(&error))?;
+        match answer.head.status {
+            status if status.as_u16() == harmless => Ok(None),
+            status if status.is_success() => Ok(Some(answer)),
+            status => Err(failed(&format_args!("the server answers {status}"))),
+        }
+    }
+
+    async fn list(&self, folder: &str) -> Result<Vec<String>, String> {
+        const WANTED: &str = r#"<?xml version="1.0"?><propfind xmlns="DAV:"><prop><resourcetype/></prop></propfind>"#;
+        let (path, headers) = (
+            if folder.is_empty() {
+                String::new()
+            } else {
+                format!("{folder}/")
+            },
+            [("depth", "1"), ("content-type", "application/xml")],
+        );
+        let answer = self
+            .ask("PROPFIND", &path, &headers, WANTED.into(), 0)
+            .await?
+            .map(|answer| answer.body)
+            .unwrap_or_default();
+        let text = String::from_utf8_lossy(&answer);
+        let listing = roxmltree::Document::parse(&text)
+            .map_err(|error| format!("its listing is not WebDAV's: {error}"))?;
+        let file = |response: roxmltree::Node<'_, '_>| {
+            let part = |name: &str| {
+                response
+                    .descendants()
+                    .find(|node| node.tag_name().name() == name)
+            };
+            let name = part("href")
+                .filter(|_| part("collection").is_none())?
+                .text()?
+                .trim()
+                .rsplit('/')
+                .next()?;
+            Some(
+                percent_encoding::percent_decode_str(name)
+                    .decode_utf8_lossy()
+                    .into_owned(),
+            )
+            .filter(|name| !name.is_empty() && !name.contains('/'))
+        };
+        let mut names: Vec<String> = listing
+            .descendants()
+            .filter(|node| node.tag_name().name() == "response")
+            .filter_map(file)
+            .collect();
+        names.sort();
+        Ok(names)
+    }
+}

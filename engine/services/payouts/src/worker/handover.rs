@@ -1,0 +1,257 @@
+//! Puts each file into the outbox once, although the bank takes it away and any step may be cut short.
+//!
+//! 1. The node writes a copy and a marker under a new random token, in a folder that the bank does not read.
+//! 2. The log accepts one token for the file.
+//! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
+//! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
+
+use super::{Hands, drop::Place, words};
+use crate::{
+    Mutant,
+    command::Order,
+    course::Course,
+    formats,
+    proposer::{now, read},
+    store::{self, FileRow},
+    types::FileState,
+};
+use bytes::Bytes;
+use holdfast_api::Consistency;
+use holdfast_host::Moment;
+use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use std::{collections::BTreeMap, time::Duration};
+
+const STAGING: &str = ".staging";
+/// The time for which other nodes leave a file to the leader, which may have no outbox or another one.
+const HEAD_START: Duration = Duration::from_secs(10);
+/// The files in one read.
+const PAGE: i64 = 100;
+
+/// The accounts whose files go into one outbox.
+pub(super) struct Serves {
+    /// The account, or `None` for all but the `others`.
+    pub account: Option<String>,
+    pub others: Vec<String>,
+}
+
+pub(super) async fn run(hands: Hands, outbox: Place, serves: Serves) {
+    let subject = format!("the outbox {outbox}");
+    let random = hands.backend.host.rng(&subject);
+    let mut handover = Handover {
+        hands: &hands,
+        outbox,
+        serves,
+        random,
+        seen: BTreeMap::new(),
+        retracted: None,
+        is_ready: false,
+    };
+    loop {
+        let index = hands.index();
+        let outcome = hands.watched(&subject, handover.look()).await;
+        handover.is_ready &= outcome.is_ok();
+        hands.rest(&subject, index, outcome).await;
+    }
+}
+
+struct Handover<'a> {
+    hands: &'a Hands,
+    outbox: Place,
+    serves: Serves,
+    random: ChaCha8Rng,
+    /// The time since which each waiting file has been left alone.
+    seen: BTreeMap<i64, Moment>,
+    /// The latest withdrawn file that it has dealt with.
+    retracted: Option<String>,
+    /// The folder for copies is there.
+    is_ready: bool,
+}
+
+impl Handover<'_> {
+    async fn look(&mut self) -> Result<bool, String> {
+        if !self.is_ready {
+            self.outbox.make_folder(STAGING).await?;
+            self.is_ready = true;
+        }
+        self.retract().await?;
+        let (host, mut seen, mut has_worked) = (&self.hands.backend.host, BTreeMap::new(), false);
+        for state in [FileState::Staged, FileState::Written] {
+            let mut after = 0;
+            loop {
+                let files = self.waiting(state, after).await?;
+                let Some(last) = files.last() else { break };
+                after = last.place;
+                for file in files {
+                    let Serves { account, others } = &self.serves;
+                    let since = *self.seen.entry(file.place).or_insert(host.now());
+                    let is_own = account
+                        .as_ref()
+                        .map_or(!others.contains(&file.account.id), |own| {
+                            *own == file.account.id
+                        });
+                    let is_turn =
+                        is_own && (self.hands.leads() || host.now().since(since) >= HEAD_START);
+                    seen.insert(file.place, if is_turn { host.now() } else { since });
+                    has_worked |= match state {
+                        _ if !is_turn => false,
+                        FileState::Staged => self.finish(file.place).await?,
+                        _ => self.stage(&file).await? && self.finish(file.place).await?,
+                    };
+                }
+            }
+        }
+        self.seen = seen;
+        Ok(has_worked)
+    }
+
+    /// Takes withdrawn files out of the outbox, and their copies.
+    async fn retract(&mut self) -> Result<(), String> {
+        let all = read(&self.hands.backend, Consistency::Stale, |tables| {
+            Ok(store::note::<Vec<(String, String)>>(
+                tables,
+                store::kind::WITHDRAWN,
+                "",
+            )?)
+        });
+        let all = all.await.map_err(words)?.unwrap_or_default();
+        for (id, name) in all
+            .iter()
+            .take_while(|(id, _)| Some(id) != self.retracted.as_ref())
+        {
+            for copy in self
+                .outbox
+                .list(STAGING)
+                .await?
+                .iter()
+                .filter(|copy| copy.starts_with(id))
+            {
+                self.outbox.remove(&format!("{STAGING}/{copy}")).await?;
+            }
+            self.outbox.remove(name).await?;
+        }
+        self.retracted = all.into_iter().next().map(|(id, _)| id);
+        Ok(())
+    }
+
+    /// Reads a page of the files in a state, unless none may leave.
+    async fn waiting(&self, state: FileState, after: i64) -> Result<Vec<FileRow>, String> {
+        let now = now(&self.hands.backend.host);
+        let files = read(
+            &self.hands.backend,
+            Consistency::Stale,
+            move |tables| match Course::read(tables)?.brake(now) {
+                Some(_) => Ok(Vec::new()),
+                None => Ok(store::files_in(tables, state, after, PAGE)?),
+            },
+        );
+        files.await.map_err(words)
+    }
+
+    /// Writes a copy, and claims the file for it. Returns true if the claim counts.
+    async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
+        let place = file.place;
+        let deflated = read(&self.hands.backend, Consistency::Stale, move |tables| {
+            Ok(store::content(tables, place)?)
+        })
+        .await
+        .map_err(words)?;
+        let bytes = self
+            .hands
+            .backend
+            .host
+            .blocking(|_| formats::inflate(&deflated.unwrap_or_default()))
+            .await;
+        let bytes = Bytes::from(
+            bytes.map_err(|error| format!("the file {} is damaged: {error}", file.id))?,
+        );
+        let token = format!("{}.{:016x}", file.id, self.random.next_u64());
+        let (copy, marker) = paths(&token);
+        if let Err(why) = self.outbox.put(&copy, bytes).await {
+            // A part of it may fill the disk.
+            let _ = self.outbox.remove(&copy).await;
+            return Err(why);
+        }
+        self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
+        if Mutant::HandedInOneStep.is_in(self.hands.mutant) {
+            self.outbox
+                .rename(&copy, file.name.as_deref().unwrap_or_default())
+                .await?;
+        }
+        let claim = Order::Staged {
+            file: place,
+            round: file.round,
+            token,
+        };
+        let is_claimed = self
+            .hands
+            .proposer()
+            .propose(claim)
+            .await
+            .map_err(words)?
+            .count
+            > 0;
+        if !is_claimed {
+            self.outbox.remove(&copy).await?;
+            self.outbox.remove(&marker).await?;
+        }
+        Ok(is_claimed)
+    }
+
+    /// Moves the copy that counts into the outbox. Returns true if it is there now, or has been.
+    async fn finish(&self, place: i64) -> Result<bool, String> {
+        let file = read(
+            &self.hands.backend,
+            Consistency::Linearizable,
+            move |tables| Ok(store::file(tables, place)?),
+        );
+        let FileRow {
+            state: FileState::Staged,
+            token: Some(token),
+            name: Some(name),
+            id,
+            payouts,
+            ..
+        } = file.await.map_err(words)?
+        else {
+            return Ok(false);
+        };
+        let (copy, marker) = paths(&token);
+        if self.outbox.get(&marker).await?.is_none() {
+            return Ok(false);
+        }
+        // Some servers refuse the rename of a missing file with another status than 404, so the listing decides. A disk must also have synced.
+        let moved = self.outbox.rename(&copy, &name).await;
+        let left = self.outbox.list(STAGING).await?;
+        let is_left = |path: &str| {
+            left.iter()
+                .any(|name| path.ends_with(name.as_str()) && name.starts_with(&token))
+        };
+        if moved != Ok(true) && (is_left(&copy) || !is_left(&marker)) {
+            return moved;
+        }
+        if moved.is_err() && matches!(self.outbox, Place::Folder(..)) {
+            return moved;
+        }
+        self.hands
+            .proposer()
+            .propose(Order::HandedOver {
+                file: place,
+                token: token.clone(),
+            })
+            .await
+            .map_err(words)?;
+        tracing::info!(file = id, name, payouts, "a file of payouts is handed over");
+        for name in left.iter().filter(|name| name.starts_with(&id)) {
+            self.outbox.remove(&format!("{STAGING}/{name}")).await?;
+        }
+        Ok(true)
+    }
+}
+
+/// Returns the paths of the copy and the marker with a token.
+fn paths(token: &str) -> (String, String) {
+    (
+        format!("{STAGING}/{token}.part"),
+        format!("{STAGING}/{token}.seen"),
+    )
+}

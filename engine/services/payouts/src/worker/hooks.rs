@@ -1,0 +1,163 @@
+//! Posts events to webhooks: at least once, and those of one payout in their order. Each webhook has a place in the list of events.
+
+use super::{Hands, LOOK, Owned, words};
+use crate::{
+    command::Order,
+    ids,
+    proposer::read,
+    rails::MAX_RECORDS,
+    store::{self, kind},
+    types::{Event, Webhook},
+    view,
+};
+use futures_util::future::join_all;
+use holdfast_api::Consistency;
+use holdfast_http::{Client, webhook};
+use serde_json::json;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The events that are read at once, and the requests to one webhook that are under way together.
+const PAGE: usize = 256;
+const LANES: u64 = 8;
+/// The longest pause after a failure.
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
+fn subject(id: &str) -> String {
+    format!("the webhook `{id}`")
+}
+
+/// Keeps a task for each webhook, so that a slow one holds up no other.
+pub(super) async fn run(hands: Hands, client: Client) {
+    let (host, mut tasks) = (&hands.backend.host, BTreeMap::<String, Owned>::new());
+    loop {
+        let hooks = read(&hands.backend, Consistency::Stale, |tables| {
+            Ok(store::records::<Webhook>(tables, "", MAX_RECORDS)?)
+        });
+        if let Ok(hooks) = hooks.await {
+            for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id))
+            {
+                hands.troubles.note(&subject(&gone), Ok(()));
+            }
+            for Webhook { id, .. } in hooks {
+                tasks.entry(id.clone()).or_insert_with(|| {
+                    Owned(host.spawn("payouts-webhook", serve(hands.clone(), client.clone(), id)))
+                });
+            }
+        }
+        host.sleep(LOOK).await;
+    }
+}
+
+async fn serve(hands: Hands, client: Client, id: String) {
+    // Events behind a failed one may have arrived. They are not posted again while this node leads.
+    let (subject, mut arrived, mut pause) = (subject(&id), BTreeSet::new(), Duration::ZERO);
+    loop {
+        hands.lead(&subject).await;
+        let (index, before) = (hands.index(), arrived.len());
+        let outcome = deliver(&hands, &client, &id, &mut arrived).await;
+        let is_down = outcome.is_err() && arrived.len() == before;
+        hands.rest(&subject, index, outcome).await;
+        if is_down {
+            hands.backend.host.sleep(pause).await;
+        }
+        pause = if is_down {
+            (pause * 2).clamp(LOOK, MAX_PAUSE)
+        } else {
+            Duration::ZERO
+        };
+    }
+}
+
+/// Posts a page of events. Returns true if there was one.
+async fn deliver(
+    hands: &Hands,
+    client: &Client,
+    id: &str,
+    arrived: &mut BTreeSet<i64>,
+) -> Result<bool, String> {
+    let name = id.to_owned();
+    let page = read(&hands.backend, Consistency::Stale, move |tables| {
+        let (Some(hook), Some(after)) = (
+            store::record::<Webhook>(tables, &name)?,
+            store::note(tables, kind::DELIVERED, &name)?,
+        ) else {
+            return Ok(None);
+        };
+        let wanted = hook.events.clone().unwrap_or_default();
+        let (events, last) = view::events(tables, after, PAGE, |status| {
+            wanted.is_empty() || wanted.contains(&status)
+        })?;
+        Ok((last > after).then_some((hook, after, events, last)))
+    });
+    let Some((hook, after, mut events, last)) = page.await.map_err(words)? else {
+        return Ok(false);
+    };
+    events.retain(|event| !arrived.contains(&event.sequence));
+    let lane = |lane| {
+        post_all(
+            client,
+            &hook,
+            events
+                .iter()
+                .filter(move |event| xxh3_64(event.payout.as_bytes()) % LANES == lane)
+                .collect(),
+        )
+    };
+    let mut outcome = Ok(true);
+    for (posted, failure) in join_all((0..LANES).map(lane)).await {
+        arrived.extend(posted);
+        outcome = failure.map_or(outcome, Err);
+    }
+    let through = events
+        .iter()
+        .find(|event| !arrived.contains(&event.sequence))
+        .map_or(last, |missing| missing.sequence - 1);
+    if through > after {
+        hands
+            .proposer()
+            .propose(Order::Delivered {
+                webhook: id.to_owned(),
+                through,
+            })
+            .await
+            .map_err(words)?;
+    }
+    if outcome.is_ok() {
+        arrived.retain(|sequence| *sequence > through);
+    }
+    outcome
+}
+
+/// Posts events one after the other, up to the first failure. Returns those that have arrived, and the failure.
+async fn post_all(
+    client: &Client,
+    hook: &Webhook,
+    events: Vec<&Event>,
+) -> (Vec<i64>, Option<String>) {
+    let mut posted = Vec::new();
+    for event in events {
+        // After a restore, a sequence number comes again.
+        let id = format!(
+            "evt_{}",
+            ids::hashed(&[&event.sequence.to_string(), &event.end_to_end, &event.time])
+        );
+        let body = json!({"type": format!("payout.{}", event.status), "timestamp": event.time, "data": event}).to_string();
+        let (url, secret) = (
+            hook.url.as_deref().unwrap_or_default(),
+            hook.secret.as_deref().unwrap_or_default(),
+        );
+        let sent = match webhook::request(client, url, secret, &id, &body) {
+            Some(request) => webhook::send(client, &request).await,
+            None => Err("it has no usable URL or secret".to_owned()),
+        };
+        match sent {
+            Ok(()) => posted.push(event.sequence),
+            Err(why) => return (posted, Some(why)),
+        }
+    }
+    (posted, None)
+}

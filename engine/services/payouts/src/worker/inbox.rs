@@ -1,0 +1,167 @@
+//! Reads the bank's answers.
+//!
+//! A whole file is first renamed into a folder of ours, since the bank may write the next one under the same name. It leaves that folder
+//! only when all its facts are in the log.
+
+use super::{Hands, LOOK, drop::Place, words};
+use crate::{
+    Mutant,
+    formats::{self, Heard},
+};
+use holdfast_host::Moment;
+use std::{collections::BTreeMap, time::Duration};
+
+const TAKEN: &str = ".taken";
+const READ: &str = "read";
+const REFUSED: &str = "refused";
+/// The endings of files that are being uploaded.
+const UNFINISHED: [&str; 6] = [
+    ".part",
+    ".filepart",
+    ".partial",
+    ".tmp",
+    ".crdownload",
+    ".new",
+];
+/// The time for which a file that cannot be read must stay the same. Until then it may be incomplete.
+const SETTLING: Duration = Duration::from_secs(30);
+/// The time between two looks of a node that does not lead, and between two requests to a server.
+const SELDOM: Duration = Duration::from_secs(5);
+/// The most bytes of a name that are kept.
+const MAX_NAME: usize = 200;
+
+pub(super) async fn run(hands: Hands, inbox: Place) {
+    let subject = format!("the inbox {inbox}");
+    let mut reader = Inbox {
+        hands: &hands,
+        inbox,
+        unread: BTreeMap::new(),
+        is_ready: false,
+    };
+    loop {
+        let outcome = hands.watched(&subject, reader.look()).await;
+        reader.is_ready &= outcome.is_ok();
+        hands.troubles.note(&subject, outcome);
+        let is_eager = hands.leads() && matches!(reader.inbox, Place::Folder(..));
+        hands
+            .backend
+            .host
+            .sleep(if is_eager { LOOK } else { SELDOM })
+            .await;
+    }
+}
+
+struct Inbox<'a> {
+    hands: &'a Hands,
+    inbox: Place,
+    /// The files that cannot be read, each with its hash and the time since which it has had that.
+    unread: BTreeMap<String, (String, Moment)>,
+    /// Its folders are there.
+    is_ready: bool,
+}
+
+/// A file's hash, and its facts or its fault.
+type Opened = (String, Result<Heard, String>);
+
+impl Inbox<'_> {
+    /// Deals with all files. One that fails does not hold up the others.
+    async fn look(&mut self) -> Result<(), String> {
+        if !self.is_ready {
+            for folder in [TAKEN, READ, REFUSED] {
+                self.inbox.make_folder(folder).await?;
+            }
+            self.is_ready = true;
+        }
+        let mut outcome = Ok(());
+        for taken in self.inbox.list(TAKEN).await? {
+            outcome = outcome.and(self.take_in(&taken, None).await);
+        }
+        let mut names = self.inbox.list("").await?;
+        names.retain(|name| {
+            !name.starts_with('.')
+                && !UNFINISHED
+                    .iter()
+                    .any(|end| name.to_ascii_lowercase().ends_with(end))
+        });
+        self.unread.retain(|name, _| names.contains(name));
+        for name in names
+            .iter()
+            .filter(|name| ![READ, REFUSED].contains(&name.as_str()))
+        {
+            outcome = outcome.and(self.take(name).await);
+        }
+        outcome
+    }
+
+    /// Reads a file, unless it is gone. It is not parsed again if it still has the hash of `known`.
+    async fn open(&self, path: &str, known: Option<Opened>) -> Result<Option<Opened>, String> {
+        let Some(bytes) = self.inbox.get(path).await? else {
+            return Ok(None);
+        };
+        let open = move |_: &mut dyn holdfast_host::Disk| {
+            let hash = formats::hash(&bytes);
+            known
+                .filter(|(known, _)| *known == hash)
+                .unwrap_or_else(|| (hash, formats::read(&bytes)))
+        };
+        Ok(Some(self.hands.backend.host.blocking(open).await))
+    }
+
+    async fn take(&mut self, name: &str) -> Result<(), String> {
+        let Some((hash, heard)) = self.open(name, None).await? else {
+            return Ok(());
+        };
+        if heard.is_err() {
+            let now = self.hands.backend.host.now();
+            let since = self
+                .unread
+                .get(name)
+                .filter(|(known, _)| *known == hash)
+                .map_or(now, |(_, since)| *since);
+            self.unread.insert(name.to_owned(), (hash.clone(), since));
+            if now.since(since) < SETTLING {
+                return Ok(());
+            }
+        }
+        let taken = format!("{hash}-{}", &name[..name.floor_char_boundary(MAX_NAME)]);
+        match self.inbox.rename(name, &format!("{TAKEN}/{taken}")).await? {
+            true => self.take_in(&taken, Some((hash, heard))).await,
+            false => Ok(()),
+        }
+    }
+
+    async fn take_in(&self, taken: &str, known: Option<Opened>) -> Result<(), String> {
+        let path = format!("{TAKEN}/{taken}");
+        let Some((hash, heard)) = self.open(&path, known).await? else {
+            return Ok(());
+        };
+        let name = taken.split_once('-').map_or(taken, |(_, name)| name);
+        let target = format!("{}/{taken}", if heard.is_ok() { READ } else { REFUSED });
+        let heard = heard.unwrap_or_else(|why| Heard {
+            format: "refused".to_owned(),
+            facts: Vec::new(),
+            faults: vec![format!(
+                "nothing of it was used: {why}. It lies in the inbox as {target}"
+            )],
+        });
+        if Mutant::AnswerMovedFirst.is_in(self.hands.mutant) {
+            self.inbox.rename(&path, &target).await?;
+        }
+        let answer = self
+            .hands
+            .proposer()
+            .answer(hash, name, heard)
+            .await
+            .map_err(words)?;
+        tracing::info!(
+            name,
+            answer.format,
+            answer.facts,
+            answer.new,
+            answer.unmatched,
+            faults = answer.faults.len(),
+            "a bank's answer is read"
+        );
+        self.inbox.rename(&path, &target).await.map(drop)
+    }
+}

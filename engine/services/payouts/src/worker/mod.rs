@@ -1,0 +1,303 @@
+//! The part of the service that acts outside the tables.
+//!
+//! It needs no lease. Each step is harmless when it is done twice, or is first claimed in the log. So two nodes that both believe to lead
+//! do no harm.
+
+mod booking;
+mod dispatch;
+mod drop;
+mod handover;
+mod hooks;
+mod inbox;
+
+pub(crate) use dispatch::cut;
+
+use crate::{
+    Mutant, PayoutsSection,
+    proposer::{Proposer, read},
+    store,
+    types::Account,
+};
+use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_host::{BoxFuture, TaskHandle};
+use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
+use holdfast_money::Currency;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+/// The longest and the shortest time between two looks at the tables.
+const LOOK: Duration = Duration::from_secs(1);
+const BREATH: Duration = Duration::from_millis(10);
+/// The time after which a look that goes on counts as one failure.
+const HANGING: Duration = Duration::from_secs(20);
+/// The longest time for the answer of a webhook, and for a request to a WebDAV server.
+const HOOK_PATIENCE: Duration = Duration::from_secs(15);
+const DAV_PATIENCE: Duration = Duration::from_secs(120);
+
+/// The ledger, as this service needs it. An error says that the outcome is not known.
+pub trait Books: Send + Sync + 'static {
+    /// Opens an account, unless it is there.
+    fn open<'a>(&'a self, name: &'a str, currency: Currency) -> BoxFuture<'a, Result<(), Problem>>;
+
+    /// Makes transfers in their order. Returns `None` for each that is booked, now or before, and else the ledger's status.
+    fn book<'a>(
+        &'a self,
+        movements: &'a [Movement],
+    ) -> BoxFuture<'a, Result<Vec<Option<&'static str>>, Problem>>;
+
+    /// Returns true if there is a transfer with this id.
+    fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>>;
+
+    /// Returns the posted debits less the posted credits of an account, or 0 if there is none.
+    fn balance<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<i128, Problem>>;
+
+    /// Says why a text cannot name an account.
+    fn fault_of(&self, name: &str) -> Option<&'static str>;
+}
+
+/// A transfer between two accounts of the ledger.
+#[derive(Clone, Debug)]
+pub struct Movement {
+    /// Its id.
+    pub id: u128,
+    /// Its part in a reservation.
+    pub phase: Phase,
+    /// The name of the account that is debited.
+    pub debit: String,
+    /// The name of the account that is credited.
+    pub credit: String,
+    /// Minor units.
+    pub amount: u64,
+    /// The currency.
+    pub currency: Currency,
+}
+
+/// The part of a transfer in a reservation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// It is posted at once.
+    Single,
+    /// It reserves.
+    Reserve,
+    /// It posts the reservation with this id.
+    Post(u128),
+    /// It releases the reservation with this id.
+    Void(u128),
+}
+
+/// The failures of one node's worker that go on, by the thing that fails. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct Troubles(Arc<Mutex<BTreeMap<String, (String, u32)>>>);
+
+impl Troubles {
+    /// A failure is told once it has happened so many times in a row.
+    const TOLD_AT: u32 = 3;
+
+    fn note(&self, subject: &str, outcome: Result<(), String>) {
+        let mut all = self.0.lock().expect("no holder panics");
+        match outcome {
+            Ok(())
+                if all
+                    .remove(subject)
+                    .is_some_and(|(_, times)| times >= Self::TOLD_AT) =>
+            {
+                tracing::info!(subject, "payouts work again")
+            }
+            Ok(()) => {}
+            Err(why) => {
+                let times = all
+                    .get(subject)
+                    .map_or(1, |(_, times)| times.saturating_add(1));
+                if times == Self::TOLD_AT {
+                    tracing::warn!(subject, why, "payouts are held up");
+                }
+                all.insert(subject.to_owned(), (why, times));
+            }
+        }
+    }
+
+    pub(crate) fn all(&self) -> Vec<String> {
+        let all = self.0.lock().expect("no holder panics");
+        let told = all.iter().filter(|(_, (_, times))| *times >= Self::TOLD_AT);
+        told.map(|(subject, (why, _))| format!("{subject} fails: {why}"))
+            .collect()
+    }
+}
+
+/// Everything beyond the tables that the service uses at one node.
+#[derive(Clone)]
+pub struct Outside {
+    /// The configuration.
+    pub section: PayoutsSection,
+    /// The ledger, if the node keeps one.
+    pub books: Option<Arc<dyn Books>>,
+    /// The addresses that webhooks may have.
+    pub addresses: Addresses,
+    /// The certificates that are trusted.
+    pub roots: Roots,
+    /// The worker's failures.
+    pub troubles: Troubles,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// A task that ends when this is dropped.
+struct Owned(TaskHandle);
+
+impl Drop for Owned {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// The worker of one node. It stops when it is dropped.
+pub struct Worker {
+    _task: Owned,
+}
+
+/// The things that all of its tasks use.
+#[derive(Clone)]
+struct Hands {
+    backend: Arc<Backend>,
+    troubles: Troubles,
+    mutant: Option<Mutant>,
+}
+
+impl Worker {
+    /// Starts it, unless the configuration says not to, or the node keeps no ledger.
+    ///
+    /// # Errors
+    /// The reason why the certificates cannot be used.
+    pub fn start(backend: &Arc<Backend>, outside: &Outside) -> Result<Option<Worker>, String> {
+        let Some(books) = outside.books.clone().filter(|_| outside.section.enabled) else {
+            return Ok(None);
+        };
+        let client = |addresses, patience| {
+            let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
+            let mut config = ClientConfig {
+                addresses,
+                user_agent,
+                ..ClientConfig::default()
+            };
+            config.timeouts.total = patience;
+            Client::new(&backend.host, config, &outside.roots).map_err(|error| error.to_string())
+        };
+        let (webhooks, dav) = (
+            client(outside.addresses, HOOK_PATIENCE)?,
+            client(Addresses::Any, DAV_PATIENCE)?,
+        );
+        let hands = Hands {
+            backend: backend.clone(),
+            troubles: outside.troubles.clone(),
+            mutant: outside.mutant,
+        };
+        let section = outside.section.clone();
+        let run = async move {
+            let host = &hands.backend.host;
+            let is_used = || {
+                read(&hands.backend, Consistency::Stale, |tables| {
+                    Ok(!store::records::<Account>(tables, "", 1)?.is_empty())
+                })
+            };
+            while !is_used().await.unwrap_or(false) {
+                host.sleep(LOOK).await;
+            }
+            let mut tasks = vec![
+                Owned(host.spawn("payouts-booking", booking::run(hands.clone(), books))),
+                Owned(host.spawn("payouts-dispatch", dispatch::run(hands.clone()))),
+            ];
+            for (account, place) in section.drops() {
+                let open = |location: &Option<String>| {
+                    Some(drop::Place::new(host, &dav, location.as_ref()?, &place))
+                };
+                let serves = handover::Serves {
+                    account,
+                    others: section.accounts.keys().cloned().collect(),
+                };
+                tasks.extend(open(&place.outbox).map(|outbox| {
+                    Owned(host.spawn(
+                        "payouts-outbox",
+                        handover::run(hands.clone(), outbox, serves),
+                    ))
+                }));
+                tasks.extend(open(&place.inbox).map(|inbox| {
+                    Owned(host.spawn("payouts-inbox", inbox::run(hands.clone(), inbox)))
+                }));
+            }
+            hooks::run(hands.clone(), webhooks).await;
+        };
+        Ok(Some(Worker {
+            _task: Owned(backend.host.spawn("payouts", run)),
+        }))
+    }
+}
+
+impl Hands {
+    fn proposer(&self) -> Proposer<'_> {
+        Proposer::new(&self.backend, None)
+    }
+
+    fn leads(&self) -> bool {
+        self.backend.tables.standing().borrow().leads
+    }
+
+    /// Waits until the node leads. The failures of a subject are forgotten meanwhile, since another node deals with it.
+    async fn lead(&self, subject: &str) {
+        if !self.leads() {
+            self.troubles.note(subject, Ok(()));
+            if self
+                .backend
+                .tables
+                .standing()
+                .wait_for(|standing| standing.leads)
+                .await
+                .is_err()
+            {
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Runs a look, and tells of it for as long as it hangs. It cannot be given up, since a disk would go on with it.
+    async fn watched<T>(&self, subject: &str, look: impl Future<Output = T>) -> T {
+        let mut look = std::pin::pin!(look);
+        loop {
+            match self.backend.host.timeout(HANGING, &mut look).await {
+                Ok(outcome) => return outcome,
+                Err(_) => self.troubles.note(subject, Err("it has been busy for a minute or more. Does its disk or server hang, or has it a pipe among its files?".to_owned())),
+            }
+        }
+    }
+
+    /// Returns the index that the tables have reached.
+    fn index(&self) -> u64 {
+        *self.backend.tables.changed().borrow()
+    }
+
+    /// Notes the outcome of a look that began at an index, and waits until another is worth it. `Ok(true)` says that more is to be done.
+    async fn rest(&self, subject: &str, index: u64, outcome: Result<bool, String>) {
+        let host = &self.backend.host;
+        self.troubles.note(subject, outcome.clone().map(|_| ()));
+        match outcome {
+            Ok(true) => {}
+            Ok(false) => {
+                host.sleep(BREATH).await;
+                let mut changed = self.backend.tables.changed();
+                let _ = host
+                    .timeout(LOOK, async {
+                        changed.wait_for(|now| *now > index).await.is_ok()
+                    })
+                    .await;
+            }
+            Err(_) => host.sleep(LOOK).await,
+        }
+    }
+}
+
+/// Returns the words of a problem.
+fn words(problem: Problem) -> String {
+    problem.detail
+}

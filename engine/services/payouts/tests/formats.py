@@ -1,0 +1,88 @@
+"""Our files before the checkers of others, and the given files before us."""
+
+import json
+import random
+import subprocess
+import sys
+
+import achkit
+from lxml import etree
+from node import DATA
+from support import DOLLARS, IN_AMERICA, TOWN, Case
+
+
+class Formats(Case):
+    def check(self, checker, files):
+        paths = [self.folder / f"file-{number}" for number in range(len(files))]
+        for path, content in zip(paths, files):
+            path.write_bytes(content)
+        done = subprocess.run([sys.executable, DATA / checker, *paths], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_messages_of_iso_20022_are_valid(self):
+        self.open_bank(rails=["sepa", "sepa-instant", "wire", "instant"])
+        self.ask("PATCH", "/rails/urgent", {"scheme": "wire", "format": "pain.001"})
+        for rail in ["sepa", "sepa-instant", "wire", "instant", "urgent"]:
+            self.pay(rail, "12.30", rail=rail, bic="BYLADEM1001", reference="<Rechnung> № 7 für Müller", street="Weg 1", **TOWN)
+        files = self.send()
+        for rail in ["sepa", "wire"]:
+            self.say("recall", rail, "--reason", "wrong-amount")
+        files += self.send()
+        kinds = sorted(etree.fromstring(file).nsmap[None].split(":")[-1][:8] for file in files)
+        self.assertEqual(kinds, ["camt.056"] * 2 + ["pacs.008"] * 2 + ["pain.001"] * 3)
+        self.check("iso20022/check-xsd.py", files)
+
+    def test_ach_files_are_valid_and_their_answers_are_used(self):
+        self.open_bank(account=DOLLARS, rails=["ach", "ach-same-day"])
+        self.say("pause")
+        pay = lambda id, **more: self.ask("POST", "", {"id": id, "amount": "123.54", **IN_AMERICA, **more})
+        pay("a", reference="Invoice 1"), pay("b", account_number="77", savings=True), pay("c", company=True), pay("d", rail="ach-same-day")
+        self.say("resume")
+        files = self.send()
+        self.check("nacha/check-ach.py", files)
+        self.assertEqual([achkit.validate(file.decode())["errors"] for file in files], [[], []])
+
+        def answer(sample, id, account):
+            """A sample's first entry, as an answer to ours: the sums stay, since the amount is the sample's."""
+            lines = (DATA / "nacha" / sample).read_text().split("\n")
+            trace = "12104288" + self.ask("GET", f"/{id}")["attempts"][0]["trace"]
+            lines[2] = f"{lines[2][:12]}{account:17}{lines[2][29:]}"
+            lines[3] = lines[3][:6] + trace + lines[3][21:]
+            return "\n".join(lines).encode()
+
+        self.assertEqual(self.hear(answer("changes/cor-read.ach", "b", "77"))["new"], 1)
+        pay("e", account_number="77")
+        self.assertIn(self.ask("GET", "/notices")["items"][0]["corrected"]["account_number"].encode(), self.send()[0])
+        self.assertEqual(self.hear(answer("changes/cor-read.ach", "a", "999"))["unmatched"], 1)
+        for file in sorted(DATA.glob("nacha/returns/*")) + sorted(DATA.glob("nacha/entries/*")):
+            self.assertEqual(self.hear(file.read_bytes())["new"], 0)
+        self.assertRegex(self.ask("POST", "/inbox", (DATA / "nacha/broken/return-no-batch-header.ach").read_bytes(), 400)["detail"], r"line \d+, ")
+
+    def test_the_given_days_have_their_outcome_in_any_order(self):
+        for seed in range(2):
+            for day in sorted(DATA.glob("iso20022/days/*")):
+                with self.subTest(day=day.name, seed=seed):
+                    self.live(day, seed)
+
+    def live(self, day, seed):
+        expected, (order, *answers) = json.loads((day / "expected.json").read_text()), sorted(day.glob("*.xml"))
+        order = etree.parse(order)
+        self.serve("ledger.enabled=true", data=f"{day.name}-{seed}")
+        self.ask("PATCH", "/accounts/main", {"name": "Meadow Tools GmbH", "iban": order.findtext(".//{*}DbtrAcct//{*}IBAN")})
+        self.ask("PATCH", "/rails/sepa", {})
+        for one in order.iterfind(".//{*}CdtTrfTxInf"):
+            text = lambda name: one.findtext(".//{*}" + name)
+            self.pay(text("EndToEndId")[:-3], text("InstdAmt"), name=text("Nm"), iban=text("IBAN"), reference=text("Ustrd"))
+        self.send()
+        if seed:
+            answers *= 2
+            random.Random(seed).shuffle(answers)
+        self.say("read", *answers)
+        for end_to_end, outcome in expected["payouts"].items():
+            (attempt,) = self.ask("GET", f"/{end_to_end}")["attempts"]
+            self.assertEqual(attempt["status"], outcome["outcome"].replace("rejected", "failed"))
+            if "reason" in outcome:
+                self.assertEqual(attempt["reason"]["code"], outcome["reason"])
+        (account,) = self.ask("GET", "/reconciliation")["items"]
+        self.assertEqual([account[name] for name in ["books", "bank", "in_transit"]], [expected["closing_balance"]] * 2 + ["0.00"])
+        self.assertEqual((len(self.ask("GET", "/lines")["items"]), self.say("check")), (day.name == "batch-booking", "nothing is stuck\n"))

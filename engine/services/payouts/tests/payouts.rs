@@ -1,0 +1,41 @@
+//! Payouts, used through the binary and judged by the tools of others. The Python scripts beside this file have the cases.
+
+use holdfast_fixtures::{Scripts, public};
+use std::path::PathBuf;
+
+const SCRIPTS: Scripts = Scripts {
+    package: env!("CARGO_MANIFEST_DIR"),
+    clients: "HOLDFAST_PAYOUT_CLIENTS",
+};
+
+#[test]
+fn payouts_go_from_order_to_statement() {
+    SCRIPTS.run("life.Life", &[], &[], None);
+}
+
+#[test]
+fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
+    if let Some(data) = public("nacha").and(public("iso20022")) {
+        SCRIPTS.run(
+            "formats.Formats",
+            &[],
+            &[],
+            data.parent().map(PathBuf::from),
+        );
+    }
+}
+
+#[test]
+fn folders_webdav_webhooks_and_restores_work() {
+    SCRIPTS.run("outside.Outside", &[], &[], None);
+}
+
+#[test]
+fn the_page_is_used_in_a_browser() {
+    SCRIPTS.run(
+        "outside.Browser",
+        &["HOLDFAST_PLAYWRIGHT"],
+        &["chromium", "node"],
+        None,
+    );
+}
