@@ -19,6 +19,7 @@ pub mod ledger;
 pub mod links;
 mod machine;
 pub mod operations;
+pub mod payouts;
 pub mod raft_kv;
 mod record;
 #[cfg(feature = "search")]
@@ -191,6 +192,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &operations::Operations,
     &ledger::Ledger,
     &invoices::Invoices,
+    &payouts::Payouts,
     #[cfg(feature = "search")]
     &search::FullText,
     #[cfg(feature = "columns")]

@@ -284,6 +284,7 @@ impl Chosen {
         config.raft.election_timeout = self.election_timeout;
         config.raft.heartbeat_interval = self.election_timeout / 5;
         (config.links.enabled, config.invoices.enabled) = (false, false);
+        config.payouts.enabled = false;
         config.dht.enabled = true;
         config.dht.listen = dht_address(member);
         config.dht.bootstrap = self.bootstrap();

@@ -154,6 +154,7 @@ pub(super) async fn judge(
         (config.node.insecure, config.node.id) = (true, 7);
         (config.search.enabled, config.columns.enabled) = (false, false);
         (config.crawl.enabled, config.invoices.enabled) = (false, false);
+        config.payouts.enabled = false;
         let target = Target {
             folder: config.node.data.clone(),
             node: config.node.id,

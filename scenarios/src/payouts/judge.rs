@@ -1,0 +1,316 @@
+//! An operator who acts only on alarms, and then compares payouts, the ledger, the bank and the webhook.
+
+use super::{
+    CLERKS, Shared,
+    bank::{Bank, State},
+    clerk::{self, FEE, ask},
+};
+use holdfast_host::Host;
+use holdfast_ledger_service::api::{Accounts as LedgerAccounts, Reservations};
+use holdfast_money::Currency;
+use holdfast_node::{
+    client::{Client, ClientError},
+    http::{ProblemKind, Typed, page::Page},
+};
+use holdfast_payouts::{
+    api::*,
+    types::{Event, Format, Payout, Status},
+};
+use holdfast_sim::full::World;
+use serde_json::json;
+use std::{collections::BTreeMap, time::Duration};
+
+/// A broken property, and how it broke.
+type Broken = (&'static str, String);
+
+/// The time that the cluster and the bank have after the last fault.
+const PATIENCE: Duration = Duration::from_secs(240);
+const PAUSE: Duration = Duration::from_secs(2);
+
+fn unanswered(error: ClientError) -> Broken {
+    (
+        "liveness",
+        format!("no answer long after the last fault: {error}"),
+    )
+}
+
+fn holds(
+    is_true: bool,
+    property: &'static str,
+    message: impl FnOnce() -> String,
+) -> Result<(), Broken> {
+    is_true.then_some(()).ok_or_else(|| (property, message()))
+}
+
+/// Reads all pages of a list.
+async fn all<T: Typed<Reply = Page<I>>, I>(client: &Client) -> Result<Vec<I>, ClientError> {
+    let (mut all, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = ask::<T>(client, json!({"cursor": cursor, "limit": 50})).await?;
+        all.extend(page.items);
+        cursor = page.next;
+        if cursor.is_none() {
+            return Ok(all);
+        }
+    }
+}
+
+pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(), Broken> {
+    let (client, mut calm, mut waiting) = (
+        clerk::client(world, host, CLERKS, Duration::from_secs(60)),
+        0,
+        String::new(),
+    );
+    // Twice, since a look is several requests.
+    while calm < 2 {
+        holds(world.now() < world.horizon() + PATIENCE, "liveness", || {
+            format!("long after the last fault: {waiting}")
+        })?;
+        host.sleep(PAUSE).await;
+        waiting = operate(world, &client, bank).await.map_err(unanswered)?;
+        calm = if waiting.is_empty() { calm + 1 } else { 0 };
+        for finding in all::<Findings, _>(&client).await.map_err(unanswered)? {
+            holds(
+                ["twice (DU01", "leaves late"]
+                    .iter()
+                    .any(|words| finding.text.contains(words)),
+                "no-surprise",
+                || finding.text.clone(),
+            )?;
+            ask::<Dismiss>(&client, json!({"finding": finding.id.to_string()}))
+                .await
+                .map_err(unanswered)?;
+        }
+    }
+    let mut payouts = Vec::new();
+    for brief in all::<List, _>(&client).await.map_err(unanswered)? {
+        payouts.push(
+            ask::<GetPayout>(&client, json!({"payout": brief.id}))
+                .await
+                .map_err(unanswered)?,
+        );
+    }
+    compare(world, &bank.lock(), &payouts)?;
+    books(&client, bank, &payouts).await?;
+    let events = all::<Events, _>(&client).await.map_err(unanswered)?;
+    while !is_told(&bank.lock(), &events)? {
+        holds(world.now() < world.horizon() + PATIENCE, "webhooks", || {
+            "the webhook has not had all events".to_owned()
+        })?;
+        host.sleep(PAUSE).await;
+    }
+    Ok(())
+}
+
+/// Does what the alarms ask for. Returns what is still under way, if anything is.
+async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String, ClientError> {
+    let is_bank_done = bank.lock().is_done();
+    let troubles = ask::<Check>(client, json!({})).await?.troubles.join("\n");
+    if troubles.contains("payouts are paused") {
+        ask::<Resume>(client, json!({})).await?;
+    }
+    let mut open = all::<List, _>(client).await?;
+    open.retain(|it| it.status < Status::Settled);
+    for it in &open {
+        let is_lost = bank
+            .lock()
+            .transfers
+            .iter()
+            .any(|own| own.reference == it.attempts[0].end_to_end && own.state == State::Lost);
+        if it.status == Status::AwaitingApproval && troubles.contains("awaits an approval") {
+            bank.lock()
+                .ordered
+                .entry(it.id.clone())
+                .or_default()
+                .is_unwanted = true;
+            ask::<Cancel>(client, json!({"payout": it.id})).await?;
+        } else if is_lost && is_bank_done && troubles.contains("was to settle or reject") {
+            world.mark("lost-payout-alarmed");
+            ask::<Resolve>(client, json!({"payout": it.id, "outcome": "failed"})).await?;
+        }
+    }
+    if let Some(first) = open.first() {
+        return Ok(format!(
+            "{} is {}. Alarms: {troubles}",
+            first.id, first.status
+        ));
+    }
+    if !is_bank_done || !bank.lock().is_done() {
+        return Ok(format!("the bank is not done. Alarms: {troubles}"));
+    }
+    let lines = all::<Unmatched, _>(client).await?;
+    for line in &lines {
+        assign(world, client, &line.id, &line.text, line.currency).await?;
+    }
+    Ok(lines
+        .first()
+        .map_or(troubles, |line| format!("{line:?} is unmatched")))
+}
+
+/// Assigns the lines that nothing can match for sure: interest, and ACH files that were late or have equal sums.
+async fn assign(
+    world: &World,
+    client: &Client,
+    line: &str,
+    text: &str,
+    currency: Currency,
+) -> Result<(), ClientError> {
+    let mut requests =
+        vec![json!({"line": line, "ledger_account": format!("income:interest:{currency}")})];
+    if text != "INTEREST" {
+        let files = all::<Files, _>(client)
+            .await?
+            .into_iter()
+            .filter(|file| file.format == Format::Nacha && text == "ACH SETTLEMENT");
+        requests = files
+            .map(|file| json!({"line": line, "to": [file.id]}))
+            .collect();
+    }
+    for request in requests {
+        match ask::<Assign>(client, request).await {
+            Err(error) if error.refusal() == Some(ProblemKind::WrongStatus) => {}
+            other => return other.map(|()| world.mark("line-assigned")),
+        }
+    }
+    Ok(())
+}
+
+/// Checks that each attempt has the end that the bank knows, and that each payout is paid unless there is a reason.
+fn compare(world: &World, bank: &Bank, payouts: &[Payout]) -> Result<(), Broken> {
+    for (id, _) in bank
+        .ordered
+        .iter()
+        .filter(|(_, ordered)| ordered.is_acknowledged)
+    {
+        holds(payouts.iter().any(|it| it.id == *id), "durability", || {
+            format!("{id} was acknowledged, and is not there")
+        })?;
+    }
+    for it in payouts {
+        let (ordered, mut last) = (&bank.ordered[&it.id], None);
+        for attempt in &it.attempts {
+            let is_it = |reference: &str| {
+                reference == attempt.end_to_end
+                    || attempt.trace.as_deref() == reference.get(8..) && attempt.trace.is_some()
+            };
+            last = bank
+                .transfers
+                .iter()
+                .find(|own| own.payout == it.id && is_it(&own.reference))
+                .map(|own| own.state);
+            let is_right = match (last, attempt.status) {
+                (Some(State::Paid(_)), Status::Settled)
+                | (Some(State::Returned), Status::Returned) => true,
+                (Some(State::Rejected(_) | State::Lost), Status::Failed)
+                | (Some(State::Rejected("CNOR")), Status::Rerouted) => true,
+                (None, status) => {
+                    status == Status::Cancelled && ordered.is_unwanted
+                        || status == Status::Failed && ordered.is_unfunded
+                }
+                _ => false,
+            };
+            holds(is_right, "as-the-bank-says", || {
+                format!(
+                    "{} is {}, and the bank has {last:?}",
+                    attempt.end_to_end, attempt.status
+                )
+            })?;
+            if attempt.status == Status::Rerouted {
+                world.mark("rerouted");
+            }
+        }
+        let could_go_on =
+            last == Some(State::Rejected("CNOR")) && !ordered.has_rail && !ordered.is_unwanted;
+        holds(!could_go_on, "paid-where-possible", || {
+            format!("{} has failed, and another rail could pay it", it.id)
+        })?;
+        if it.status == Status::Settled && it.attempts.len() > 1 {
+            world.mark("paid-at-second-attempt");
+        }
+    }
+    Ok(())
+}
+
+/// Checks every account of the ledger against the bank.
+async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(), Broken> {
+    ask::<Reconcile>(client, json!({}))
+        .await
+        .map_err(unanswered)?;
+    let reserved = ask::<Reservations>(client, json!({}))
+        .await
+        .map_err(unanswered)?
+        .reservations;
+    holds(reserved.is_empty(), "books-agree", || {
+        format!("{} reservations are open, and no payout is", reserved.len())
+    })?;
+    let accounts = ask::<LedgerAccounts>(client, json!({}))
+        .await
+        .map_err(unanswered)?
+        .accounts;
+    let balances: BTreeMap<String, i64> = accounts
+        .into_iter()
+        .filter_map(|it| {
+            Some((
+                it.name?,
+                it.debits_posted.0 as i64 - it.credits_posted.0 as i64,
+            ))
+        })
+        .collect();
+    let bank = bank.lock();
+    for (id, account) in ["eur", "usd"].into_iter().zip(&bank.accounts) {
+        let own = || {
+            bank.transfers
+                .iter()
+                .filter(|it| it.ach.is_some() == (id == "usd"))
+        };
+        let paid: i64 = own()
+            .filter(|it| matches!(it.state, State::Paid(_)))
+            .map(|it| it.amount)
+            .sum();
+        let fees = FEE
+            * own()
+                .filter(|it| it.is_instant && matches!(it.state, State::Paid(_) | State::Returned))
+                .count() as i64;
+        let has_statement = own().any(|it| matches!(it.state, State::Paid(_) | State::Returned));
+        let expected = [
+            (
+                format!("assets:bank:{id}"),
+                if has_statement { account.balance } else { 0 },
+            ),
+            (format!("assets:in-transit:{id}"), 0),
+            (format!("assets:suspense:{id}"), 0),
+            (
+                format!("liabilities:payouts:{}", account.currency),
+                paid + fees,
+            ),
+            (format!("income:payout-fees:{}", account.currency), -fees),
+        ];
+        for (name, amount) in expected {
+            let found = balances.get(&name).copied().unwrap_or(0);
+            holds(found == amount, "books-agree", || {
+                format!(
+                    "{name} has {found} after {} payouts, and the bank makes it {amount}",
+                    payouts.len()
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the webhook has heard of each payout in order. Returns true once it has had all events.
+fn is_told(bank: &Bank, events: &[Event]) -> Result<bool, Broken> {
+    let (mut seen, mut last) = (BTreeMap::new(), BTreeMap::new());
+    for hook in &bank.hooks {
+        let event: Event = serde_json::from_value(hook["data"].clone()).expect("an event");
+        if seen.insert(event.sequence, event.status).is_none() {
+            let before = last.insert(event.payout.clone(), event.sequence);
+            holds(before < Some(event.sequence), "webhooks", || {
+                format!("the webhook hears {event:?} behind a later event")
+            })?;
+        }
+    }
+    Ok(events
+        .iter()
+        .all(|event| seen.get(&event.sequence) == Some(&event.status)))
+}

@@ -1,0 +1,192 @@
+//! `payouts`: clerks order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
+//!
+//! Half a day passes every second or so, in weeks that have holidays. The bank is slow, repeats itself, answers out of order, returns
+//! money on the third day, and now and then loses a payment without a word. Its WebDAV server fails before and after it acts.
+
+mod bank;
+mod clerk;
+mod judge;
+mod messages;
+mod server;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster,
+    info::lane,
+    record::{full_plan, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use bank::Bank;
+use holdfast_node::{
+    Rig,
+    config::{AuthKey, AuthMode},
+    http::ApiKey,
+};
+use holdfast_payouts::Mutant;
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::{
+    full::{Settings, World},
+    plan::FaultPlan,
+};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use std::{
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+/// The scenario.
+pub struct Payouts;
+
+const NAME: &str = "payouts";
+const SECOND: u64 = 1_000_000_000;
+const CLERKS: u32 = 3;
+/// The entities of the workload's domain that draw what the bank and the clerks do.
+const BANK: u64 = 1 << 50;
+const CLERK: u64 = 1 << 51;
+
+/// The last four are the world's own.
+const MARKS: &[&str] = &[
+    "answer-overtaken",
+    "batch-booked",
+    "corrected-account-used",
+    "handover-answer-lost",
+    "line-assigned",
+    "lost-payout-alarmed",
+    "paid-at-second-attempt",
+    "recall-granted",
+    "rerouted",
+    "returned",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const BUGS: &[Planted] = zoo! {
+    "payouts" Full {
+        "P1" "silence-is-failure" "holdfast-payouts" OfScenario(Mutant::SilenceIsFailure as u8),
+            "hyperswitch#2380: a payment without an answer is set to failed, and the provider is not asked",
+            "a slow bank and another rail both pay";
+        "P2" "return-again" "holdfast-payouts" OfScenario(Mutant::ReturnAgain as u8),
+            "a classic of ACH: the same return file comes twice",
+            "the source gets its money back twice";
+        "P3" "handed-in-one-step" "holdfast-payouts" OfScenario(Mutant::HandedInOneStep as u8),
+            "a classic of file transfer: the upload has worked, and the note of it is lost",
+            "the bank gets a file twice";
+        "P4" "sent-unreserved" "holdfast-payouts" OfScenario(Mutant::SentUnreserved as u8),
+            "a classic of writing to two systems: the second is not waited for",
+            "money leaves that nobody had";
+        "P5" "latest-report-wins" "holdfast-payouts" OfScenario(Mutant::LatestReportWins as u8),
+            "a classic of status reports: the last one to arrive is taken for the newest",
+            "a settled payout is open again";
+        "P6" "return-by-amount" "holdfast-payouts" OfScenario(Mutant::ReturnByAmount as u8),
+            "moov-io/ach#1024: a return does not lead to its trace number",
+            "the wrong one of two equal payouts is returned, and paid again";
+        "P7" "duplicate-fails" "holdfast-payouts" OfScenario(Mutant::DuplicateFails as u8),
+            "a classic of ISO 20022: the rejection of a second copy has the id of the first",
+            "a payout that the bank pays counts as failed";
+        "P8" "line-again" "holdfast-payouts" OfScenario(Mutant::LineAgain as u8),
+            "a classic of bank imports: a statement comes twice",
+            "the books differ from the bank";
+        "P9" "answer-moved-first" "holdfast-payouts" OfScenario(Mutant::AnswerMovedFirst as u8),
+            "hyperswitch#3408: a message is noted as handled before it is",
+            "a return or a statement is never heard of";
+        "P10" "cancelled-in-file" "holdfast-payouts" OfScenario(Mutant::CancelledInFile as u8),
+            "a classic of batches: the row is cancelled, and the file is not",
+            "a cancelled payout is paid";
+        "P11" "holidays-ignored" "holdfast-payouts" OfScenario(Mutant::HolidaysIgnored as u8),
+            "a classic of payroll: every weekday is taken for a banking day",
+            "a file asks for a day on which the bank is closed";
+        "P12" "maker-approves" "holdfast-payouts" OfScenario(Mutant::MakerApproves as u8),
+            "a classic of approvals: they are counted, and nobody asks whose they are",
+            "one person sends a large payout alone";
+    }
+};
+
+impl Scenario for Payouts {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "payouts on a cluster, and a bank: each is paid once, and the books agree with the statements".to_owned(),
+            finds: ["money that leaves twice", "payouts that are stuck without an alarm"].map(str::to_owned).to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 6, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+        // Beside the clerks, the bank and the judge.
+        let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
+    }
+}
+
+fn plan(seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, 20 * SECOND, 400 * SECOND));
+    cluster::spare_clients(&mut plan);
+    plan
+}
+
+/// The bank, which the server, the clerks and the judge all reach.
+#[derive(Clone)]
+struct Shared(Arc<Mutex<Bank>>);
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Bank> {
+        self.0.lock().expect("no panic under this lock")
+    }
+}
+
+/// Returns the API key of a clerk. The one behind the last clerk's is the judge's.
+fn key(number: u32) -> ApiKey {
+    ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let rig = Rig {
+        planted: holdfast_node::http::Planted::default().with(mutant),
+        ..Rig::default()
+    };
+    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
+        let all = |key: ApiKey| AuthKey {
+            id: key.id(),
+            hash: key.hash(),
+            scopes: ["*".parse().expect("a scope")].into(),
+            expires: None,
+            name: String::new(),
+        };
+        (config.auth.mode, config.auth.keys) =
+            (AuthMode::Keys, (0..=CLERKS).map(key).map(all).collect());
+        (config.ledger.enabled, config.payouts.enabled) = (true, true);
+        (config.payouts.outbox, config.payouts.inbox) = (
+            Some(format!("{}/out", server::URL)),
+            Some(format!("{}/in", server::URL)),
+        );
+    });
+    let bank = Shared(Arc::new(Mutex::new(Bank::new(&world))));
+    server::serve(&world, &bank);
+    let clerks = (0..CLERKS).map(|number| {
+        let (own, bank) = (world.clone(), bank.clone());
+        world.client(&format!("clerk-{}", number + 1), move |host| {
+            clerk::work(own, host, bank, number)
+        })
+    });
+    let mut requests = 0;
+    for clerk in clerks.collect::<Vec<_>>() {
+        requests += clerk.await.unwrap_or(0);
+    }
+    let own = world.clone();
+    let judged = world.client("judge", move |host| async move {
+        let verdict = judge::judge(&own, &host, &bank).await;
+        verdict.unwrap_or_else(|(property, message)| own.fail(property, message, None));
+    });
+    judged.await;
+    requests
+}
