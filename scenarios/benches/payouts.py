@@ -7,6 +7,7 @@ import datetime
 import json
 import os
 import random
+import re
 import socket
 import subprocess
 import sys
@@ -41,8 +42,8 @@ def statement(files, opening, day):
     """A camt.053 with an entry for each payment in these files, and its closing balance."""
     entries, closing = [], opening
     for file in files:
-        for one in etree.parse(file).iterfind(".//{*}CdtTrfTxInf"):
-            end, amount, name, account, text = (one.findtext(".//{*}" + tag) for tag in ["EndToEndId", "InstdAmt", "Nm", "IBAN", "Ustrd"])
+        for one in file.read_text().split("<CdtTrfTxInf>")[1:]:
+            end, amount, name, account, text = re.findall(r">([^<]+)</(?:EndToEndId|InstdAmt|Nm|IBAN|Ustrd)>", one)
             closing -= round(float(amount) * 100)
             money = f'<Amt Ccy="EUR">{amount}</Amt><CdtDbtInd>DBIT</CdtDbtInd>'
             entries.append(

@@ -36,6 +36,19 @@ pub enum Fact {
     Odd(String),
 }
 
+impl Fact {
+    /// Returns the first end-to-end id that it names.
+    pub fn end_to_end(&self) -> Option<&str> {
+        match self {
+            Fact::Attempt { about, .. }
+            | Fact::Corrected { about, .. }
+            | Fact::Recall { about, .. } => about.end_to_end.as_deref(),
+            Fact::Line(line) => line.ends.first().map(String::as_str),
+            _ => None,
+        }
+    }
+}
+
 /// The references by which a bank names an attempt.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -108,14 +108,14 @@ impl<'a> Proposer<'a> {
         Ok(self.carry(order, Vec::new()).await?.0)
     }
 
-    /// Brings the facts of an answer into the log, in their order. Doing that again changes nothing.
+    /// Brings the facts of an answer into the log. Doing that again changes nothing.
     pub async fn answer(
         self,
         id: String,
         name: &str,
         Heard {
             format,
-            facts,
+            mut facts,
             mut faults,
         }: Heard,
     ) -> Result<Answer, Problem> {
@@ -135,6 +135,19 @@ impl<'a> Proposer<'a> {
             faults,
             ..Answer::default()
         };
+        // In the order of their payouts, facts change few pages of the tables. Those of one payout keep their order, as do all that name none.
+        if facts.len() > AT_ONCE {
+            facts.sort_by_cached_key(|fact| {
+                fact.end_to_end().map_or((true, String::new()), |end| {
+                    (
+                        false,
+                        end.rsplit_once('-')
+                            .map_or(end, |(code, _)| code)
+                            .to_owned(),
+                    )
+                })
+            });
+        }
         let mut facts = facts.into_iter().peekable();
         while facts.peek().is_some() {
             let (mut some, mut weight) = (Vec::new(), 0);

@@ -25,9 +25,10 @@ class Formats(Case):
         for rail in ["sepa", "sepa-instant", "wire", "instant", "urgent"]:
             self.pay(rail, "12.30", rail=rail, bic="BYLADEM1001", reference="<Rechnung> № 7 für Müller", street="Weg 1", **TOWN)
         files = self.send()
+        self.say("pause")
         for rail in ["sepa", "wire"]:
             self.say("recall", rail, "--reason", "wrong-amount")
-        files += self.send()
+        files += self.take()
         kinds = sorted(etree.fromstring(file).nsmap[None].split(":")[-1][:8] for file in files)
         self.assertEqual(kinds, ["camt.056"] * 2 + ["pacs.008"] * 2 + ["pain.001"] * 3)
         self.check("iso20022/check-xsd.py", files)

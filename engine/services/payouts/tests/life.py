@@ -74,7 +74,7 @@ class Life(Case):
         self.say("set-rule", "large", "--currency", "EUR", "--above", "100", "--approvals", "2")
         (self.folder / "keys.toml").write_text('[auth]\nmode = "keys"\n' + "".join(tables))
         maker, first, second = [lambda *words, code=0, key=key: self.engine("payouts", *words, code=code, key=key["key"]) for key in keys]
-        self.serve("ledger.enabled=true", config="keys.toml")
+        self.serve("ledger.enabled=true", config="keys.toml", key=keys[1]["key"])
         for who, id in [(maker, "a"), (first, "b")]:
             who("create", "--id", id, "--amount", "100.01", "--name", "A", "--iban", THEIRS, "--rail", "sepa")
         self.assertIn("approvals:write", maker("approve", "a", code=1).stderr)

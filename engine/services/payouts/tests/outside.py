@@ -77,6 +77,7 @@ class Outside(Case):
 
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         self.open_bank(rails=["test"])
         secret = self.ask("PATCH", "/webhooks/shop", {"url": f"http://127.0.0.1:{server.server_port}/private"})["secret"]

@@ -45,8 +45,11 @@ class Case(NodeCase):
         return self.ask("POST", "", {"id": id, "amount": amount, **IN_EUROPE, **more}, status)
 
     def send(self):
-        """Sends what is approved, and takes all files that wait. Returns their bytes."""
         self.ask("POST", "/send")
+        return self.take()
+
+    def take(self):
+        """Takes all files that wait, and returns their bytes."""
         self.until(lambda: all(file["state"] != "cut" for file in self.ask("GET", "/files")["items"]))
         waiting = [file["id"] for file in self.ask("GET", "/files")["items"] if file["state"] == "written"]
         return [self.ask("POST", f"/files/{id}/take") and self.ask("GET", f"/files/{id}/content") for id in reversed(waiting)]

@@ -229,6 +229,10 @@ fn items(
             Err(why) => faults.push(format!("row {number}: {why}")),
         }
     }
+    // In the order of their ids, rows change few pages of the tables. A short list keeps its own order in the file.
+    if items.len() > AT_ONCE {
+        items.sort_unstable_by(|one, other| one.wish.id.cmp(&other.wish.id));
+    }
     let reply = ImportReply {
         list: formats::hash(content.as_bytes()).to_ascii_uppercase(),
         ignored: list.ignored,

@@ -151,7 +151,7 @@ impl Desk<'_, '_> {
         for id in attempts {
             let trace = is_ach.then_some(self.course.traces % MAX_TRACE + 1);
             self.course.traces += i64::from(is_ach);
-            let sql = "UPDATE payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1";
+            let sql = "UPDATE OR FAIL payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1";
             self.change.execute(
                 sql,
                 params![id, self.now, leaving.arrives.number(), file.place, trace],
@@ -207,9 +207,18 @@ impl Desk<'_, '_> {
         Ok(self.set_state(&mut file, state)?)
     }
 
+    /// Refuses while no file may leave. A recall still may, since it is a reason to pause.
+    fn check_brake_for(&self, file: &FileRow) -> Applied {
+        if file.recalls.is_some() {
+            Ok(())
+        } else {
+            self.check_brake()
+        }
+    }
+
     pub(super) fn staged(&mut self, place: i64, round: u32, token: String) -> Applied<Done> {
-        self.check_brake()?;
         let mut file = store::file(self.tables(), place)?;
+        self.check_brake_for(&file)?;
         if (file.state, file.round) != (FileState::Written, round) {
             return Ok(Done::default());
         }
@@ -247,8 +256,8 @@ impl Desk<'_, '_> {
     }
 
     pub(super) fn take(&mut self, id: &str) -> Applied<Done> {
-        self.check_brake()?;
         let mut file = store::find_file(self.tables(), id)?;
+        self.check_brake_for(&file)?;
         self.change.concerns(id);
         match file.state {
             FileState::Written => Ok(self.hand_over(&mut file)?),

@@ -91,10 +91,18 @@ impl Desk<'_, '_> {
     }
 
     fn write_line(&self, id: &str, state: i64, open: Option<&OpenLine>) -> Result<(), SqlError> {
-        let sql = "INSERT INTO payouts_lines (id, state, body) VALUES (?1, ?2, ?3) ON CONFLICT (id) DO UPDATE SET state = ?2, body = ?3";
-        self.change
-            .execute(sql, params![id, state, open.map(json)])
-            .map(drop)
+        let values = params![id, state, open.map(json)];
+        if self.change.execute(
+            "INSERT OR IGNORE INTO payouts_lines (id, state, body) VALUES (?1, ?2, ?3)",
+            values,
+        )? == 0
+        {
+            self.change.execute(
+                "UPDATE payouts_lines SET state = ?2, body = ?3 WHERE id = ?1",
+                values,
+            )?;
+        }
+        Ok(())
     }
 
     pub(super) fn take_line(&mut self, mut line: Line) -> Result<Effect, SqlError> {

@@ -50,7 +50,10 @@ pub(super) fn facts(statements: Vec<Statement>, name: &str) -> Vec<Fact> {
                 if *equal_before > 0 {
                     line.id = ids::hashed(&[&line.id, &equal_before.to_string()]);
                 }
+                // The day comes first, so that a statement changes only the end of the index.
+                let id = format!("{:04X}{}", line.date.number().max(0), line.id);
                 facts.push(Fact::Line(Line {
+                    id,
                     is_notification,
                     ..line
                 }));

@@ -1,4 +1,7 @@
 //! Orders and their attempts.
+//!
+//! Statements that run for each attempt say `OR FAIL`. Otherwise SQLite keeps a journal for each, since it has a trigger, and ending that
+//! takes time in proportion to all that the command has changed. A command that fails is undone as a whole anyway.
 
 use super::{column, json};
 use crate::{
@@ -169,7 +172,7 @@ impl Attempt {
     }
 
     pub fn insert(&self, change: &Change<'_>) -> Result<(), SqlError> {
-        let sql = "INSERT INTO payouts_attempts VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, NULL, NULL, ?11, ?12)";
+        let sql = "INSERT OR FAIL INTO payouts_attempts VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, NULL, NULL, ?11, ?12)";
         let Attempt {
             id,
             since,
@@ -205,7 +208,7 @@ impl Attempt {
     }
 
     pub fn update(&self, change: &Change<'_>) -> Result<(), SqlError> {
-        let sql = "UPDATE payouts_attempts SET status = ?2, since = ?3, needs = ?4, due = ?5, arrives = ?6, marks = ?7, more = ?8 WHERE id = ?1";
+        let sql = "UPDATE OR FAIL payouts_attempts SET status = ?2, since = ?3, needs = ?4, due = ?5, arrives = ?6, marks = ?7, more = ?8 WHERE id = ?1";
         let Attempt {
             id,
             since,

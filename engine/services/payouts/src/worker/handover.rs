@@ -78,10 +78,13 @@ impl Handover<'_> {
         for state in [FileState::Staged, FileState::Written] {
             let mut after = 0;
             loop {
-                let files = self.waiting(state, after).await?;
+                let (files, is_paused) = self.waiting(state, after).await?;
                 let Some(last) = files.last() else { break };
                 after = last.place;
-                for file in files {
+                for file in files
+                    .into_iter()
+                    .filter(|file| !is_paused || file.recalls.is_some())
+                {
                     let Serves { account, others } = &self.serves;
                     let since = *self.seen.entry(file.place).or_insert(host.now());
                     let is_own = account
@@ -133,17 +136,15 @@ impl Handover<'_> {
         Ok(())
     }
 
-    /// Reads a page of the files in a state, unless none may leave.
-    async fn waiting(&self, state: FileState, after: i64) -> Result<Vec<FileRow>, String> {
+    /// Reads a page of the files in a state, and whether payouts are paused.
+    async fn waiting(&self, state: FileState, after: i64) -> Result<(Vec<FileRow>, bool), String> {
         let now = now(&self.hands.backend.host);
-        let files = read(
-            &self.hands.backend,
-            Consistency::Stale,
-            move |tables| match Course::read(tables)?.brake(now) {
-                Some(_) => Ok(Vec::new()),
-                None => Ok(store::files_in(tables, state, after, PAGE)?),
-            },
-        );
+        let files = read(&self.hands.backend, Consistency::Stale, move |tables| {
+            Ok((
+                store::files_in(tables, state, after, PAGE)?,
+                Course::read(tables)?.brake(now).is_some(),
+            ))
+        });
         files.await.map_err(words)
     }
 
