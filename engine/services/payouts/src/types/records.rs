@@ -60,11 +60,18 @@ impl Record for Account {
     }
 
     fn tidy(&mut self) -> Result<(), String> {
-        let ach_id = |text: &str| match (9..=10).contains(&text.len())
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
-        {
-            true => Ok(text.to_ascii_uppercase()),
-            false => Err(format!("`{text}` must be nine or ten letters and digits")),
+        let ach_id = |text: &str| {
+            let is_letter = |byte: u8| byte.is_ascii_alphabetic() && text.len() == 10;
+            match (9..=10).contains(&text.len())
+                && text
+                    .bytes()
+                    .all(|byte| byte.is_ascii_digit() || is_letter(byte))
+            {
+                true => Ok(text.to_ascii_uppercase()),
+                false => Err(format!(
+                    "`{text}` must be nine digits, or ten letters and digits"
+                )),
+            }
         };
         tidy("company_id", &mut self.company_id, ach_id)?;
         tidy("origin", &mut self.origin, ach_id)?;
@@ -183,9 +190,15 @@ impl Record for Rail {
 
     fn tidy(&mut self) -> Result<(), String> {
         tidy("description", &mut self.description, |text| {
-            match text.len() <= 10 && text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+            match text.len() <= 10
+                && text.contains(char::is_alphanumeric)
+                && text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
+            {
                 true => Ok(text.to_ascii_uppercase()),
-                false => Err("ACH takes ten characters of ASCII".to_owned()),
+                false => Err(
+                    "ACH takes ten characters of ASCII, with a letter or a digit among them"
+                        .to_owned(),
+                ),
             }
         })
     }
