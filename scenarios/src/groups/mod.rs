@@ -193,23 +193,27 @@ async fn live(
         mutant,
         ..Rig::default()
     };
-    let running = match Node::start_with(host, config, rig).await {
-        Ok(running) => running,
-        Err(error) => return life.cannot_start(&error),
-    };
-    let groups = async {
-        for (group, name) in NAMES.iter().enumerate() {
-            match running.start_group(name, Kv::new()).await {
-                Ok(replica) => drop(doors.lock().insert((node, group), replica)),
-                Err(error) => return life.cannot_start(&error),
+    loop {
+        let running = match Node::start_with(host.clone(), config.clone(), rig.clone()).await {
+            Ok(running) => running,
+            Err(error) => return life.cannot_start(&error),
+        };
+        let groups = async {
+            for (group, name) in NAMES.iter().enumerate() {
+                match running.start_group(name, Kv::new()).await {
+                    Ok(replica) => drop(doors.lock().insert((node, group), replica)),
+                    Err(error) => return life.cannot_start(&error),
+                }
             }
+            pending::<()>().await;
+        };
+        let stop = Arc::new(Notify::new());
+        match first(life.last(&running, &stop), groups).await {
+            // As `engine serve` does.
+            First::One(_) if running.starts_again() => running.shutdown(Duration::ZERO).await,
+            First::One(told) => return life.end(running, told, DRAIN).await,
+            First::Other(()) => return,
         }
-        pending::<()>().await;
-    };
-    let stop = Arc::new(Notify::new());
-    match first(life.last(&running, &stop), groups).await {
-        First::One(told) => life.end(running, told, DRAIN).await,
-        First::Other(()) => {}
     }
 }
 
