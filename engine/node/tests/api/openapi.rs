@@ -541,7 +541,7 @@ fn see_payouts(node: &TestNode, judge: &mut Judge<'_>) {
     judge.see("payoutsRead", &send("POST", "/inbox", b"<html/>"));
 }
 
-/// What the link checker answers, and what is remembered of it.
+/// Checks the answers of the link checker and of its records.
 fn see_links(node: &TestNode, judge: &mut Judge<'_>) {
     let site = Site::start();
     // So that there is a run to be compared with.
