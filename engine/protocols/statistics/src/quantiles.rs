@@ -1,0 +1,132 @@
+//! Quantiles of sorted values, and their uncertainty.
+
+use std::ops::RangeInclusive;
+
+use crate::{
+    Comoments, Estimate,
+    distributions::beta::{binomial_above, binomial_at_most},
+    moments::Z_95,
+};
+
+/// Returns the quantile `q` of ascending values, interpolated linearly between neighbours (type 7 of Hyndman and Fan).
+///
+/// It returns `None` without values or when `q` is outside the range from 0 to 1.
+pub fn quantile(sorted: &[f64], q: f64) -> Option<f64> {
+    if !(0.0..=1.0).contains(&q) {
+        return None;
+    }
+    let position = q * sorted.len().checked_sub(1)? as f64;
+    let index = position as usize;
+    let (mut value, part) = (sorted[index], position - index as f64);
+    if part > 0.0 {
+        value += part * (sorted[index + 1] - value);
+    }
+    value.is_finite().then_some(value)
+}
+
+/// Returns a confidence interval for the quantile `q` of independent values, from exact binomial ranks.
+///
+/// It returns `None` when there are too few values for the confidence, or `q` or `confidence` is not strictly between 0 and 1.
+pub fn quantile_interval(sorted: &[f64], q: f64, confidence: f64) -> Option<[f64; 2]> {
+    let indexes = binomial_indexes(sorted.len() as u64, q, confidence)?;
+    let ends = indexes.map(|index| sorted[index as usize]);
+    ends.iter().all(|end| end.is_finite()).then_some(ends)
+}
+
+/// Returns the positions, counted from 0, of the ends of the interval among `n` sorted values.
+fn binomial_indexes(n: u64, q: f64, confidence: f64) -> Option<[u64; 2]> {
+    if ![q, confidence].iter().all(|p| *p > 0.0 && *p < 1.0) {
+        return None;
+    }
+    let side = 0.5 * (1.0 - confidence);
+    let lower = first(n, |k| binomial_at_most(k, n, q) > side).checked_sub(1)?;
+    let upper = first(n, |k| binomial_above(k, n, q) <= side);
+    (upper < n).then_some([lower, upper])
+}
+
+/// Returns the least k below `end` for which `reached` holds, or `end`.
+fn first(mut end: u64, reached: impl Fn(u64) -> bool) -> u64 {
+    let mut start = 0;
+    while start < end {
+        let middle = start + (end - start) / 2;
+        if reached(middle) {
+            end = middle;
+        } else {
+            start = middle + 1;
+        }
+    }
+    end
+}
+
+/// Estimates the quantile `q` of values that come in clusters, one for each unit (Deng, Knoblich and Lu, 2018).
+///
+/// `below` has one pair for each unit: y counts its values at or below the quantile, and x counts all its values. The
+/// standard error of that ratio sets the ranks of a 95 % interval, whose width gives the variance.
+///
+/// With tied values the quantile moves in jumps, and the plain method would call a single jump significant. The interval
+/// therefore grows by its largest jump, which makes tests of coarse values conservative. The result is `None` when the
+/// interval has no width or its ranks leave the sample.
+pub fn clustered_quantile(sorted: &[f64], q: f64, below: &Comoments) -> Option<Estimate> {
+    let value = quantile(sorted, q)?;
+    let n = sorted.len() as f64;
+    let margin = Z_95 * rank_variance(q, n, &below.ratio()?)?.sqrt();
+    let lower = libm::floor(n * (q - margin));
+    let upper = libm::ceil(n * (q + margin)) + 1.0;
+    if !(lower >= 1.0 && upper <= n) {
+        return None;
+    }
+    let width = widened(sorted, lower as usize - 1..=upper as usize - 1);
+    (width > 0.0 && width.is_finite())
+        .then(|| Estimate::of_quantile(below.count(), value, 0.0, width))
+}
+
+/// Returns the variance of the share of values below the quantile `q`, given the share at or below its estimate.
+///
+/// Ties can push the measured share far above `q`, where shares vary less. The variance then keeps the measured effect of
+/// the clustering but is scaled back to `q`, and it is at least that of `n` independent values.
+fn rank_variance(q: f64, n: f64, share: &Estimate) -> Option<f64> {
+    let (wanted, measured) = (q * (1.0 - q), share.value * (1.0 - share.value));
+    if measured <= 0.0 {
+        return None;
+    }
+    if share.value <= q + 1.5 / n {
+        return (share.variance > 0.0).then_some(share.variance);
+    }
+    Some((share.variance * (wanted / measured).max(1.0)).max(wanted / n))
+}
+
+/// Returns the width of an interval of sorted values, with room for the largest jump in it.
+///
+/// Among ties the jump is added, as a continuity correction. Without ties it matters only when it spans most of the
+/// interval, as between two modes.
+fn widened(sorted: &[f64], interval: RangeInclusive<usize>) -> f64 {
+    let width = sorted[*interval.end()] - sorted[*interval.start()];
+    let jumps = || {
+        sorted[interval.clone()]
+            .windows(2)
+            .map(|pair| pair[1] - pair[0])
+    };
+    let largest = jumps().fold(0.0, f64::max);
+    if jumps().any(|jump| jump == 0.0) {
+        width + largest
+    } else {
+        width.max(2.0 * largest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::binomial_indexes;
+
+    #[test]
+    fn ranks_among_a_hundred_million_values_match_scipy() {
+        assert_eq!(
+            binomial_indexes(100_000_000, 0.5, 0.95),
+            Some([49_990_199, 50_009_800])
+        );
+        assert_eq!(
+            binomial_indexes(100_000_000, 0.999, 0.99),
+            Some([99_899_184, 99_900_813])
+        );
+    }
+}
