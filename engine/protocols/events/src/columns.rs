@@ -1,0 +1,381 @@
+//! The meaning of a file's columns.
+
+use crate::{
+    Kind, Options,
+    cells::{quote, shorten},
+    zones::HeaderZone,
+};
+use holdfast_money::{
+    table::{Currencies, split_brackets},
+    text::{Vocabulary, key},
+};
+use std::sync::LazyLock;
+
+/// The keys of the option `columns`.
+pub const SETTABLE: [&str; 8] = [
+    "time",
+    "unit",
+    "variant",
+    "experiment",
+    "cluster",
+    "event",
+    "value",
+    "id",
+];
+
+/// A thing that a column may hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Field {
+    Time,
+    /// The date beside a column with the time of day.
+    Date,
+    Unit,
+    /// The variant or the event.
+    Name,
+    Value,
+    Id,
+    Currency,
+    Experiment,
+    Cluster,
+}
+
+/// The number of fields.
+pub const FIELDS: usize = 9;
+
+impl Field {
+    /// Returns the word for this field in messages and options.
+    pub fn word(self, kind: Kind) -> &'static str {
+        match (self, kind) {
+            (Field::Time, _) => "time",
+            (Field::Date, _) => "date",
+            (Field::Unit, _) => "unit",
+            (Field::Name, Kind::Exposures) => "variant",
+            (Field::Name, Kind::Events) => "event",
+            (Field::Value, _) => "value",
+            (Field::Id, _) => "id",
+            (Field::Currency, _) => "currency",
+            (Field::Experiment, _) => "experiment",
+            (Field::Cluster, _) => "cluster",
+        }
+    }
+
+    fn all_of(kind: Kind) -> &'static [Field] {
+        use Field::*;
+        match kind {
+            Kind::Exposures => &[Time, Date, Unit, Name, Experiment, Cluster],
+            Kind::Events => &[Time, Date, Unit, Name, Value, Id, Currency],
+        }
+    }
+}
+
+// Each list has the best name first.
+const TIMES: &str = "timestamp|event_timestamp|event_time|exposure_timestamp|exposure_time|exposed_at|first_exposure|first_exposed_at|\
+    assigned_at|assignment_time|occurred_at|datetime|event_datetime|date_and_time|ts|event_ts|zeitstempel|zeitpunkt|datum_uhrzeit|\
+    datum_zeit|horodatage|date_heure|date_et_heure|marca_de_tiempo|marca_temporal|fecha_hora|fecha_y_hora|time|time_of_day|uhrzeit|zeit|\
+    heure|hora|epoch|unix_time|unix_timestamp|at|when|original_timestamp|client_event_time|derived_tstamp|created_at|created|logged_at|\
+    sent_at|collector_tstamp|received_at|temps|tiempo";
+const DATES: &str = "date|event_date|exposure_date|datum|fecha|day|dt|jour|día";
+const UNITS: &str = "unit|unit_id|user_id|user|targeting_key|user_key|uid|distinct_id|subject_id|subject|visitor_id|visitor|customer_id|\
+    customer|person_id|member_id|participant_id|participant|nutzer_id|nutzer|benutzer_id|benutzer|kunden_id|kundennummer|kunde|besucher_id|\
+    besucher|id_utilisateur|utilisateur_id|utilisateur|id_client|visiteur|id_usuario|id_de_usuario|usuario_id|usuario|id_cliente|cliente|\
+    visitante|anonymous_id|anon_id|user_pseudo_id|client_id|device_id|stable_id|cookie_id|context_key|entity_id|account_id|user_name|\
+    session_id";
+const VARIANTS: &str = "variant|variant_name|variant_key|variant_id|variation|variation_name|variation_key|variation_id|experiment_variant|\
+    feature_flag_response|variante|arm|treatment|treatment_group|test_group|experiment_group|ab_group|group|group_name|assignment|bucket|\
+    condition|branch|testgruppe|gruppe|groupe|traitement|grupo|tratamiento|cohort";
+const EVENTS: &str = "event_name|event|metric_name|metric|event_key|metric_key|event_type|ereignisname|ereignis|metrik|kennzahl|\
+    nom_événement|nom_de_l'événement|événement|métrique|nombre_evento|nombre_del_evento|evento|métrica|goal|action|aktion|acción|name|type";
+const VALUES: &str = "value|event_value|metric_value|amount|revenue|wert|betrag|umsatz|valeur|montant|revenu|valor|importe|monto|ingresos|\
+    order_value|total|price|preis|prix|precio";
+const IDS: &str =
+    "event_id|message_id|insert_id|event_uuid|uuid|ereignis_id|id_événement|id_evento|id";
+const CURRENCIES: &str = "currency|currency_code|währung|devise|moneda|divisa";
+const EXPERIMENTS: &str = "experiment_key|experiment_id|experiment_name|experiment|test_key|test_id|test_name|expérience|experimento";
+const CLUSTERS: &str = "cluster_id|cluster_key|cluster|grappe|conglomerado";
+
+/// The objects of JSON, and prefixes of flattened columns, whose members count as the row's own.
+const CONTAINERS: [&str; 7] = [
+    "properties",
+    "eventproperties",
+    "props",
+    "params",
+    "attributes",
+    "data",
+    "payload",
+];
+/// The names that mean something else within such an object, such as the id of a product.
+const VAGUE: [&str; 5] = ["id", "uuid", "name", "type", "action"];
+/// The units that may end the name of a column with times.
+const TIME_UNITS: [&str; 11] = [
+    "s", "sec", "seconds", "ms", "millis", "us", "micros", "ns", "nanos", "iso", "unix",
+];
+/// The ranks of the members of such an object begin here.
+const INNER_RANK: usize = 1_000;
+
+fn vocabulary(kind: Kind) -> &'static Vocabulary<Field> {
+    use Field::*;
+    static OF_EXPOSURES: LazyLock<Vocabulary<Field>> = LazyLock::new(|| {
+        Vocabulary::new(&[
+            (Time, TIMES),
+            (Date, DATES),
+            (Unit, UNITS),
+            (Name, VARIANTS),
+            (Experiment, EXPERIMENTS),
+            (Cluster, CLUSTERS),
+        ])
+    });
+    static OF_EVENTS: LazyLock<Vocabulary<Field>> = LazyLock::new(|| {
+        Vocabulary::new(&[
+            (Time, TIMES),
+            (Date, DATES),
+            (Unit, UNITS),
+            (Name, EVENTS),
+            (Value, VALUES),
+            (Id, IDS),
+            (Currency, CURRENCIES),
+        ])
+    });
+    match kind {
+        Kind::Exposures => &OF_EXPOSURES,
+        Kind::Events => &OF_EVENTS,
+    }
+}
+
+/// Returns the field that a column's name suggests, and its rank among the names of that field.
+fn meaning(kind: Kind, name: &str) -> Option<(Field, usize)> {
+    let look_up = |name: &str| vocabulary(kind).ranked(&key(name));
+    let bare = split_brackets(name).0;
+    if let Some(found) = look_up(name).or_else(|| look_up(bare)) {
+        return Some(found);
+    }
+    if let Some((outer, inner)) = bare.split_once('.')
+        && CONTAINERS.contains(&key(outer).as_str())
+    {
+        let (field, rank) = look_up(inner).filter(|_| !VAGUE.contains(&key(inner).as_str()))?;
+        return Some((field, INNER_RANK + rank));
+    }
+    let (stem, suffix) = split_suffix(name)?;
+    look_up(stem).filter(|(field, _)| match field {
+        Field::Time | Field::Date => {
+            TIME_UNITS.contains(&key(suffix).as_str())
+                || !matches!(HeaderZone::of(suffix), HeaderZone::None)
+        }
+        Field::Value => Currencies::of_sign(suffix).is_some(),
+        _ => false,
+    })
+}
+
+/// Divides `Time (UTC)`, `time_utc`, `timeUtc` or `Revenue €` into the name and the rest.
+fn split_suffix(name: &str) -> Option<(&str, &str)> {
+    match split_brackets(name) {
+        (_, "") => name
+            .rsplit_once([' ', '_'])
+            .or_else(|| name.strip_suffix("Utc").map(|stem| (stem, "UTC"))),
+        (stem, rest) => Some((stem, rest.trim_end_matches([')', ']']).trim())),
+    }
+}
+
+/// The columns of a header, or the members of a JSON object, by field.
+#[derive(Clone)]
+pub struct Layout {
+    pub kind: Kind,
+    names: Vec<String>,
+    columns: [Option<usize>; FIELDS],
+    /// The fields and their columns.
+    pub used: Vec<(Field, usize)>,
+    /// The fields whose columns the options name.
+    pub chosen: Vec<Field>,
+    /// The columns that fit a field less well than the one that was chosen.
+    pub rivals: Vec<(Field, usize)>,
+    /// Further columns with the very name of a field's column. Their cells must agree with its cells.
+    pub twins: Vec<(Field, usize)>,
+    pub zone: HeaderZone,
+    /// The currency that the header of the values names, or nothing.
+    pub currency: String,
+    pub notes: Vec<String>,
+}
+
+impl Layout {
+    /// Chooses a column for each field that has one.
+    pub fn new(kind: Kind, options: &Options, names: Vec<String>) -> Layout {
+        let mut layout = Layout {
+            kind,
+            names,
+            columns: [None; FIELDS],
+            used: Vec::new(),
+            chosen: Vec::new(),
+            rivals: Vec::new(),
+            twins: Vec::new(),
+            zone: HeaderZone::None,
+            currency: String::new(),
+            notes: Vec::new(),
+        };
+        layout.follow(options);
+        let meanings: Vec<_> = layout
+            .names
+            .iter()
+            .map(|name| meaning(kind, name))
+            .collect();
+        for &field in Field::all_of(kind) {
+            layout.guess(field, &meanings);
+        }
+        layout.read_suffixes();
+        for &field in Field::all_of(kind) {
+            let Some(column) = layout.column(field) else {
+                continue;
+            };
+            layout.used.push((field, column));
+            let is_twin = |other: &usize| {
+                *other != column && layout.names[*other].eq_ignore_ascii_case(&layout.names[column])
+            };
+            layout.twins.extend(
+                (0..layout.names.len())
+                    .filter(is_twin)
+                    .map(|twin| (field, twin)),
+            );
+        }
+        layout
+    }
+
+    /// Takes the columns that the options name.
+    fn follow(&mut self, options: &Options) {
+        for &field in Field::all_of(self.kind) {
+            let word = field.word(self.kind);
+            let Some(wanted) = options.columns.get(word) else {
+                continue;
+            };
+            let wanted_key = key(wanted);
+            let is_like = |name: &str| !wanted_key.is_empty() && key(name) == wanted_key;
+            let is_inner = |name: &String| {
+                name.split_once('.')
+                    .is_some_and(|(_, inner)| is_like(inner))
+            };
+            let names = || self.names.iter();
+            let found = names()
+                .position(|name| name == wanted.trim())
+                .or_else(|| names().position(|name| is_like(name)))
+                .or_else(|| names().position(is_inner));
+            self.columns[field as usize] = found;
+            if found.is_some() {
+                self.chosen.push(field);
+            } else {
+                self.notes.push(format!(
+                    "Some or all rows have no column {}, which `columns.{word}` names.",
+                    quote(wanted)
+                ));
+            }
+        }
+    }
+
+    /// Takes the best free column for a field that has none.
+    fn guess(&mut self, field: Field, meanings: &[Option<(Field, usize)>]) {
+        if self.column(field).is_some() {
+            return;
+        }
+        let is_free = |column: &usize| !self.columns.contains(&Some(*column));
+        let free = || (0..meanings.len()).filter(is_free);
+        let fitting = |wanted: Field| {
+            let mut found: Vec<usize> = free()
+                .filter(|column| meanings[*column].is_some_and(|(field, _)| field == wanted))
+                .collect();
+            found.sort_by_key(|column| meanings[*column].map(|(_, rank)| rank));
+            found
+        };
+        let mut candidates = fitting(field);
+        match field {
+            Field::Time if candidates.is_empty() => candidates = fitting(Field::Date),
+            Field::Unit => {
+                candidates.extend(free().filter(|column| key(&self.names[*column]) == "id"))
+            }
+            _ => {}
+        }
+        let Some((&best, others)) = candidates.split_first() else {
+            return;
+        };
+        self.columns[field as usize] = Some(best);
+        self.rivals
+            .extend(others.iter().map(|other| (field, *other)));
+        let is_id = |column: usize| key(&self.names[column]) == "id";
+        let is_rival = |other: &&usize| !(field == Field::Unit && is_id(**other));
+        let rivals: Vec<String> = others
+            .iter()
+            .filter(is_rival)
+            .take(5)
+            .map(|other| quote(&self.names[*other]))
+            .collect();
+        let (word, name) = (field.word(self.kind), quote(&self.names[best]));
+        if SETTABLE.contains(&word) && (is_id(best) || !rivals.is_empty()) {
+            let rivals = if rivals.is_empty() {
+                String::new()
+            } else {
+                format!(", not from {}", rivals.join(" or "))
+            };
+            self.notes.push(format!(
+                "The {word} is read from {name}{rivals}: `columns.{word}` chooses another column."
+            ));
+        }
+    }
+
+    /// Reads the zone and the currency that follow the names of columns.
+    fn read_suffixes(&mut self) {
+        let suffix =
+            |field| split_suffix(&self.names[self.column(field)?]).map(|(_, suffix)| suffix);
+        let zones = [Field::Time, Field::Date].into_iter().filter_map(suffix);
+        // A name such as `exposed_AT` ends in no zone.
+        let mut zones = zones
+            .filter(|suffix| !suffix.eq_ignore_ascii_case("at"))
+            .map(HeaderZone::of);
+        let zone = zones.find(|zone| !matches!(zone, HeaderZone::None));
+        let currency = suffix(Field::Value)
+            .filter(|sign| Currencies::of_sign(sign).is_some())
+            .map(str::to_owned);
+        self.zone = zone.unwrap_or(HeaderZone::None);
+        if let Some(currency) = currency {
+            // The values are converted, so a column with currencies tells only the original ones.
+            self.columns[Field::Currency as usize] = None;
+            self.currency = currency;
+        }
+    }
+
+    #[inline]
+    pub fn column(&self, field: Field) -> Option<usize> {
+        self.columns[field as usize]
+    }
+
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Returns the name of a field's column, for a message.
+    pub fn name(&self, field: Field) -> Option<String> {
+        self.column(field)
+            .map(|column| shorten(&self.names[column]))
+    }
+
+    /// Returns the first field that every row needs and that has no column.
+    pub fn missing(&self) -> Option<Field> {
+        [Field::Time, Field::Unit, Field::Name]
+            .into_iter()
+            .find(|field| self.column(*field).is_none())
+    }
+
+    /// Returns a note if events have no values, although a column that is not read may hold them.
+    pub fn note_on_values(&self) -> Option<String> {
+        let is_unread = |column: &usize| {
+            !self.columns.contains(&Some(*column)) && !self.names[*column].is_empty()
+        };
+        let unread: Vec<String> = (0..self.names.len())
+            .filter(is_unread)
+            .take(5)
+            .map(|column| quote(&self.names[column]))
+            .collect();
+        let lacks_values =
+            self.kind == Kind::Events && self.column(Field::Value).is_none() && !unread.is_empty();
+        lacks_values.then(|| {
+            format!(
+                "No column is read as the value: set `columns.value` if it is {}.",
+                unread.join(" or ")
+            )
+        })
+    }
+}

@@ -1,0 +1,256 @@
+//! Records in CSV.
+
+mod header;
+mod split;
+
+use crate::{
+    Fault, Kind, Options,
+    cells::{is_digits, quote, trim},
+    columns::{FIELDS, Field},
+    input::{Ending, Input, MAX_ROW, line_breaks},
+    rows::{Record, Scanner, Sink},
+};
+use header::Header;
+use split::{Cell, Form, Stop};
+
+const OPEN_QUOTE: &str =
+    "a quote is not closed: double each quote within a cell, and put quotes around the cell";
+
+/// Scans the rows below a header.
+#[derive(Clone)]
+pub struct Csv<'a> {
+    options: &'a Options,
+    header: Header,
+    /// The lines above the first header, which exports that were joined repeat.
+    titles: Vec<String>,
+    declared: Option<u8>,
+    line: u64,
+    /// The least number of empty cells by which the rows are wider than the header, if a row has shown it.
+    padding: Option<usize>,
+    is_announced: bool,
+}
+
+impl<'a> Csv<'a> {
+    /// Reads the input up to its first row. Returns `None` if it is empty.
+    pub fn open(
+        kind: Kind,
+        options: &'a Options,
+        input: &mut Input<'_>,
+    ) -> Result<Option<Csv<'a>>, Fault> {
+        let start = header::find(kind, options, input.text())?;
+        let reaches_end = start
+            .as_ref()
+            .is_none_or(|start| start.length == input.text().len());
+        if reaches_end && input.ending() == Ending::Open {
+            return Err(Fault::of_file("the first 4 MiB of the file have no header"));
+        }
+        Ok(start.map(|start| {
+            input.consume(start.length);
+            Csv {
+                options,
+                header: start.header,
+                titles: start.titles,
+                declared: start.declared,
+                line: start.line,
+                padding: None,
+                is_announced: false,
+            }
+        }))
+    }
+
+    fn announce(&self, sink: &mut impl Sink) {
+        let layout = &self.header.layout;
+        for note in layout.notes.iter().chain(&layout.note_on_values()) {
+            sink.note(note);
+        }
+        if let Some(title) = self.titles.first() {
+            sink.note(&format!(
+                "The text above the header is passed over: {}.",
+                quote(title)
+            ));
+        }
+    }
+
+    /// Hands a record to the sink.
+    #[inline]
+    fn take(&mut self, cells: &[Cell<'_>], sink: &mut impl Sink) -> Result<(), Fault> {
+        match cells.len() > self.header.named {
+            true => self.check_width(cells)?,
+            false if cells.len() > 1 => self.padding = Some(0),
+            false => {}
+        }
+        let layout = &self.header.layout;
+        let mut record = Record {
+            line: self.line,
+            layout,
+            cells: [""; FIELDS],
+            has_json_number: false,
+        };
+        let mut has_escapes = false;
+        for &(field, column) in &layout.used {
+            let Some(cell) = cells.get(column) else {
+                continue;
+            };
+            if cell.form == Form::Broken {
+                return Err(record.fault(
+                    field,
+                    format!("{} has text after its closing quote", quote(cell.text)),
+                ));
+            }
+            has_escapes |= cell.form == Form::Escaped;
+            record.cells[field as usize] = cell.text;
+        }
+        record.check_twins(|column| cells.get(column).map_or("", |cell| cell.text))?;
+        if !has_escapes {
+            return sink.take(&record);
+        }
+        let texts: Vec<_> = cells.iter().map(|cell| cell.unescaped()).collect();
+        for &(field, column) in &layout.used {
+            record.cells[field as usize] = texts.get(column).map_or("", |text| text);
+        }
+        sink.take(&record)
+    }
+
+    /// Checks a record with more cells than the header has names. It may end in separators, or have a cell that one has cut in two.
+    fn check_width(&mut self, cells: &[Cell<'_>]) -> Result<(), Fault> {
+        let (layout, separator) = (&self.header.layout, self.header.separator);
+        let width = layout.names().len();
+        let is_filled = |from: usize| cells.iter().skip(from).any(|cell| !cell.text.is_empty());
+        let extra = cells.len().saturating_sub(width);
+        let halves = layout
+            .column(Field::Value)
+            .and_then(|column| cells.get(column..column + 2));
+        let may_be_cut = separator == b',' && halves.is_some_and(may_be_one_number);
+        let (found, named) = (cells.len(), self.header.named);
+        if may_be_cut && (is_filled(named) || extra > self.padding.unwrap_or(0)) {
+            let reason = format!(
+                "the row has {found} cells and the header {named}: put quotes around a number with a comma in it"
+            );
+            return Err(Fault {
+                column: layout.name(Field::Value),
+                ..Fault::of_line(self.line, reason)
+            });
+        }
+        if is_filled(width) {
+            let separator = char::from(separator);
+            let reason = format!(
+                "the row has {found} cells and the header {named}: put quotes around a cell with {separator:?} in it"
+            );
+            return Err(Fault::of_line(self.line, reason));
+        }
+        if !may_be_cut {
+            self.padding = Some(self.padding.map_or(extra, |least| least.min(extra)));
+        }
+        Ok(())
+    }
+
+    /// Returns true if a record has several cells and its time begins with a digit, which sets it apart from titles and headers.
+    fn has_time(&self, cells: &[Cell<'_>]) -> bool {
+        let time = self
+            .header
+            .layout
+            .column(Field::Time)
+            .and_then(|column| cells.get(column));
+        cells.len() > 2
+            && time.is_some_and(|cell| cell.text.starts_with(|c: char| c.is_ascii_digit()))
+    }
+
+    /// Deals with a record that is no row: an empty line, a comment, a further title or header, or else a fault.
+    #[cold]
+    fn other(&mut self, text: &str, fault: Fault, sink: &mut impl Sink) -> Result<(), Fault> {
+        let line = trim(text);
+        if header::is_empty(line) || self.titles.iter().any(|title| title == line) {
+            return Ok(());
+        }
+        if let Some(separator) = header::declared_separator(text) {
+            self.declared = Some(separator);
+            return Ok(());
+        }
+        let count = line
+            .strip_prefix('(')
+            .and_then(|rest| rest.strip_suffix(" rows)").or(rest.strip_suffix(" row)")));
+        let is_comment = line.starts_with('#') && !line.contains(char::from(self.header.separator));
+        if is_comment || count.is_some_and(is_digits) {
+            sink.note("Lines with a comment or with the number of rows are passed over.");
+            return Ok(());
+        }
+        match Header::best(self.header.layout.kind, self.options, text, self.declared) {
+            Some((header, _)) if header.layout.missing().is_none() => {
+                self.header = header;
+                self.announce(sink);
+                Ok(())
+            }
+            // The columns of the rows below it are unknown.
+            Some((header, _))
+                if header.layout.used.len() >= 2 && header.layout.column(Field::Time).is_some() =>
+            {
+                Err(Fault::of_line(
+                    self.line,
+                    format!("the further header {} lacks a column", quote(line)),
+                ))
+            }
+            _ => sink.refuse(fault),
+        }
+    }
+}
+
+/// Returns true for cells such as `39` and `70 €`.
+fn may_be_one_number(halves: &[Cell<'_>]) -> bool {
+    let is_digit = |c: char| c.is_ascii_digit();
+    let [whole, rest] = halves else {
+        return false;
+    };
+    let are_bare = whole.form == Form::Bare && rest.form == Form::Bare;
+    are_bare
+        && whole.text.ends_with(is_digit)
+        && rest.text.starts_with(is_digit)
+        && !rest.text.contains(['-', ':', '/'])
+}
+
+impl Scanner for Csv<'_> {
+    fn scan(&mut self, text: &str, ending: Ending, sink: &mut impl Sink) -> Result<usize, Fault> {
+        if !std::mem::replace(&mut self.is_announced, true) {
+            self.announce(sink);
+        }
+        let (mut at, mut cells) = (0, Vec::new());
+        while at < text.len() {
+            let rest = &text[at..];
+            let extent = match split::record(rest, self.header.separator, ending, &mut cells) {
+                Ok(extent) if extent.length <= MAX_ROW => extent,
+                Err(Stop::More) if rest.len() <= MAX_ROW => break,
+                Err(Stop::OpenQuote)
+                    if line_breaks(rest.trim_end().as_bytes()) == 0 && ending == Ending::Final =>
+                {
+                    sink.refuse(Fault::of_line(self.line, OPEN_QUOTE))?;
+                    return Ok(text.len());
+                }
+                Err(Stop::OpenQuote) => return Err(Fault::of_line(self.line, OPEN_QUOTE)),
+                _ => {
+                    return Err(Fault::of_line(
+                        self.line,
+                        "the row is longer than 1 MiB, or a quote in it is not closed",
+                    ));
+                }
+            };
+            match self.take(&cells, sink) {
+                Ok(())
+                    if cells.len() < self.header.named
+                        && extent.length == rest.len()
+                        && !rest.ends_with(['\n', '\r']) =>
+                {
+                    sink.note(&format!("The last line, {}, has fewer cells than the header: the file may be cut off.", self.line));
+                }
+                Ok(()) => {}
+                Err(fault) if self.has_time(&cells) => sink.refuse(fault)?,
+                Err(fault) => self.other(&rest[..extent.length], fault, sink)?,
+            }
+            at += extent.length;
+            self.line += extent.lines;
+        }
+        Ok(at)
+    }
+
+    fn learn(&mut self, scout: Self) {
+        self.padding = scout.padding;
+    }
+}

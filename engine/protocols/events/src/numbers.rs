@@ -1,0 +1,272 @@
+//! The values of events.
+
+use crate::{
+    Decimal, MAX_VALUE, Options,
+    cells::{is_missing, quote},
+    evidence::Evidence,
+};
+use holdfast_money::table::{Currencies, Figure, Mark};
+
+const TRUE: [&str; 5] = ["true", "yes", "wahr", "vrai", "verdadero"];
+const FALSE: [&str; 5] = ["false", "no", "falsch", "faux", "falso"];
+/// The powers of ten by which a whole number of up to 15 digits is divided with only one rounding.
+const POWERS: [f64; 16] = [
+    1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15,
+];
+
+/// The possible meanings of a cell.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Reading {
+    /// The decimal mark does not matter.
+    Whole(f64),
+    /// Only one decimal mark gives a number.
+    Marked(f64, Mark),
+    /// The two marks give different numbers.
+    Open { point: f64, comma: f64 },
+}
+
+/// Reads the values of one file.
+pub struct Numbers {
+    mark: Evidence<Mark>,
+    /// The currencies that all rows so far allow, and the sign that was read last.
+    currency: Option<(Currencies, String)>,
+    /// The first line on which a number such as `1.234` was read without evidence.
+    assumed: Option<u64>,
+}
+
+impl Numbers {
+    pub fn new(options: &Options) -> Numbers {
+        let mark = options.decimal.map(|decimal| match decimal {
+            Decimal::Point => Mark::Point,
+            Decimal::Comma => Mark::Comma,
+        });
+        Numbers {
+            mark: Evidence::new(mark),
+            currency: None,
+            assumed: None,
+        }
+    }
+
+    /// Forgets all but the evidence for the decimal mark.
+    pub fn restart(&mut self) {
+        (self.currency, self.assumed) = (None, None);
+    }
+
+    /// Reads a cell. Returns `None` if it is missing.
+    #[inline]
+    pub fn read(&mut self, cell: &str, line: u64) -> Result<Option<f64>, String> {
+        let reading = match short(cell.as_bytes()) {
+            Some(reading) => reading,
+            None if is_missing(cell) => return Ok(None),
+            None => {
+                let (reading, sign) = spelled(cell).ok_or_else(|| no_number(cell))?;
+                self.check_currency(&sign)?;
+                reading
+            }
+        };
+        let value = match reading {
+            Reading::Whole(value) => value,
+            Reading::Marked(value, mark) => {
+                self.prove(mark, cell, line)?;
+                value
+            }
+            Reading::Open { point, comma } => match self.decide(cell, line)? {
+                Mark::Point => point,
+                Mark::Comma => comma,
+            },
+        };
+        within_bounds(value, cell).map(Some)
+    }
+
+    #[inline]
+    fn prove(&mut self, mark: Mark, cell: &str, line: u64) -> Result<(), String> {
+        let proved = match self.assumed {
+            Some(first) if mark == Mark::Comma => Err(format!(
+                "line {first}, which was read with a decimal point: set `decimal`"
+            )),
+            _ => self.mark.prove(mark, line, "decimal"),
+        };
+        proved.map_err(|source| format!("the decimal mark of {} contradicts {source}", quote(cell)))
+    }
+
+    fn decide(&mut self, cell: &str, line: u64) -> Result<Mark, String> {
+        if let Some(mark) = self.mark.choice() {
+            return Ok(mark);
+        }
+        if self.mark.is_open() && cell.parse::<f64>().is_ok() {
+            self.assumed.get_or_insert(line);
+            return Ok(Mark::Point);
+        }
+        Err(format!(
+            "{} may have a decimal mark or a separator of thousands: set `decimal` to `point` or `comma`",
+            quote(cell)
+        ))
+    }
+
+    /// Checks that a sign or a code, if there is one, agrees with those before it.
+    #[inline]
+    pub fn check_currency(&mut self, sign: &str) -> Result<(), String> {
+        if sign.is_empty() || self.currency.as_ref().is_some_and(|(_, last)| last == sign) {
+            return Ok(());
+        }
+        let Some(named) = currencies(sign) else {
+            return Ok(());
+        };
+        let allowed = match &self.currency {
+            None => named,
+            Some((before, last)) => before.and(&named).ok_or_else(|| {
+                format!(
+                    "the file has two currencies, {} and {}: convert all values to one",
+                    quote(last),
+                    quote(sign)
+                )
+            })?,
+        };
+        self.currency = Some((allowed, sign.to_owned()));
+        Ok(())
+    }
+
+    /// Describes the guesses that were made.
+    pub fn note(&self) -> Option<String> {
+        match (self.mark.proof(), self.assumed) {
+            (Some((Mark::Comma, line)), _) => Some(format!(
+                "Values are read with a decimal comma, as line {line} shows."
+            )),
+            (None, Some(line)) => Some(format!(
+                "The point in the value on line {line} is read as a decimal point: set `decimal` to `comma` if it separates thousands."
+            )),
+            _ => None,
+        }
+    }
+}
+
+/// Reads a number of JSON, whose decimal mark is always the point.
+pub fn of_json(number: &str) -> Result<f64, String> {
+    within_bounds(number.parse().map_err(|_| no_number(number))?, number)
+}
+
+#[inline]
+fn within_bounds(value: f64, cell: &str) -> Result<f64, String> {
+    match value.abs() <= MAX_VALUE {
+        // The sum turns -0 into 0.
+        true => Ok(value + 0.0),
+        false => Err(format!("{} is beyond ±{MAX_VALUE:e}", quote(cell))),
+    }
+}
+
+fn no_number(cell: &str) -> String {
+    format!("{} is no number such as 1234.50 or 1.234,50", quote(cell))
+}
+
+fn currencies(sign: &str) -> Option<Currencies> {
+    Currencies::of_sign(match sign {
+        "R$" => "BRL",
+        "A$" | "AU$" => "AUD",
+        "C$" | "CA$" => "CAD",
+        "₩" => "KRW",
+        "₺" => "TRY",
+        "₽" => "RUB",
+        other => other,
+    })
+}
+
+/// Reads up to 15 digits with at most one mark between them, without allocation.
+#[inline]
+fn short(cell: &[u8]) -> Option<Reading> {
+    let (sign, digits) = match cell {
+        [b'-', rest @ ..] => (-1.0, rest),
+        _ => (1.0, cell),
+    };
+    if digits.is_empty() || digits.len() > 15 {
+        return None;
+    }
+    let (mut whole, mut mark) = (0_i64, None);
+    for (at, &byte) in digits.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => whole = whole.wrapping_mul(10).wrapping_add(i64::from(byte - b'0')),
+            b'.' | b',' if mark.is_none() && at > 0 && at + 1 < digits.len() => mark = Some(at),
+            _ => return None,
+        }
+    }
+    let whole = sign * whole as f64;
+    let Some(at) = mark else {
+        return Some(Reading::Whole(whole));
+    };
+    let decimals = digits.len() - at - 1;
+    let value = whole / POWERS[decimals];
+    let may_be_thousands = decimals == 3 && at <= 3 && digits[0] != b'0';
+    Some(match (digits[at], may_be_thousands) {
+        (b'.', true) => Reading::Open {
+            point: value,
+            comma: whole,
+        },
+        (_, true) => Reading::Open {
+            point: whole,
+            comma: value,
+        },
+        (b'.', false) => Reading::Marked(value, Mark::Point),
+        (_, false) => Reading::Marked(value, Mark::Comma),
+    })
+}
+
+/// Reads any spelling of a number, and returns it with the sign of its currency.
+fn spelled(cell: &str) -> Option<(Reading, String)> {
+    let is_among = |words: [&str; 5]| words.iter().any(|word| word.eq_ignore_ascii_case(cell));
+    if is_among(TRUE) || is_among(FALSE) {
+        return Some((Reading::Whole(f64::from(is_among(TRUE))), String::new()));
+    }
+    // Programs write floating-point numbers with more digits, and larger exponents, than an amount has.
+    let is_float = cell.len() > 15 || cell.contains(['e', 'E']);
+    if is_float && let Ok(value) = cell.parse::<f64>() {
+        let reading = match cell.contains('.') {
+            true => Reading::Marked(value, Mark::Point),
+            false => Reading::Whole(value),
+        };
+        return Some((reading, String::new()));
+    }
+    let figure = Figure::parse(cell)?;
+    if !figure.label.is_empty() {
+        currencies(&figure.label)?;
+    }
+    let read = |mark| figure.value(Some(mark))?.to_string().parse::<f64>().ok();
+    let (point, comma) = (read(Mark::Point)?, read(Mark::Comma)?);
+    let reading = match point == comma {
+        true => only_mark(cell, point),
+        false => Reading::Open { point, comma },
+    };
+    Some((reading, figure.label))
+}
+
+/// Finds the decimal mark of a cell that has one reading. It is the last mark, unless that is repeated and so separates thousands.
+fn only_mark(cell: &str, value: f64) -> Reading {
+    let digits = cell.trim_matches(|c: char| !c.is_ascii_digit());
+    let Some(last) = digits.chars().rfind(|c| matches!(c, '.' | ',')) else {
+        return Reading::Whole(value);
+    };
+    match (last, digits.matches(last).count()) {
+        ('.', 1) | (',', 2..) => Reading::Marked(value, Mark::Point),
+        _ => Reading::Marked(value, Mark::Comma),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{Rng, SeedableRng};
+
+    #[test]
+    fn the_fast_path_agrees_with_the_slow_one() {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        let mut compared = 0;
+        for _ in 0..50_000 {
+            let length = rng.random_range(1..17);
+            let cell: String = (0..length)
+                .map(|_| char::from(b"00123456789123456789.,-"[rng.random_range(0..23)]))
+                .collect();
+            if let Some(fast) = super::short(cell.as_bytes()) {
+                assert_eq!(Some((fast, String::new())), super::spelled(&cell), "{cell}");
+                compared += 1;
+            }
+        }
+        assert!(compared > 10_000);
+    }
+}

@@ -1,0 +1,254 @@
+//! The step from the cells of a record to a row.
+
+use crate::{
+    Fault, OnError, Options, Row, Summary,
+    cells::{self, is_missing_name},
+    columns::{FIELDS, Field, Layout},
+    input::Ending,
+    numbers::{self, Numbers},
+    times::Times,
+};
+
+const MAX_NOTES: usize = 20;
+const MAX_SKIPPED_NOTES: usize = 10;
+/// The notes on columns and titles leave room for those on times, values and skipped rows.
+const MAX_LAYOUT_NOTES: usize = 7;
+
+/// The cells of a record by field, without blanks around them. A field without a column is empty.
+pub struct Record<'a> {
+    pub line: u64,
+    pub layout: &'a Layout,
+    pub cells: [&'a str; FIELDS],
+    /// True if the value is a number of JSON.
+    pub has_json_number: bool,
+}
+
+impl<'a> Record<'a> {
+    #[inline]
+    fn get(&self, field: Field) -> &'a str {
+        self.cells[field as usize]
+    }
+
+    #[inline(always)]
+    fn id(&self, field: Field) -> Result<Option<&'a str>, Fault> {
+        match self.get(field) {
+            "" => Ok(None),
+            cell if cells::is_plain(cell) => Ok(Some(cell)),
+            // R writes `NA` for a missing cell, but as a cluster it is more likely a region.
+            "NA" if field == Field::Cluster => Ok(Some("NA")),
+            cell => cells::id(cell).map_err(|reason| self.fault(field, reason)),
+        }
+    }
+
+    /// Returns a fault of one cell.
+    #[cold]
+    pub fn fault(&self, field: Field, reason: impl Into<String>) -> Fault {
+        Fault {
+            column: self.layout.name(field),
+            ..Fault::of_line(self.line, reason)
+        }
+    }
+
+    /// Checks that columns with the same name have the same cell.
+    #[inline]
+    pub fn check_twins<'b>(&self, cell: impl Fn(usize) -> &'b str) -> Result<(), Fault> {
+        match self
+            .layout
+            .twins
+            .iter()
+            .find(|(field, twin)| cell(*twin) != self.get(*field))
+        {
+            Some((field, _)) => Err(self.fault(
+                *field,
+                "two columns have this name, and they differ: rename one",
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Finds the records in text of one format.
+pub trait Scanner: Clone {
+    /// Hands the complete records of a window to the sink, and returns the number of bytes that they take.
+    fn scan(&mut self, text: &str, ending: Ending, sink: &mut impl Sink) -> Result<usize, Fault>;
+
+    /// Takes over the evidence of a copy that has scanned ahead.
+    fn learn(&mut self, scout: Self);
+}
+
+/// Takes the records of a scanner.
+pub trait Sink {
+    /// Takes a record. After an error the scanner checks whether it is a header, and else calls [`Sink::refuse`].
+    fn take(&mut self, record: &Record<'_>) -> Result<(), Fault>;
+
+    /// Takes the fault of a row, and returns it if it ends the reading.
+    fn refuse(&mut self, fault: Fault) -> Result<(), Fault>;
+
+    /// Takes a note for the summary.
+    fn note(&mut self, note: &str);
+}
+
+/// Gathers the evidence for the order of dates and the decimal mark.
+pub struct Survey {
+    times: Times,
+    numbers: Numbers,
+}
+
+impl Survey {
+    pub fn new(options: &Options) -> Result<Survey, Fault> {
+        Ok(Survey {
+            times: Times::new(options).map_err(Fault::of_file)?,
+            numbers: Numbers::new(options),
+        })
+    }
+
+    #[inline]
+    fn time(&mut self, record: &Record<'_>) -> Result<i64, Fault> {
+        let (cell, zone) = (record.get(Field::Time), &record.layout.zone);
+        let time = match record.get(Field::Date) {
+            "" => self.times.read(cell, zone, record.line),
+            date => self.times.read_pair(date, cell, zone, record.line),
+        };
+        time.map_err(|reason| record.fault(Field::Time, reason))
+    }
+
+    #[inline]
+    fn value(&mut self, record: &Record<'_>) -> Result<Option<f64>, Fault> {
+        let value = match record.get(Field::Value) {
+            "" => return Ok(None),
+            number if record.has_json_number => numbers::of_json(number).map(Some),
+            cell => self.numbers.read(cell, record.line),
+        };
+        let value = value.map_err(|reason| record.fault(Field::Value, reason))?;
+        let has_currency =
+            !record.layout.currency.is_empty() || !record.get(Field::Currency).is_empty();
+        if has_currency && value.is_some() {
+            for (field, sign) in [
+                (Field::Value, record.layout.currency.as_str()),
+                (Field::Currency, record.get(Field::Currency)),
+            ] {
+                self.numbers
+                    .check_currency(sign)
+                    .map_err(|reason| record.fault(field, reason))?;
+            }
+        }
+        Ok(value)
+    }
+}
+
+impl Sink for Survey {
+    fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
+        // A guess or a currency of one row must not hide the evidence of another.
+        self.numbers.restart();
+        let _ = self.value(record);
+        self.time(record).map(drop)
+    }
+
+    fn refuse(&mut self, _: Fault) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    fn note(&mut self, _: &str) {}
+}
+
+/// Turns records into rows for the caller, and keeps the summary.
+pub struct Rows<'a> {
+    survey: Survey,
+    on_error: OnError,
+    each: &'a mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    summary: Summary,
+    skipped_notes: Vec<String>,
+}
+
+impl<'a> Rows<'a> {
+    pub fn new(
+        mut survey: Survey,
+        on_error: OnError,
+        each: &'a mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    ) -> Rows<'a> {
+        survey.times.restart();
+        survey.numbers.restart();
+        Rows {
+            survey,
+            on_error,
+            each,
+            summary: Summary::default(),
+            skipped_notes: Vec::new(),
+        }
+    }
+
+    pub fn finish(mut self, encoding: Option<&str>) -> Summary {
+        let notes = &mut self.summary.notes;
+        notes.extend(self.survey.times.notes());
+        notes.extend(self.survey.numbers.note());
+        notes.extend(encoding.map(str::to_owned));
+        self.skipped_notes.truncate(MAX_NOTES - notes.len());
+        notes.splice(..0, self.skipped_notes);
+        self.summary
+    }
+
+    #[cold]
+    fn missing(&self, record: &Record<'_>, field: Field) -> Fault {
+        let word = field.word(record.layout.kind);
+        let remedy = match self.on_error {
+            OnError::Refuse => ": set `on_error` to `skip` to leave out such rows",
+            OnError::Skip => "",
+        };
+        let advice = match record.layout.column(field) {
+            Some(_) => String::new(),
+            None => format!(" (`columns.{word}` names its key)"),
+        };
+        record.fault(field, format!("the {word} is missing{advice}{remedy}"))
+    }
+}
+
+impl Sink for Rows<'_> {
+    #[inline]
+    fn take(&mut self, record: &Record<'_>) -> Result<(), Fault> {
+        if record.get(Field::Time).is_empty() {
+            return Err(self.missing(record, Field::Time));
+        }
+        let time = self.survey.time(record)?;
+        let Some(unit) = record.id(Field::Unit)? else {
+            return Err(self.missing(record, Field::Unit));
+        };
+        let name = record.get(Field::Name);
+        if !cells::is_plain(name) {
+            if is_missing_name(name) {
+                return Err(self.missing(record, Field::Name));
+            }
+            cells::text(name).map_err(|reason| record.fault(Field::Name, reason))?;
+        }
+        let row = Row {
+            line: record.line,
+            time,
+            unit,
+            name,
+            value: self.survey.value(record)?,
+            id: record.id(Field::Id)?,
+            experiment: record.id(Field::Experiment)?,
+            cluster: record.id(Field::Cluster)?,
+        };
+        (self.each)(&row).map_err(|reason| Fault::of_line(record.line, reason))?;
+        self.summary.rows += 1;
+        Ok(())
+    }
+
+    fn refuse(&mut self, fault: Fault) -> Result<(), Fault> {
+        if self.on_error == OnError::Refuse {
+            return Err(fault);
+        }
+        self.summary.skipped += 1;
+        if self.skipped_notes.len() < MAX_SKIPPED_NOTES {
+            self.skipped_notes.push(format!("Skipped {fault}."));
+        }
+        Ok(())
+    }
+
+    fn note(&mut self, note: &str) {
+        let notes = &mut self.summary.notes;
+        if notes.len() < MAX_LAYOUT_NOTES && !notes.iter().any(|known| known == note) {
+            notes.push(note.to_owned());
+        }
+    }
+}

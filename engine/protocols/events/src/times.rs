@@ -1,0 +1,350 @@
+//! The times of rows.
+
+mod counts;
+mod iso;
+mod spelled;
+
+use crate::{
+    Dates, Options,
+    cells::{is_digits, is_missing, quote},
+    evidence::Evidence,
+    zones::{self, HeaderZone},
+};
+use counts::Count;
+use holdfast_money::table::{DateOrder, Day};
+use jiff::{
+    Timestamp,
+    civil::DateTime,
+    tz::{AmbiguousOffset, Offset, TimeZone},
+};
+use spelled::{Spelling, WrittenDay};
+use std::{collections::BTreeMap, ops::Range};
+
+const SECOND: i64 = 1_000_000;
+const DAY: i64 = 86_400 * SECOND;
+/// The microseconds from the start of 1990 to the end of 2200.
+const YEARS: Range<i64> = 7_305 * DAY..84_371 * DAY;
+/// The number of spelled dates that are remembered.
+const MAX_DAYS: usize = 1_024;
+
+/// A guess that a person should know.
+#[derive(Clone, Copy)]
+enum Guess {
+    Utc,
+    Region,
+    Midnight,
+    Serial,
+    ShortYear,
+    Gap,
+    Fold,
+}
+
+/// The notes on the guesses, in their order.
+const NOTES: [&str; 7] = [
+    "Times without a zone are read as UTC: set `time_zone` if they are local",
+    "The header's zone is read as a region with summer time: set `time_zone` if its offset is fixed",
+    "Dates without a time are read as midnight",
+    "Numbers of five digits are read as the days of a spreadsheet",
+    "Years of two digits are read as the last part of the date, from 2000 on",
+    "Local times that the clocks skip for summer time are read with the offset before the change",
+    "Local times that occur twice at the end of summer time are read as the earlier one",
+];
+
+/// Reads the times of one file.
+pub struct Times {
+    zone: Option<TimeZone>,
+    dates: Option<Dates>,
+    order: Evidence<DateOrder>,
+    /// The first line of each guess.
+    guesses: [Option<u64>; NOTES.len()],
+    /// Dates that were spelled out. A file has few, and they are slow to read.
+    days: BTreeMap<String, Option<WrittenDay>>,
+    line: u64,
+}
+
+impl Times {
+    pub fn new(options: &Options) -> Result<Times, String> {
+        let order = options.dates.map(|dates| match dates {
+            Dates::Dmy => DateOrder::DayFirst,
+            Dates::Mdy => DateOrder::MonthFirst,
+        });
+        Ok(Times {
+            zone: zones::of_options(options)?,
+            dates: options.dates,
+            order: Evidence::new(order),
+            guesses: Default::default(),
+            days: BTreeMap::new(),
+            line: 0,
+        })
+    }
+
+    /// Forgets all but the evidence for the order of day and month.
+    pub fn restart(&mut self) {
+        self.guesses = Default::default();
+    }
+
+    /// Reads a cell into microseconds since 1970.
+    #[inline]
+    pub fn read(&mut self, cell: &str, header: &HeaderZone, line: u64) -> Result<i64, String> {
+        self.line = line;
+        let time = match iso::parse(cell) {
+            Some((local, "Z")) => Ok(local),
+            Some((local, zone)) => self
+                .place(local, zone, header)
+                .or_else(|_| self.read_other(cell, header)),
+            None if is_missing(cell) => return Err("the time is missing".into()),
+            None => self.read_other(cell, header),
+        };
+        match time {
+            Ok(time) if YEARS.contains(&time) => Ok(time),
+            Ok(_) => Err(format!(
+                "{} is not within the years 1990 to 2200",
+                quote(cell)
+            )),
+            Err(cause) => Err(format!("{} {cause}", quote(cell))),
+        }
+    }
+
+    /// Reads a cell of a column with times beside the cell of a column with dates. The date counts if the time has none.
+    pub fn read_pair(
+        &mut self,
+        date: &str,
+        cell: &str,
+        header: &HeaderZone,
+        line: u64,
+    ) -> Result<i64, String> {
+        let (before, _) = cell.split_once(':').unwrap_or_default();
+        if before.len() <= 2 && is_digits(before) {
+            return self.read(&[date, cell].join(" "), header, line);
+        }
+        if cell.len() <= 6 && is_digits(cell) {
+            return Err(format!(
+                "{} is no time of day such as 14:05:06",
+                quote(cell)
+            ));
+        }
+        self.read(cell, header, line)
+    }
+
+    /// Reads the spellings other than ISO 8601. An error continues the sentence that the cell begins.
+    fn read_other(&mut self, cell: &str, header: &HeaderZone) -> Result<i64, String> {
+        match counts::parse(cell)? {
+            Some(Count::Epoch(time)) => return Ok(time),
+            Some(Count::Serial(local)) => {
+                self.guess(Guess::Serial);
+                if local % DAY == 0 {
+                    self.guess(Guess::Midnight);
+                }
+                return self.place(local, "", header);
+            }
+            None => {}
+        }
+        let unreadable = || "is no time such as 2026-03-02T14:05:06Z".to_owned();
+        let Spelling { date, clock, zone } = spelled::split(cell).ok_or_else(unreadable)?;
+        let written = self.written_day(&date).ok_or_else(unreadable)?;
+        let day = self.day_number(written)?;
+        if clock.is_none() {
+            self.guess(Guess::Midnight);
+        }
+        self.place(day * DAY + clock.unwrap_or(0), zone, header)
+    }
+
+    fn written_day(&mut self, date: &str) -> Option<WrittenDay> {
+        if let Some(known) = self.days.get(date) {
+            return *known;
+        }
+        if self.days.len() == MAX_DAYS {
+            self.days.clear();
+        }
+        *self
+            .days
+            .entry(date.to_owned())
+            .or_insert(spelled::day(date))
+    }
+
+    /// Decides the order of day and month, and returns the days since 1970.
+    fn day_number(&mut self, written: WrittenDay) -> Result<i64, String> {
+        let day = written.day;
+        if written.has_short_year {
+            if written.separator == Some('-') && self.dates.is_none() {
+                return Err("may begin or end with its year: write four digits, or set `dates` to `dmy` or `mdy`".into());
+            }
+            self.guess(Guess::ShortYear);
+        }
+        let order = if written.separator == Some('.') && self.dates.is_none() {
+            if day.order() == Some(DateOrder::MonthFirst) {
+                return Err(
+                    "has points but does not begin with the day: set `dates` to `mdy`".into(),
+                );
+            }
+            Some(DateOrder::DayFirst)
+        } else {
+            if let Day::Ordered(_, order) = day {
+                let proved = self.order.prove(order, self.line, "dates");
+                proved.map_err(|source| {
+                    format!("has an order of day and month that contradicts {source}")
+                })?;
+            }
+            self.order.choice()
+        };
+        let date = day
+            .date(order)
+            .ok_or("may begin with the day or the month: set `dates` to `dmy` or `mdy`")?;
+        Ok(date.number())
+    }
+
+    /// Turns a local time into UTC. `zone` is the text after it.
+    fn place(&mut self, local: i64, zone: &str, header: &HeaderZone) -> Result<i64, String> {
+        let zone = zone.trim_ascii_start();
+        if zone.is_empty() {
+            return self.place_without_zone(local, header);
+        }
+        let minus = |seconds: i32| local - i64::from(seconds) * SECOND;
+        if let Some(seconds) = zones::offset(zone).or_else(|| spelled::offset_before_name(zone)) {
+            return Ok(minus(seconds));
+        }
+        let name = zone.trim_matches(['[', ']', '(', ')']);
+        let own = self
+            .zone
+            .as_ref()
+            .and_then(|own| offset_of_abbreviation(own, local, name));
+        if let Some(seconds) = own
+            .or_else(|| zones::abbreviation(name))
+            .or_else(|| zones::offset(name))
+        {
+            return Ok(minus(seconds));
+        }
+        match zones::named(name) {
+            Some(named) => self.place_in(local, offsets(&named, local)),
+            None => Err(format!(
+                "ends in {}, which is no zone or an ambiguous one: write an offset, or set `time_zone` to the zone that it abbreviates",
+                quote(zone)
+            )),
+        }
+    }
+
+    fn place_without_zone(&mut self, local: i64, header: &HeaderZone) -> Result<i64, String> {
+        let found = match (header, &self.zone) {
+            (HeaderZone::Exact(zone), _) | (_, Some(zone)) => offsets(zone, local),
+            (HeaderZone::Likely(zone), None) => {
+                self.guess(Guess::Region);
+                offsets(zone, local)
+            }
+            (HeaderZone::Unclear(name), None) => {
+                return Err(format!(
+                    "has no zone, and the header's {} is ambiguous: set `time_zone`",
+                    quote(name)
+                ));
+            }
+            (HeaderZone::None, None) => {
+                self.guess(Guess::Utc);
+                return Ok(local);
+            }
+        };
+        self.place_in(local, found)
+    }
+
+    fn place_in(&mut self, local: i64, offsets: Option<AmbiguousOffset>) -> Result<i64, String> {
+        let offset = match offsets.ok_or("is not within the years 1990 to 2200")? {
+            AmbiguousOffset::Unambiguous { offset } => offset,
+            AmbiguousOffset::Gap { before, .. } => {
+                self.guess(Guess::Gap);
+                before
+            }
+            AmbiguousOffset::Fold { before, .. } => {
+                self.guess(Guess::Fold);
+                before
+            }
+        };
+        Ok(local - i64::from(offset.seconds()) * SECOND)
+    }
+
+    fn guess(&mut self, guess: Guess) {
+        self.guesses[guess as usize].get_or_insert(self.line);
+    }
+
+    /// Describes the guesses that were made.
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        let order = self.order.proof().map(|(order, line)| match order {
+            DateOrder::DayFirst => {
+                format!("Dates are read with the day first, as line {line} shows.")
+            }
+            DateOrder::MonthFirst => {
+                format!("Dates are read with the month first, as line {line} shows.")
+            }
+        });
+        let guesses = NOTES.iter().zip(self.guesses);
+        guesses
+            .filter_map(|(note, line)| Some(format!("{note} (first on line {}).", line?)))
+            .chain(order)
+    }
+}
+
+fn civil(local: i64) -> Option<DateTime> {
+    Timestamp::from_microsecond(local)
+        .ok()
+        .map(|time| Offset::UTC.to_datetime(time))
+}
+
+/// Returns the offsets that a zone may have at a local time.
+fn offsets(zone: &TimeZone, local: i64) -> Option<AmbiguousOffset> {
+    Some(zone.to_ambiguous_timestamp(civil(local)?).offset())
+}
+
+/// Returns the offset in seconds, if the zone uses this abbreviation at this local time.
+fn offset_of_abbreviation(zone: &TimeZone, local: i64, abbreviation: &str) -> Option<i32> {
+    let readings = zone.to_ambiguous_timestamp(civil(local)?);
+    [readings.earlier().ok()?, readings.later().ok()?]
+        .into_iter()
+        .find_map(|time| {
+            let info = zone.to_offset_info(time);
+            (info.abbreviation() == abbreviation).then(|| info.offset().seconds())
+        })
+}
+
+/// Reads the digits at the start of a text as the fraction of a second. Returns its microseconds and the number of digits.
+fn fraction(text: &[u8]) -> (i64, usize) {
+    let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let digit = |at: usize| {
+        if at < length {
+            i64::from(text[at] - b'0')
+        } else {
+            0
+        }
+    };
+    ((0..6).fold(0, |micros, at| micros * 10 + digit(at)), length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::{Rng, SeedableRng};
+
+    #[test]
+    fn the_fast_path_agrees_with_the_slow_one() {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(2);
+        let mut times = Times::new(&Options::default()).unwrap();
+        for _ in 0..20_000 {
+            let [year, month, day, hour, minute, second] =
+                [1991..2200, 0..14, 0..33, 0..26, 0..62, 0..62]
+                    .map(|range| rng.random_range(range));
+            let between = ["T", " "][rng.random_range(0..2)];
+            let fraction = ["", ".5", ",25", ".123456789"][rng.random_range(0..4)];
+            let zone = [
+                "",
+                "Z",
+                "+01",
+                "-03:30",
+                " +0100",
+                " UTC",
+                " CET",
+                "[Europe/Paris]",
+            ][rng.random_range(0..8)];
+            let cell = format!(
+                "{year}-{month:02}-{day:02}{between}{hour:02}:{minute:02}:{second:02}{fraction}{zone}"
+            );
+            let slow = times.read_other(&cell, &HeaderZone::None).ok();
+            assert_eq!(times.read(&cell, &HeaderZone::None, 1).ok(), slow, "{cell}");
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Times that are numbers.
+
+use super::{DAY, SECOND, YEARS, fraction};
+use crate::cells::is_digits;
+
+/// A spreadsheet's number for 1970-01-01.
+const SERIAL_OF_1970: i64 = 25_569;
+
+/// A number as microseconds since 1970.
+pub enum Count {
+    /// A time in UTC.
+    Epoch(i64),
+    /// A local time, from the days of a spreadsheet.
+    Serial(i64),
+}
+
+/// Reads a number by its size. Returns `None` for other cells, and for digits that may spell a date.
+pub fn parse(cell: &str) -> Result<Option<Count>, String> {
+    let (whole, rest) = cell.split_at(cell.bytes().take_while(u8::is_ascii_digit).count());
+    let decimals = match rest.as_bytes() {
+        [] => "",
+        [b'.' | b',', ..] if is_digits(&rest[1..]) => &rest[1..],
+        _ if whole.len() == 1 => return scientific(whole, rest),
+        _ => return Ok(None),
+    };
+    Ok(match whole.len() {
+        5 => serial(whole, decimals).map(Count::Serial),
+        _ => epoch(whole, decimals).map(Count::Epoch),
+    })
+}
+
+fn epoch(whole: &str, decimals: &str) -> Option<i64> {
+    let count: i64 = whole.parse().ok()?;
+    let (millionths, _) = fraction(decimals.as_bytes());
+    let in_unit = |micros: i64| {
+        count
+            .checked_mul(micros)?
+            .checked_add(millionths * micros / SECOND)
+    };
+    let readings = [
+        in_unit(SECOND),
+        in_unit(1_000),
+        Some(count),
+        Some(count / 1_000),
+    ];
+    readings
+        .into_iter()
+        .flatten()
+        .find(|time| YEARS.contains(time))
+}
+
+/// Reads days, to the nearest millisecond, since their fraction is not exact.
+fn serial(whole: &str, decimals: &str) -> Option<i64> {
+    let part: f64 = format!("0.{decimals}").parse().ok()?;
+    let days = whole.parse::<i64>().ok()? - SERIAL_OF_1970;
+    Some(days * DAY + (part * 86_400_000.0).round() as i64 * 1_000)
+}
+
+/// Reads a number such as `1.772460306e9`, if it has not lost its seconds.
+fn scientific(first: &str, rest: &str) -> Result<Option<Count>, String> {
+    let Some((decimals, exponent)) = rest.split_once(['e', 'E']) else {
+        return Ok(None);
+    };
+    let decimals = decimals.strip_prefix(['.', ',']).unwrap_or(decimals);
+    let (Ok(power @ 8..=18), true) = (
+        exponent.parse::<usize>(),
+        decimals.is_empty() || is_digits(decimals),
+    ) else {
+        return Ok(None);
+    };
+    // Spreadsheets write a plus. Java writes none, and drops only zeros.
+    let needed = if exponent.starts_with('+') { 9 } else { 6 };
+    if decimals.len() < needed {
+        return Err("is a time that a spreadsheet has rounded: export the column as text, or with all its digits".into());
+    }
+    let digits = format!("{first}{decimals:0<power$}");
+    let (whole, decimals) = digits.split_at(power + 1);
+    Ok(epoch(whole, decimals).map(Count::Epoch))
+}

@@ -1,0 +1,92 @@
+//! The shapes of JSON.
+
+use super::*;
+
+const A: &str = r#"{"time":"@","user":"a","event":"buy","value":1.5}"#;
+const B: &str =
+    r#"{"event": "see", "userId": "\u0062", "timestamp": 1772460306, "tags": [1, {"x": "]"}]}"#;
+
+#[test]
+fn the_usual_shapes_are_read() {
+    for shape in [
+        "A\nB\n",
+        "\u{FEFF}A\r\n\r\n\u{FEFF}B",
+        "[A,B]",
+        "[\n  A,\n  B\n]\n",
+        "[A][B]",
+        r#"{"events":[A,B]}"#,
+        r#"{"id":"x","meta":{"a":[1]},"batch": [A, B], "count": 2}"#,
+    ] {
+        assert_rows(
+            &shape.replace('A', A).replace('B', B),
+            "{}",
+            "@ a buy 1.5|@ b see",
+        );
+    }
+}
+
+#[test]
+fn members_are_read_in_all_their_types() {
+    for (members, expected) in [
+        (
+            r#""user":12345678901234567890123,"value":true,"id":7"#,
+            "12345678901234567890123 e 1 7",
+        ),
+        (r#""user":123.0,"value":"1.234,5 €""#, "123 e 1234.5"),
+        (r#""user":{"id":"a"},"value":null"#, "a e"),
+        (
+            r#""properties":{"distinct_id":"a","revenue":2e1,"id":"product","name":"x"}"#,
+            "a e 20",
+        ),
+        (
+            r#""user":"a","properties":{"$insert_id":"i","value":NaN}"#,
+            "a e i",
+        ),
+    ] {
+        assert_rows(
+            &format!("{{\n\"time\":\"@\",\n\"event\":\"e\",{members}\n}}"),
+            "{}",
+            &format!("@ {expected}"),
+        );
+    }
+    assert_rows(A, r#"{"decimal":"comma"}"#, "@ a buy 1.5");
+}
+
+#[test]
+fn a_lesser_key_does_not_stand_in() {
+    let both = r#"{"time":"@","event":"e","userId":"a","anonymousId":"x","ms":1}"#;
+    let lesser = r#"{"time":"@","event":"e","anonymousId":"y","price":2}"#;
+    let text = format!("{lesser}\n{both}");
+    assert_refused(&text, "{}", "line 1, column userId: the unit is missing");
+    assert_rows(
+        &text,
+        r#"{"columns":{"unit":"anonymousId","value":"ms"}}"#,
+        "@ y e|@ x e 1",
+    );
+    assert_refused(
+        &format!("{A}\n{}", r#"{"time":"@","event":"e","id":"7"}"#),
+        "{}",
+        "line 2, column user: the unit is missing",
+    );
+}
+
+#[test]
+fn broken_text_is_refused_with_its_line() {
+    for (shape, expected) in [
+        ("[A,\nB", "line 2: the JSON ends too early"),
+        ("[A,\n{\"a\" 1}]", "line 2: the JSON is broken"),
+        ("[A,\n5]", "line 2: the row is no JSON object"),
+        ("A\n{\"time\":\nB", "line 2"),
+        ("{\"events\":[A],\"exposures\":[B]}", "second list"),
+        ("{\"time\":\"@\",\"event\":\"e\"}", "on_error"),
+        (
+            "{\"time\":\"@\",\"event\":\"e\",\"user\":\"a\",\"value\":{\"a\":1}}",
+            "column value: this is an object",
+        ),
+    ] {
+        assert_refused(&shape.replace('A', A).replace('B', B), "{}", expected);
+    }
+    let text = format!("{A}\n{{\"time\":\"20\nwarning\n{{\"time\":\n{B}\n{{\"ti");
+    let (rows, summary) = events(&text, r#"{"on_error":"skip"}"#).unwrap();
+    assert_eq!((rows.len(), summary.skipped), (2, 4));
+}
