@@ -90,6 +90,10 @@ fn doubtful_rows_are_refused_with_their_line() {
     ] {
         assert_refused(text, "{}", expected);
     }
+}
+
+#[test]
+fn missing_and_overlong_cells_are_refused() {
     for word in [
         "NULL",
         "\\N",
