@@ -462,9 +462,6 @@ impl Sender {
                     message = self.take_waiting();
                 }
             }
-            if buffer.is_empty() {
-                continue;
-            }
             // Looked at before the write: an acknowledgement of this batch is news at the next look.
             let known = heard.acknowledged.load(Ordering::Relaxed);
             let now = self.link.host.now();
@@ -473,6 +470,10 @@ impl Sender {
             }
             if now.since(*waiting.get_or_insert(now)) > self.link.patience {
                 break Err(io::ErrorKind::TimedOut.into());
+            }
+            // Only now: a connection that is dead from its beginning never says that the peer knows changes of the group.
+            if buffer.is_empty() {
+                continue;
             }
             let is_long = buffer.len() > SILENT_BYTES;
             heard.is_long.store(is_long, Ordering::Relaxed);

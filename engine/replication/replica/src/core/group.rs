@@ -71,6 +71,7 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.asked_folders = term;
+        self.folders_until = self.raft.last_index();
         if cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FoldersFromHearsay) {
             return;
         }
@@ -122,6 +123,7 @@ impl<S: StateMachine> Replica<S> {
         if self.told_folders.get(&(node, folder)).is_none_or(is_due) {
             self.told_folders.insert((node, folder), now);
             let _ = self.propose_change(now, 0, &GroupCommand::Know { node, folder });
+            self.folders_until = self.raft.last_index();
         }
     }
 
@@ -133,7 +135,8 @@ impl<S: StateMachine> Replica<S> {
         if !is_vacant {
             self.tell_folder(now, node, 0);
         }
-        is_vacant
+        // An entry that is not applied yet may have the id of the old folder, and would lock the new one out.
+        is_vacant && self.state.applied() >= self.folders_until
     }
 
     /// Proposes a birth mark for data that have none: the random number of this start.

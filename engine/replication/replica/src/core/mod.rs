@@ -163,6 +163,8 @@ pub struct Replica<S> {
     had_folders: BTreeSet<NodeId>,
     /// The term in which this leader has asked for folder ids, and the members that have yet to be asked.
     asked_folders: Term,
+    /// No entry after this one has the id of a folder, as far as a leader knows.
+    folders_until: Index,
     unasked_folders: Vec<NodeId>,
     /// The time of the last proposal of each id.
     told_folders: BTreeMap<(NodeId, u64), Nanos>,
@@ -229,6 +231,7 @@ impl<S: StateMachine> Replica<S> {
             folders: BTreeMap::new(),
             had_folders: BTreeSet::new(),
             asked_folders: 0,
+            folders_until: 0,
             unasked_folders: Vec::new(),
             told_folders: BTreeMap::new(),
             removal: None,
