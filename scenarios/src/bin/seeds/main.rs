@@ -24,6 +24,7 @@ use std::{
     process::ExitCode,
     time::Duration,
 };
+use tracing_subscriber::EnvFilter;
 
 /// A simulated world is many small, short-lived things.
 #[global_allocator]
@@ -104,6 +105,9 @@ struct RunArgs {
     /// End the process when it has used so much time of a processor.
     #[arg(long)]
     cpu_seconds: Option<u64>,
+    /// Write the log lines of the nodes to standard error, with a filter such as `holdfast_replica=debug`.
+    #[arg(long, value_name = "FILTER")]
+    log: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -165,6 +169,11 @@ fn run(args: &RunArgs) -> Result<(), String> {
     });
     if mutant.is_some() && !cfg!(debug_assertions) {
         return Err("planted bugs exist only in builds with debug assertions".into());
+    }
+    if let Some(filter) = &args.log {
+        let filter = EnvFilter::try_new(filter).map_err(|error| format!("--log: {error}"))?;
+        let logs = tracing_subscriber::fmt().with_env_filter(filter);
+        logs.with_ansi(false).with_writer(std::io::stderr).init();
     }
     if let Some(seconds) = args.cpu_seconds {
         let limit = Rlimit {
