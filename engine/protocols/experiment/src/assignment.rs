@@ -1,0 +1,277 @@
+//! Decides who gets which variant. There is only one way: a rule in the flags' language, which the flags' evaluator runs.
+
+use crate::{
+    Design, Mutant,
+    design::{BUCKETS, buckets},
+};
+use holdfast_flags::{
+    FlagSet,
+    bucket::{Algorithm, Salted},
+};
+use serde_json::{Value, json};
+
+/// The number of slots of a layer.
+pub const SLOTS: u32 = 10_000;
+
+/// A design with its place in its layer.
+#[derive(Clone, Copy, Debug)]
+pub struct Assignment<'a> {
+    /// The design.
+    pub design: &'a Design,
+    /// The first of the slots that it has.
+    pub first_slot: u32,
+}
+
+impl Design {
+    /// Returns the number of slots that it needs in its layer.
+    pub fn slots(&self) -> u32 {
+        (self.plan.traffic.0 * f64::from(SLOTS)).round() as u32
+    }
+
+    /// Returns the attribute of a context that names a unit.
+    pub fn unit(&self) -> &str {
+        self.plan.unit.as_deref().unwrap_or("targetingKey")
+    }
+
+    /// Returns the attribute by which variants are drawn.
+    pub fn drawn_by(&self) -> &str {
+        self.plan.cluster.as_deref().unwrap_or(self.unit())
+    }
+
+    fn layer_salt(&self) -> String {
+        match &self.plan.layer {
+            Some(layer) => format!("layer/{layer}/"),
+            None => format!("traffic/{}/", self.plan.id),
+        }
+    }
+
+    fn salt(&self, factor: usize) -> String {
+        let salt = self.plan.salt.as_ref().unwrap_or(&self.plan.id);
+        match self.factors[factor].name.as_str() {
+            _ if self.has(Mutant::SaltShared) => self.layer_salt(),
+            "" => format!("{salt}/"),
+            name => format!("{salt}/{name}/"),
+        }
+    }
+
+    /// Returns a function that tells the arm which the rules draw for a unit, or for its cluster.
+    pub(crate) fn drawing(&self) -> impl Fn(&str) -> usize + use<> {
+        let factor = |at| {
+            (
+                Salted::new(Algorithm::Murmur3, &self.salt(at)),
+                buckets(&self.factors[at]),
+            )
+        };
+        let factors: Vec<_> = (0..self.factors.len()).map(factor).collect();
+        move |key| {
+            factors.iter().fold(0, |arm, (salted, widths)| {
+                let (bucket, mut end) = (salted.bucket(key, BUCKETS), 0);
+                let level = widths.iter().position(|width| {
+                    end += width;
+                    bucket < end
+                });
+                arm * widths.len() + level.expect("the widths cover all buckets")
+            })
+        }
+    }
+}
+
+impl Assignment<'_> {
+    fn draw(&self, salt: &str, parts: impl IntoIterator<Item = (impl Into<String>, u32)>) -> Value {
+        let mut operands = vec![json!({"cat": [salt, {"var": self.design.drawn_by()}]})];
+        let parts = parts.into_iter().filter(|(_, width)| *width > 0);
+        operands.extend(parts.map(|(name, width)| json!([name.into(), width])));
+        json!({"fractional": operands})
+    }
+
+    /// Returns the conditions for taking part, each with the reason of a unit that fails it.
+    fn conditions(&self) -> Vec<(Skip, Value)> {
+        let (design, plan) = (self.design, &self.design.plan);
+        // The number 0 is a name, too.
+        let is_named = |attribute| json!({"!=": [{"cat": ["#", {"var": [attribute, ""]}]}, "#"]});
+        let is_in = |draw| json!({"==": [draw, "in"]});
+        let mut all = vec![(Skip::Unnamed, is_named(design.unit()))];
+        all.extend(
+            plan.cluster
+                .iter()
+                .map(|cluster| (Skip::Unnamed, is_named(cluster))),
+        );
+        all.extend(
+            plan.audience
+                .clone()
+                .map(|audience| (Skip::Audience, audience)),
+        );
+        if let Some(holdout) = &plan.holdout {
+            let held = (holdout.share.0 * f64::from(BUCKETS)).round() as u32;
+            let draw = self.draw(
+                &format!("holdout/{}/", holdout.name),
+                [("out", held), ("in", BUCKETS - held)],
+            );
+            all.push((Skip::Holdout, is_in(draw)));
+        }
+        if design.slots() < SLOTS {
+            let rest = SLOTS - self.first_slot - design.slots();
+            let parts = [
+                ("before", self.first_slot),
+                ("in", design.slots()),
+                ("after", rest),
+            ];
+            all.push((Skip::Traffic, is_in(self.draw(&design.layer_salt(), parts))));
+        }
+        all
+    }
+
+    fn levels(&self, factor: usize) -> Value {
+        let names = self.design.factors[factor]
+            .variants
+            .iter()
+            .map(|level| &level.name);
+        self.draw(
+            &self.design.salt(factor),
+            names.zip(buckets(&self.design.factors[factor])),
+        )
+    }
+
+    /// Returns each flag with the names of its variants, a condition, and a rule that chooses among them where the condition holds.
+    pub fn rules(&self) -> impl Iterator<Item = (&str, Vec<&str>, Value, Value)> {
+        self.design
+            .factors
+            .iter()
+            .enumerate()
+            .filter_map(|(at, factor)| {
+                let conditions: Vec<Value> = self
+                    .conditions()
+                    .into_iter()
+                    .map(|(_, rule)| rule)
+                    .collect();
+                let names = factor
+                    .variants
+                    .iter()
+                    .map(|level| level.name.as_str())
+                    .collect();
+                Some((
+                    factor.flag.as_deref()?,
+                    names,
+                    json!({"and": conditions}),
+                    self.levels(at),
+                ))
+            })
+    }
+
+    /// Returns each flag with a condition, and its variant for all who meet that once `variant` is shipped. The holdout stays out.
+    ///
+    /// # Errors
+    /// If there is no such variant.
+    pub fn shipped(&self, variant: &str) -> Result<Vec<(&str, Value, &str)>, String> {
+        let arm = &self.design.arms[self.design.arm(variant)?];
+        let lasting = self
+            .conditions()
+            .into_iter()
+            .filter(|(skip, _)| matches!(skip, Skip::Audience | Skip::Holdout));
+        let lasting: Vec<Value> = lasting.map(|(_, rule)| rule).collect();
+        let condition = if lasting.is_empty() {
+            json!(true)
+        } else {
+            json!({"and": lasting})
+        };
+        let levels = self.design.factors.iter().zip(&arm.levels);
+        let shipped = levels.filter_map(|(factor, level)| {
+            Some((
+                factor.flag.as_deref()?,
+                condition.clone(),
+                factor.variants[*level].name.as_str(),
+            ))
+        });
+        Ok(shipped.collect())
+    }
+
+    /// Compiles the rules.
+    ///
+    /// # Errors
+    /// If the audience is no condition.
+    pub fn assigner(&self) -> Result<Assigner, String> {
+        let (mut flags, mut skips) = (serde_json::Map::new(), Vec::new());
+        let mut add = |variants: Value, rule: Value| {
+            let flag = json!({"state": "ENABLED", "variants": variants, "defaultVariant": null, "targeting": rule});
+            flags.insert(flags.len().to_string(), flag);
+            (flags.len() - 1).to_string()
+        };
+        for (skip, condition) in self.conditions() {
+            let text = condition.to_string();
+            if ["\"variant_of\"", "$flagd."]
+                .iter()
+                .any(|word| text.contains(word))
+                || !condition.is_object()
+            {
+                return Err(r#"audience: write a condition on the context alone, such as {"==": [{"var": "country"}, "NL"]}"#.to_owned());
+            }
+            skips.push((
+                add(
+                    json!({"yes": true}),
+                    json!({"if": [condition, "yes", null]}),
+                ),
+                skip,
+            ));
+        }
+        let factors = self.design.factors.iter().enumerate().map(|(at, factor)| {
+            let variants = factor
+                .variants
+                .iter()
+                .map(|level| (level.name.clone(), json!(true)));
+            add(Value::Object(variants.collect()), self.levels(at))
+        });
+        let factors = factors.collect();
+        let refuse = |fault: holdfast_flags::Fault| format!("audience: {}", fault.reason);
+        let (set, faults) = FlagSet::read(&json!({"flags": flags}).to_string()).map_err(refuse)?;
+        let fault = faults.into_iter().find(|fault| !fault.is_doubt);
+        fault.map_or(
+            Ok(Assigner {
+                set,
+                skips,
+                factors,
+            }),
+            |fault| Err(refuse(fault)),
+        )
+    }
+}
+
+/// The reason why a unit takes no part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Skip {
+    /// The context lacks an attribute.
+    #[error("the context does not name the unit, or its cluster")]
+    Unnamed,
+    /// It does not meet the plan's condition.
+    #[error("it is not in the audience")]
+    Audience,
+    /// It is held out.
+    #[error("it is in the holdout")]
+    Holdout,
+    /// Its slot is not the experiment's.
+    #[error("it is outside the experiment's share of the traffic")]
+    Traffic,
+}
+
+/// The compiled rules of an experiment.
+#[derive(Debug)]
+pub struct Assigner {
+    set: FlagSet,
+    /// The flags of the conditions, and those of the factors.
+    skips: Vec<(String, Skip)>,
+    factors: Vec<String>,
+}
+
+impl Assigner {
+    /// Returns the variant for a flag's context.
+    ///
+    /// # Errors
+    /// The reason why the unit takes no part.
+    pub fn assign(&self, context: &Value) -> Result<String, Skip> {
+        let variant = |flag: &String| self.set.evaluate(flag, context, 0).variant;
+        if let Some((_, skip)) = self.skips.iter().find(|(flag, _)| variant(flag).is_none()) {
+            return Err(*skip);
+        }
+        let levels: Option<Vec<&str>> = self.factors.iter().map(variant).collect();
+        Ok(levels.ok_or(Skip::Unnamed)?.join("+"))
+    }
+}

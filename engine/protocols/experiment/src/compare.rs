@@ -1,0 +1,418 @@
+//! Compares the arms of a metric by the plan's method, and corrects for the number of comparisons.
+
+use crate::{
+    Design, Join, Mutant, Sizing,
+    plan::{Correction, Method, Metric, Role},
+    report::{Comparison, MetricResult, Point, Status, VariantValue},
+    series::{Look, Series},
+    sizing::SPENDING,
+    sql, text,
+};
+use holdfast_events::format_time;
+use holdfast_statistics::{
+    Difference, Estimate, benjamini_hochberg, group_sequential_bounds, holm, proportion_p,
+    running_minimum, spending,
+};
+
+/// The fewest units or clusters of an arm with which a look counts. The tests rest on a normal approximation.
+pub(crate) const LEAST_UNITS: u64 = 20;
+/// The number of units at which a confidence sequence is tightest, if the plan has no size.
+const TUNING: f64 = 10_000.0;
+
+/// A weighted sum of arms. Those with a negative weight are the base, unless it is an interaction.
+pub(crate) struct Contrast {
+    pub name: String,
+    pub terms: Vec<(f64, usize)>,
+    /// The factor and the level of a main effect.
+    pub level: Option<(usize, usize)>,
+    pub is_interaction: bool,
+}
+
+/// Returns the comparisons for the metrics of a role. Guardrails watch each combination, since an average can hide a bad one.
+pub(crate) fn contrasts(design: &Design, role: Role) -> Vec<Contrast> {
+    if design.factors.len() == 1 || role == Role::Guardrail {
+        let versus = |arm: usize| Contrast {
+            name: design.arms[arm].name.clone(),
+            terms: vec![(-1.0, 0), (1.0, arm)],
+            level: (design.factors.len() == 1).then_some((0, arm)),
+            is_interaction: false,
+        };
+        return (1..design.arms.len()).map(versus).collect();
+    }
+    let factors = design.factors.iter().enumerate();
+    let levels: Vec<(usize, usize)> = factors
+        .flat_map(|(at, factor)| (1..factor.variants.len()).map(move |level| (at, level)))
+        .collect();
+    let contrast = |parts: &[(usize, usize)]| {
+        let name = |(factor, level): &(usize, usize)| {
+            format!(
+                "{}={}",
+                design.factors[*factor].name, design.factors[*factor].variants[*level].name
+            )
+        };
+        let sign = |levels: &[usize], (factor, level): (usize, usize)| {
+            f64::from(levels[factor] == level) - f64::from(levels[factor] == 0)
+        };
+        let own: usize = parts
+            .iter()
+            .map(|(factor, _)| design.factors[*factor].variants.len())
+            .product();
+        let weight = own as f64 / design.arms.len() as f64;
+        let terms = design.arms.iter().map(|arm| {
+            parts
+                .iter()
+                .fold(weight, |product, part| product * sign(&arm.levels, *part))
+        });
+        Contrast {
+            name: parts.iter().map(name).collect::<Vec<_>>().join(" × "),
+            terms: terms
+                .zip(0..)
+                .filter(|(weight, _)| *weight != 0.0)
+                .collect(),
+            level: (parts.len() == 1).then_some(parts[0]),
+            is_interaction: parts.len() > 1,
+        }
+    };
+    let pairs = levels.iter().flat_map(|one| {
+        levels
+            .iter()
+            .filter(|other| other.0 > one.0)
+            .map(|other| contrast(&[*one, *other]))
+    });
+    levels
+        .iter()
+        .map(|level| contrast(&[*level]))
+        .chain(pairs)
+        .collect()
+}
+
+/// Returns the number of comparisons that one correction covers.
+pub(crate) fn family(design: &Design, role: Role) -> usize {
+    design
+        .plan
+        .metrics
+        .iter()
+        .filter(|metric| metric.role == role)
+        .count()
+        * contrasts(design, role).len()
+}
+
+impl Contrast {
+    fn estimates(&self, look: &Look) -> Option<Vec<(f64, Estimate)>> {
+        self.terms
+            .iter()
+            .map(|(weight, arm)| Some((*weight, look.cells[*arm].estimate?)))
+            .collect()
+    }
+
+    /// Returns the averages of the base and of the other side.
+    fn sides(&self, look: &Look) -> Option<[Estimate; 2]> {
+        let terms = self.estimates(look).filter(|_| !self.is_interaction)?;
+        Some([-1.0, 1.0].map(|sign: f64| {
+            let side = terms
+                .iter()
+                .map(|(weight, estimate)| (weight * sign, estimate))
+                .filter(|(weight, _)| *weight > 0.0);
+            side.fold(
+                Estimate {
+                    count: 0,
+                    value: 0.0,
+                    level: 0.0,
+                    variance: 0.0,
+                },
+                |sum, (weight, one)| Estimate {
+                    count: sum.count + one.count,
+                    value: sum.value + weight * one.value,
+                    level: sum.level + weight * one.level,
+                    variance: sum.variance + weight * weight * one.variance,
+                },
+            )
+        }))
+    }
+
+    fn difference(&self, look: &Look) -> Option<Difference> {
+        Difference::contrast(&self.estimates(look)?)
+    }
+
+    fn has_enough(&self, look: &Look) -> bool {
+        self.estimates(look).is_some_and(|all| {
+            all.iter()
+                .all(|(_, estimate)| estimate.count >= LEAST_UNITS)
+        })
+    }
+}
+
+/// The things that the comparisons of a metric share.
+struct Judge<'a> {
+    design: &'a Design,
+    metric: &'a Metric,
+    method: Method,
+    looks: &'a [Look],
+    is_final: bool,
+    planned: Option<u64>,
+    /// The chance of a false alarm for one comparison, where the correction is Bonferroni's.
+    divided: f64,
+}
+
+impl Judge<'_> {
+    fn tuning(&self) -> f64 {
+        self.planned.map_or(TUNING, |units| units as f64)
+    }
+
+    /// Returns the bound of each look for a group-sequential test. It spends by the share of the planned units.
+    fn bounds(&self, steps: &[(&Look, Difference)]) -> Vec<f64> {
+        let information: Vec<f64> = steps.iter().map(|(look, _)| look.units() as f64).collect();
+        let mut spent: Vec<f64> = information
+            .iter()
+            .map(|units| spending(self.divided, units / self.tuning(), SPENDING))
+            .collect();
+        if let Some(last) = spent.last_mut().filter(|_| self.is_final) {
+            *last = self.divided;
+        }
+        group_sequential_bounds(&information, &spent)
+    }
+
+    /// Judges a guardrail by the confidence sequence of its gain, with the margin added.
+    fn guard(&self, contrast: &Contrast, look: &Look) -> Option<Status> {
+        let ([base, _], mut gain) = (contrast.sides(look)?, contrast.difference(look)?);
+        gain.effect = self.metric.sign() * gain.effect
+            + self.metric.margin.unwrap_or_default().0 * base.level.abs();
+        // The margin is a share of the control's value, so it carries a share of its noise.
+        let share = 1.0
+            - self.metric.sign() * base.level.signum() * self.metric.margin.unwrap_or_default().0;
+        gain.variance += (share * share - 1.0) * base.variance;
+        Some(match gain.sequence(self.divided, self.tuning()).ci {
+            [_, high] if high < 0.0 => Status::Broken,
+            [low, _] if low > 0.0 => Status::Holds,
+            _ => Status::Unclear,
+        })
+    }
+
+    /// Compares without the correction of p-values: `adjusted_p` is the plain one, and a reading that rests on it is `Unclear`.
+    fn compare(&self, contrast: &Contrast) -> Comparison {
+        let (plan, last) = (&self.design.plan, self.looks.last());
+        let (alpha, is_guardrail) = (plan.alpha.0, self.metric.role == Role::Guardrail);
+        let usable = self.looks.iter().filter(|look| contrast.has_enough(look));
+        let mut steps: Vec<(&Look, Difference)> = usable
+            .filter_map(|look| Some((look, contrast.difference(look)?)))
+            .collect();
+        let is_current = steps.last().map(|(look, _)| look.time) == last.map(|look| look.time);
+        steps.dedup_by_key(|(look, _)| look.units());
+        let bounds = (self.method == Method::GroupSequential).then(|| self.bounds(&steps));
+        let test = |difference: &Difference| match self.method {
+            Method::Sequential if !self.design.has(Mutant::Peeking) => difference.sequence(
+                if is_guardrail { self.divided } else { alpha },
+                self.tuning(),
+            ),
+            _ => difference.test(alpha),
+        };
+        let point = |(at, (look, difference)): (usize, &(&Look, Difference))| Point {
+            time: format_time(look.time),
+            units: look.units(),
+            effect: difference.effect,
+            ci: bounds.as_ref().map_or_else(
+                || test(difference).ci,
+                |bounds| difference.bounded(bounds[at]),
+            ),
+        };
+        let looks: Vec<Point> = steps.iter().enumerate().map(point).collect();
+        let decisive = steps
+            .last()
+            .filter(|_| is_current && (self.method != Method::Fixed || self.is_final));
+        let status = match (decisive, looks.last()) {
+            (Some((look, _)), _) if is_guardrail => {
+                self.guard(contrast, look).unwrap_or(Status::TooEarly)
+            }
+            (Some(_), Some(point))
+                if bounds.is_some() && (point.ci[0] > 0.0 || point.ci[1] < 0.0) =>
+            {
+                moved(self.metric, contrast, point.effect)
+            }
+            (Some(_), _) => Status::Unclear,
+            (None, _) => Status::TooEarly,
+        };
+        let (difference, sides) = (
+            last.and_then(|look| contrast.difference(look)),
+            last.and_then(|look| contrast.sides(look)),
+        );
+        let relative = sides.and_then(|[base, other]| Difference::relative(&base, &other));
+        let lowest = |p: &dyn Fn(&Difference) -> f64| {
+            running_minimum(&steps.iter().map(|(_, step)| p(step)).collect::<Vec<_>>()).pop()
+        };
+        let tau = self
+            .metric
+            .baseline
+            .zip(self.metric.effect)
+            .map(|(baseline, effect)| baseline.abs() * effect.0);
+        let has_counts =
+            self.metric.kind.is_binary() && plan.cluster.is_none() && contrast.terms.len() == 2;
+        let counts = |side: Estimate| ((side.level * side.count as f64).round() as u64, side.count);
+        Comparison {
+            name: contrast.name.clone(),
+            status,
+            words: String::new(),
+            adjusted_p: decisive
+                .filter(|_| bounds.is_none() && !is_guardrail)
+                .map(|(_, difference)| test(difference).p_value),
+            absolute: difference.map(|difference| difference.test(alpha)),
+            relative: relative.map(|difference| difference.test(alpha)),
+            holm_p: None,
+            benjamini_hochberg_p: None,
+            proportion_p: sides
+                .filter(|_| has_counts)
+                .and_then(|[base, other]| proportion_p(counts(base), counts(other))),
+            sequential: difference.map(|difference| difference.sequence(alpha, self.tuning())),
+            lowest_sequential_p: lowest(&|step| step.sequence(alpha, self.tuning()).p_value),
+            mixture_p: tau.and_then(|tau| lowest(&|step| step.mixture_p(tau))),
+            bound: bounds.as_ref().and_then(|bounds| bounds.last().copied()),
+            bayes: relative
+                .map(|difference| difference.posterior(plan.prior.map(|prior| prior.0), alpha)),
+            looks,
+        }
+    }
+}
+
+fn moved(metric: &Metric, contrast: &Contrast, effect: f64) -> Status {
+    match effect * metric.sign() > 0.0 {
+        _ if contrast.is_interaction => Status::Interacts,
+        true => Status::Better,
+        false => Status::Worse,
+    }
+}
+
+fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
+    let (design, series) = (&*join.design, Series::of(join, place));
+    let (plan, metric) = (&design.plan, &design.plan.metrics[place]);
+    let method = if metric.role == Role::Guardrail {
+        Method::Sequential
+    } else {
+        plan.method
+    };
+    // A test with an end ends at the first look that has the planned units. One with one look prefers a planned time, or the whole files.
+    let goal = sizing.units.filter(|_| match method {
+        Method::Sequential => false,
+        Method::GroupSequential => true,
+        Method::Fixed => plan.duration.is_none() && join.horizon.time().is_some(),
+    });
+    let reached = goal.and_then(|goal| series.looks.iter().position(|look| look.units() >= goal));
+    let looks = &series.looks[..reached.map_or(series.looks.len(), |at| at + 1)];
+    let is_cut_short = goal.is_some() && plan.duration.is_none() && join.horizon.time().is_some();
+    let is_final = reached.is_some() || (series.schedule.is_complete && !is_cut_short);
+    let tests = if plan.correction == Correction::None {
+        1
+    } else {
+        family(design, metric.role)
+    };
+    let judge = Judge {
+        design,
+        metric,
+        method,
+        looks,
+        is_final,
+        planned: sizing.units,
+        divided: plan.alpha.0 / tests as f64,
+    };
+    let last = looks.last();
+    let variant = |(arm, name): (usize, &str)| {
+        let cell = last.map(|look| look.cells[arm]).unwrap_or_default();
+        VariantValue {
+            variant: name.to_owned(),
+            units: cell.units,
+            value: cell.value,
+            stderr: cell
+                .estimate
+                .filter(|estimate| estimate.count > 1)
+                .map(|estimate| estimate.variance.sqrt()),
+            exact_ci: cell.exact,
+            so_far: series.so_far[arm].value,
+        }
+    };
+    let reduction = |look: &Look| {
+        let plain: f64 = look.cells.iter().map(|cell| cell.plain_variance).sum();
+        let adjusted: f64 = look
+            .cells
+            .iter()
+            .flat_map(|cell| cell.estimate)
+            .map(|estimate| estimate.variance)
+            .sum();
+        (look.theta.is_some() && plain > 0.0).then(|| 1.0 - adjusted / plain)
+    };
+    MetricResult {
+        name: metric.name.clone(),
+        kind: metric.kind,
+        role: metric.role,
+        better: metric.better.unwrap_or_default(),
+        about: text::about(design, metric),
+        is_final,
+        variants: design.variants().enumerate().map(variant).collect(),
+        theta: last.and_then(|look| look.theta),
+        variance_reduction: last.and_then(reduction),
+        comparisons: contrasts(design, metric.role)
+            .iter()
+            .map(|contrast| judge.compare(contrast))
+            .collect(),
+        sql: sql::of_metric(
+            join,
+            place,
+            last.map_or(series.schedule.last, |look| look.time),
+        ),
+    }
+}
+
+/// Corrects the p-values of the metrics of one role. A comparison without a p-value counts as one that found nothing.
+fn correct(design: &Design, role: Role, results: &mut [MetricResult]) {
+    let (plan, contrasts) = (&design.plan, contrasts(design, role));
+    let metrics = plan
+        .metrics
+        .iter()
+        .zip(results)
+        .filter(|(metric, _)| metric.role == role);
+    let mut all: Vec<_> = metrics
+        .flat_map(|(metric, result)| {
+            contrasts
+                .iter()
+                .zip(&mut result.comparisons)
+                .map(move |(contrast, one)| (metric, contrast, one))
+        })
+        .collect();
+    let fixed: Vec<f64> = all
+        .iter()
+        .map(|(_, _, one)| one.absolute.map_or(1.0, |test| test.p_value))
+        .collect();
+    let own: Vec<f64> = all
+        .iter()
+        .map(|(_, _, one)| one.adjusted_p.unwrap_or(1.0))
+        .collect();
+    let own = match plan.correction {
+        Correction::Holm => holm(&own),
+        Correction::BenjaminiHochberg => benjamini_hochberg(&own),
+        Correction::None => own,
+    };
+    let (by_holm, by_rate) = (holm(&fixed), benjamini_hochberg(&fixed));
+    for (at, (metric, contrast, one)) in all.iter_mut().enumerate() {
+        one.holm_p = one.absolute.map(|_| by_holm[at]);
+        one.benjamini_hochberg_p = one.absolute.map(|_| by_rate[at]);
+        one.adjusted_p = one.adjusted_p.map(|_| own[at]);
+        if let Some(test) = one.absolute.filter(|_| own[at] < plan.alpha.0) {
+            one.status = moved(metric, contrast, test.effect);
+        }
+    }
+}
+
+/// Works out all metrics.
+pub(crate) fn results(join: &Join, sizing: &Sizing) -> Vec<MetricResult> {
+    let design = &join.design;
+    let mut results: Vec<_> = (0..design.plan.metrics.len())
+        .map(|place| metric_result(join, place, sizing))
+        .collect();
+    for role in [Role::Primary, Role::Secondary, Role::Guardrail] {
+        correct(design, role, &mut results);
+    }
+    for (metric, result) in design.plan.metrics.iter().zip(&mut results) {
+        for at in 0..result.comparisons.len() {
+            result.comparisons[at].words =
+                text::reading(join, metric, result, &result.comparisons[at]);
+        }
+    }
+    results
+}

@@ -1,0 +1,471 @@
+//! Checks a plan, and works out its arms and the things to measure for each unit.
+
+use crate::{
+    Assignment, Mutant, Plan, Sizing,
+    plan::{Factor, Kind, Method, Metric, Role, Term},
+    quantity::DAY,
+};
+use std::collections::BTreeSet;
+
+/// The most bytes of a plan.
+const MAX_BYTES: usize = 64 << 10;
+/// The most variants, or combinations of levels.
+const MAX_ARMS: usize = 32;
+const MAX_METRICS: usize = 50;
+/// The number of buckets among which variants are drawn.
+pub(crate) const BUCKETS: u32 = 1_000_000;
+
+/// A plan that was checked.
+#[derive(Clone, Debug)]
+pub struct Design {
+    /// The plan.
+    pub plan: Plan,
+    /// The time from which exposures count, in microseconds since 1970. Without it, all do.
+    pub start: Option<i64>,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+    /// A plan with `variants` has one factor, without a name.
+    pub(crate) factors: Vec<Factor>,
+    pub(crate) arms: Vec<Arm>,
+    pub(crate) events: Vec<String>,
+    pub(crate) measures: Vec<Measure>,
+    /// For each metric, the measure of its value, and that of its denominator or of the time before.
+    pub(crate) inputs: Vec<(usize, Option<usize>)>,
+}
+
+/// A variant, or a combination of levels. The first is the control.
+#[derive(Clone, Debug)]
+pub(crate) struct Arm {
+    pub name: String,
+    pub share: f64,
+    /// Its level of each factor.
+    pub levels: Vec<usize>,
+}
+
+/// A thing to collect for each unit from its events between two times, which count from its first exposure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Measure {
+    pub event: usize,
+    pub from: i64,
+    pub to: i64,
+    pub fold: Fold,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fold {
+    Count,
+    Sum,
+    Values,
+}
+
+fn require(holds: bool, field: &str, why: &str) -> Result<(), String> {
+    holds.then_some(()).ok_or_else(|| format!("{field}: {why}"))
+}
+
+fn check_id(id: &str, field: &str) -> Result<(), String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let is_right =
+        id.len() <= 100 && id.starts_with(char::is_alphanumeric) && id.bytes().all(is_plain);
+    require(
+        is_right,
+        field,
+        "must begin with a letter or digit, and have at most 100 letters, digits, `-`, `_` and `.`",
+    )
+}
+
+fn check_names<'a>(names: impl IntoIterator<Item = &'a String>, field: &str) -> Result<(), String> {
+    let mut seen = BTreeSet::new();
+    names.into_iter().try_for_each(|name| {
+        let is_odd = |letter: char| letter.is_control() || letter == '\\';
+        let is_right = (1..=200).contains(&name.len()) && name.trim() == name && !name.contains(is_odd);
+        require(is_right, field, "a name has 1 to 200 bytes, without blanks around it, backslashes or control characters")?;
+        require(seen.insert(name.to_lowercase()), field, &format!("`{name}` is there twice"))
+    })
+}
+
+/// Divides the buckets among the variants of a factor.
+pub(crate) fn buckets(factor: &Factor) -> Vec<u32> {
+    let total: f64 = factor.variants.iter().map(|variant| variant.weight).sum();
+    let (mut sum, mut before) = (0.0, 0);
+    let widths = factor.variants.iter().map(|variant| {
+        sum += variant.weight;
+        let end = (sum / total * f64::from(BUCKETS)).round() as u32;
+        end - std::mem::replace(&mut before, end)
+    });
+    widths.collect()
+}
+
+fn factors(plan: &Plan) -> Result<Vec<Factor>, String> {
+    let (factors, field) = match plan.factors.is_empty() {
+        true => {
+            let (variants, flag) = (plan.variants.clone(), plan.flag.clone());
+            (
+                vec![Factor {
+                    name: String::new(),
+                    variants,
+                    flag,
+                }],
+                "variants",
+            )
+        }
+        false => {
+            let is_alone = plan.variants.is_empty() && plan.flag.is_none();
+            require(
+                is_alone,
+                "factors",
+                "each factor has its own `variants` and `flag`, and the plan has none",
+            )?;
+            require(
+                plan.factors.len() > 1,
+                "factors",
+                "give at least two, or give `variants` instead",
+            )?;
+            check_names(plan.factors.iter().map(|factor| &factor.name), "factors")?;
+            (plan.factors.clone(), "factors")
+        }
+    };
+    check_names(factors.iter().flat_map(|factor| &factor.flag), "flag")?;
+    let mut arms = 1;
+    for factor in &factors {
+        let variants = &factor.variants;
+        require(
+            variants.len() > 1,
+            field,
+            r#"give at least two variants, such as ["control", "treatment"]"#,
+        )?;
+        arms *= variants.len();
+        require(
+            arms <= MAX_ARMS,
+            field,
+            &format!("there may be at most {MAX_ARMS} variants or combinations"),
+        )?;
+        check_names(variants.iter().map(|variant| &variant.name), field)?;
+        let is_clear = factors.len() == 1 || variants.iter().all(|level| !level.name.contains('+'));
+        require(
+            is_clear,
+            field,
+            "a level's name has no `+`, which joins the levels of a combination",
+        )?;
+        let is_positive = variants
+            .iter()
+            .all(|variant| (1e-9..=1e15).contains(&variant.weight));
+        require(
+            is_positive && !buckets(factor).contains(&0),
+            field,
+            "each weight must be above 0, and at least a millionth of all",
+        )?;
+    }
+    Ok(factors)
+}
+
+fn arms(factors: &[Factor]) -> Vec<Arm> {
+    let mut arms = vec![Arm {
+        name: String::new(),
+        share: 1.0,
+        levels: Vec::new(),
+    }];
+    for factor in factors {
+        let widths = buckets(factor);
+        let extend = |arm: &Arm, level: usize| Arm {
+            name: match arm.name.as_str() {
+                "" => factor.variants[level].name.clone(),
+                before => format!("{before}+{}", factor.variants[level].name),
+            },
+            share: arm.share * f64::from(widths[level]) / f64::from(BUCKETS),
+            levels: [&arm.levels[..], &[level]].concat(),
+        };
+        let all = arms
+            .iter()
+            .flat_map(|arm| (0..widths.len()).map(move |level| extend(arm, level)));
+        arms = all.collect();
+    }
+    arms
+}
+
+fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
+    let check = |holds, why| require(holds, &format!("metric `{}`", metric.name), why);
+    let (kind, window) = (metric.kind, metric.window.unwrap_or(plan.window));
+    let given = [
+        metric.numerator.is_some(),
+        metric.denominator.is_some(),
+        metric.event.is_none(),
+    ];
+    match kind {
+        Kind::Ratio => check(
+            given == [true; 3],
+            "a ratio has `numerator` and `denominator`, and no `event`",
+        )?,
+        _ => check(
+            given == [false; 3],
+            "it needs an `event`; only a ratio has `numerator` and `denominator`",
+        )?,
+    }
+    let is_inner = metric
+        .quantile
+        .is_some_and(|share| share.0 > 0.0 && share.0 < 1.0);
+    check(
+        is_inner == (kind == Kind::Quantile),
+        "the kind `quantile`, and no other, needs a `quantile` between 0 and 1",
+    )?;
+    check(
+        kind != Kind::Retention || metric.after.is_some(),
+        r#"retention needs `after`, such as "7d", and a `window` that is longer"#,
+    )?;
+    check(
+        metric.after.unwrap_or_default() < window,
+        "its `window` must end later than `after`; both count from the first exposure",
+    )?;
+    let is_plain = !matches!(kind, Kind::Ratio | Kind::Quantile) && plan.cluster.is_none();
+    check(
+        metric.cuped.is_none() || is_plain,
+        "`cuped` is not supported for ratios, quantiles or clusters",
+    )?;
+    let may_cap = |cap: f64| cap > 0.0 && matches!(kind, Kind::Mean | Kind::Count);
+    check(
+        metric.cap.is_none_or(may_cap),
+        "`cap` is a number above 0, for a mean or a count",
+    )?;
+    match metric.role {
+        Role::Guardrail => check(
+            metric.better.is_some(),
+            r#"a guardrail must say what is `better`: "higher" or "lower""#,
+        ),
+        _ => check(
+            metric.margin.is_none() && !metric.stops,
+            r#"`margin` and `stops` are for "role": "guardrail""#,
+        ),
+    }
+}
+
+fn check_settings(plan: &Plan) -> Result<(), String> {
+    check_id(&plan.id, "id")?;
+    plan.layer
+        .iter()
+        .try_for_each(|layer| check_id(layer, "layer"))?;
+    if let Some(holdout) = &plan.holdout {
+        check_id(&holdout.name, "holdout.name")?;
+        require(
+            (1e-4..=0.5).contains(&holdout.share.0),
+            "holdout.share",
+            "must be between 0.01 % and 50 %",
+        )?;
+    }
+    for (name, field) in [
+        (&plan.unit, "unit"),
+        (&plan.cluster, "cluster"),
+        (&plan.salt, "salt"),
+        (&plan.set, "set"),
+    ] {
+        check_names(name, field)?;
+    }
+    require(plan.traffic.0 >= 1e-4, "traffic", "must be at least 0.01 %")?;
+    require(
+        (1e-6..=0.3).contains(&plan.alpha.0),
+        "alpha",
+        "is the chance of a false alarm, such as 0.05, and at most 0.3",
+    )?;
+    require(
+        (0.5..1.0).contains(&plan.power.0),
+        "power",
+        "must be at least 0.5, and below 1",
+    )?;
+    require(
+        plan.prior.is_none_or(|prior| prior.0 > 0.0),
+        "prior",
+        "must be above 0",
+    )?;
+    for (span, field) in [(plan.duration, "duration"), (plan.look_every, "look_every")] {
+        require(
+            span.is_none_or(|span| span.0 > 0),
+            field,
+            "must be at least a second",
+        )?;
+    }
+    for (count, field) in [(plan.units, "units"), (plan.units_per_day, "units_per_day")] {
+        require(count != Some(0), field, "must be above 0")?;
+    }
+    require(
+        plan.metrics.len() <= MAX_METRICS,
+        "metrics",
+        &format!("there may be at most {MAX_METRICS}"),
+    )?;
+    require(!plan.metrics.is_empty(), "metrics", "give at least one")?;
+    check_names(plan.metrics.iter().map(|metric| &metric.name), "metrics")?;
+    plan.files.check().map_err(|why| format!("files: {why}"))?;
+    plan.metrics
+        .iter()
+        .try_for_each(|metric| check_metric(plan, metric))
+}
+
+/// Returns the place of an item in a list, to which it is added if it is new.
+fn place<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
+    list.iter()
+        .position(|known| *known == item)
+        .unwrap_or_else(|| {
+            list.push(item);
+            list.len() - 1
+        })
+}
+
+impl Design {
+    /// Reads a plan in JSON or YAML.
+    ///
+    /// # Errors
+    /// The field that is wrong, and the reason.
+    pub fn read(text: &str) -> Result<Design, String> {
+        require(
+            text.len() <= MAX_BYTES,
+            "the plan",
+            "may have at most 64 KiB",
+        )?;
+        let json = holdfast_flags::to_json(text).map_err(|fault| fault.to_string())?;
+        let mut reader = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
+        let plan =
+            serde_path_to_error::deserialize(&mut reader).map_err(|error| error.to_string())?;
+        reader.end().map_err(|error| error.to_string())?;
+        Design::new(plan)
+    }
+
+    /// Checks a plan.
+    ///
+    /// # Errors
+    /// The field that is wrong, and the reason.
+    pub fn new(plan: Plan) -> Result<Design, String> {
+        check_settings(&plan)?;
+        let factors = factors(&plan)?;
+        let start = plan
+            .start
+            .as_ref()
+            .map(|text| holdfast_events::parse_time(text, &plan.files));
+        let mut design = Design {
+            start: start.transpose().map_err(|why| format!("start: {why}"))?,
+            mutant: None,
+            arms: arms(&factors),
+            factors,
+            events: Vec::new(),
+            measures: Vec::new(),
+            inputs: Vec::new(),
+            plan,
+        };
+        for metric in design.plan.metrics.clone() {
+            let inputs = design.measure(&metric);
+            design.inputs.push(inputs);
+        }
+        design
+            .events
+            .iter()
+            .try_for_each(|event| check_names([event], "event"))?;
+        let is_sized = Sizing::of(&design)?.units.is_some();
+        require(
+            is_sized || design.plan.method != Method::GroupSequential,
+            "method",
+            "a group-sequential test needs `units`, or a primary metric with `baseline` and `effect`",
+        )?;
+        Assignment {
+            design: &design,
+            first_slot: 0,
+        }
+        .assigner()?;
+        Ok(design)
+    }
+
+    fn measure(&mut self, metric: &Metric) -> (usize, Option<usize>) {
+        let during = (metric.after.unwrap_or_default().0, self.window(metric));
+        let mut add = |event: &String, (from, to), fold| {
+            let event = place(&mut self.events, event.clone());
+            place(
+                &mut self.measures,
+                Measure {
+                    event,
+                    from,
+                    to,
+                    fold,
+                },
+            )
+        };
+        let Some(event) = &metric.event else {
+            let mut terms =
+                metric
+                    .numerator
+                    .iter()
+                    .chain(&metric.denominator)
+                    .map(|term| match term {
+                        Term::Sum(event) => add(event, during, Fold::Sum),
+                        Term::Count(event) => add(event, during, Fold::Count),
+                    });
+            return (terms.next().expect("a ratio has a numerator"), terms.next());
+        };
+        let fold = match metric.kind {
+            Kind::Mean => Fold::Sum,
+            Kind::Quantile => Fold::Values,
+            _ => Fold::Count,
+        };
+        (
+            add(event, during, fold),
+            metric.cuped.map(|before| add(event, (-before.0, 0), fold)),
+        )
+    }
+
+    pub(crate) fn window(&self, metric: &Metric) -> i64 {
+        metric.window.unwrap_or(self.plan.window).0
+    }
+
+    /// Returns the microseconds between two looks.
+    pub fn look_every(&self) -> i64 {
+        let windows = self.plan.metrics.iter().map(|metric| self.window(metric));
+        self.plan
+            .look_every
+            .map_or(windows.fold(DAY, i64::min), |every| every.0)
+    }
+
+    /// Returns the place of a variant. Upper and lower case do not matter.
+    ///
+    /// # Errors
+    /// A sentence that names the variants.
+    pub(crate) fn arm(&self, variant: &str) -> Result<usize, String> {
+        let names = || self.arms.iter().map(|arm| arm.name.as_str());
+        let exact = names().position(|name| name == variant);
+        let found = exact
+            .or_else(|| names().position(|name| name.to_lowercase() == variant.to_lowercase()));
+        found.ok_or_else(|| {
+            let known = names().collect::<Vec<_>>().join(", ");
+            format!(
+                "the experiment `{}` has no variant `{variant}`, only {known}",
+                self.plan.id
+            )
+        })
+    }
+
+    /// Checks an exposure, and returns the plan's spelling of its variant.
+    ///
+    /// # Errors
+    /// The reason why it cannot count.
+    pub fn variant_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<&str, String> {
+        self.arm_of(exposure)
+            .map(|arm| self.arms[arm].name.as_str())
+    }
+
+    pub(crate) fn arm_of(&self, exposure: &holdfast_events::Row<'_>) -> Result<usize, String> {
+        match self.plan.cluster.is_some() && exposure.cluster.is_none() {
+            true => Err(
+                "the plan assigns clusters, and the column `cluster` is missing or empty"
+                    .to_owned(),
+            ),
+            false => self.arm(exposure.name),
+        }
+    }
+
+    /// Returns the names of the variants, with the control first.
+    pub fn variants(&self) -> impl Iterator<Item = &str> {
+        self.arms.iter().map(|arm| arm.name.as_str())
+    }
+
+    /// Returns true if flags give the variants out.
+    pub fn has_flags(&self) -> bool {
+        self.factors.iter().any(|factor| factor.flag.is_some())
+    }
+
+    pub(crate) fn has(&self, mutant: Mutant) -> bool {
+        mutant.is_in(self.mutant)
+    }
+}

@@ -1,0 +1,484 @@
+//! Joins events to the units' first exposures, as they stream by.
+//!
+//! Memory follows the units: 24 bytes for each, 4 for each count and 16 for each sum. Sums are whole billionths, so that the order of
+//! the events cannot change them. Units are known by 80 bits of a hash, and are always visited in the order of that.
+
+use crate::{
+    Design, Mutant,
+    design::{Fold, Measure},
+};
+use holdfast_events::{MAX_VALUE, Row};
+use std::{collections::BTreeMap, sync::Arc};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+/// The arm of a unit that was seen in several.
+const MIXED: u16 = u16::MAX;
+/// The parts of 1 in which sums are kept.
+const SCALE: f64 = 1e9;
+/// The number of events whose units are looked up together, so that the waits for memory overlap.
+const BATCH: usize = 512;
+/// The memory for events with ids. If there are more, they take further passes.
+const HELD_BYTES: usize = 256 << 20;
+
+/// Says how far the rows are complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Horizon {
+    /// The rows are all that there will ever be.
+    Whole,
+    /// The experiment runs, and its rows are known until this time, in microseconds since 1970.
+    Running(i64),
+    /// It was stopped at this time. Later rows do not count.
+    Stopped(i64),
+}
+
+impl Horizon {
+    pub(crate) fn time(self) -> Option<i64> {
+        match self {
+            Horizon::Whole => None,
+            Horizon::Running(time) | Horizon::Stopped(time) => Some(time),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unit {
+    key: u64,
+    check: u16,
+    pub arm: u16,
+    pub cluster: u32,
+    /// The time of its first exposure.
+    pub time: i64,
+}
+
+fn key(unit: &str) -> (u64, u16) {
+    let hash = xxh3_128(unit.as_bytes());
+    (hash as u64, (hash >> 64) as u16)
+}
+
+/// Counts of rows that did not simply count.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tally {
+    pub exposure_rows: u64,
+    pub event_rows: u64,
+    /// Exposures before the start, after the planned end, of other experiments, and in another variant than the rules draw.
+    pub early: u64,
+    pub late: u64,
+    pub foreign: u64,
+    pub misassigned: u64,
+    /// One of the other experiments.
+    pub other: Option<String>,
+    pub mixed_units: u64,
+    pub repeated_events: u64,
+    /// For each event of the plan: its rows, those of known units, and those that count and lack a value.
+    pub events: Vec<[u64; 3]>,
+    pub last_event: Option<i64>,
+}
+
+/// The first step of an analysis. It takes the exposures.
+pub struct Exposed {
+    design: Arc<Design>,
+    horizon: Horizon,
+    units: Vec<Unit>,
+    /// The length at which repeated exposures are dropped again.
+    tidy_at: usize,
+    /// The place of each cluster by its hash, and the arm of each.
+    clusters: BTreeMap<u128, u32>,
+    cluster_arms: Vec<u16>,
+    drawing: Option<Box<dyn Fn(&str) -> usize + Send + Sync>>,
+    tally: Tally,
+}
+
+impl Exposed {
+    /// Begins an analysis.
+    pub fn new(design: Arc<Design>, horizon: Horizon) -> Exposed {
+        Exposed {
+            horizon,
+            units: Vec::new(),
+            tidy_at: 1 << 20,
+            clusters: BTreeMap::new(),
+            cluster_arms: Vec::new(),
+            drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
+            tally: Tally {
+                events: vec![[0; 3]; design.events.len()],
+                ..Tally::default()
+            },
+            design,
+        }
+    }
+
+    /// Takes an exposure.
+    ///
+    /// # Errors
+    /// If the plan has no such variant, or needs a cluster.
+    pub fn take(&mut self, row: &Row<'_>) -> Result<(), String> {
+        let (design, tally) = (&self.design, &mut self.tally);
+        tally.exposure_rows += 1;
+        if let Some(other) = row.experiment.filter(|id| *id != design.plan.id) {
+            tally.foreign += 1;
+            tally.other.get_or_insert_with(|| other.to_owned());
+            return Ok(());
+        }
+        let arm = design.arm_of(row)? as u16;
+        let is_early = design.start.is_some_and(|start| row.time < start);
+        let is_late = design
+            .start
+            .zip(design.plan.duration)
+            .is_some_and(|(start, span)| row.time >= start + span.0);
+        (tally.early, tally.late) = (
+            tally.early + u64::from(is_early),
+            tally.late + u64::from(is_late),
+        );
+        if is_early || is_late || self.horizon.time().is_some_and(|end| row.time >= end) {
+            return Ok(());
+        }
+        let named = row.cluster.filter(|_| design.plan.cluster.is_some());
+        let drawn = self
+            .drawing
+            .as_ref()
+            .map(|draw| draw(named.unwrap_or(row.unit)));
+        tally.misassigned += u64::from(drawn.is_some_and(|drawn| drawn != usize::from(arm)));
+        let cluster = named.map_or(0, |name| self.cluster(name, arm));
+        let (key, check) = key(row.unit);
+        self.units.push(Unit {
+            key,
+            check,
+            arm,
+            cluster,
+            time: row.time,
+        });
+        if self.units.len() >= self.tidy_at {
+            self.tidy();
+            self.tidy_at = self.tidy_at.max(self.units.len() * 2);
+        }
+        Ok(())
+    }
+
+    fn cluster(&mut self, name: &str, arm: u16) -> u32 {
+        let next = self.cluster_arms.len() as u32;
+        let place = *self
+            .clusters
+            .entry(xxh3_128(name.as_bytes()))
+            .or_insert(next);
+        match self.cluster_arms.get_mut(place as usize) {
+            Some(known) if *known != arm => *known = MIXED,
+            Some(_) => {}
+            None => self.cluster_arms.push(arm),
+        }
+        place
+    }
+
+    /// Sorts the units, and keeps one exposure of each.
+    fn tidy(&mut self) {
+        let design = &self.design;
+        self.units
+            .sort_unstable_by_key(|unit| (unit.key, unit.check));
+        self.units.dedup_by(|again, first| {
+            let is_same = (again.key, again.check) == (first.key, first.check);
+            if is_same && !design.has(Mutant::ArrivalDecides) {
+                first.time = first.time.min(again.time);
+            }
+            if is_same
+                && (again.arm, again.cluster) != (first.arm, first.cluster)
+                && !design.has(Mutant::MixedKept)
+            {
+                first.arm = MIXED;
+            }
+            is_same
+        });
+    }
+
+    /// Returns the memory that it holds, and that the next step will add for its units.
+    pub fn bytes(&self) -> usize {
+        self.units.len() * (size_of::<Unit>() + 4 + 4 * offsets(&self.design.measures).1)
+            + self.cluster_arms.len() * 48
+    }
+
+    /// Ends the exposures.
+    pub fn join(mut self) -> Join {
+        self.tidy();
+        let (design, mut units, mut tally) = (self.design, self.units, self.tally);
+        let first = units.iter().map(|unit| unit.time).min().unwrap_or(0);
+        let origin = design
+            .start
+            .unwrap_or(first - first.rem_euclid(design.look_every()));
+        let end = design
+            .plan
+            .duration
+            .map_or(i64::MAX, |span| origin + span.0);
+        let mut ranks = vec![0; self.cluster_arms.len()];
+        self.clusters
+            .values()
+            .zip(0..)
+            .for_each(|(place, rank)| ranks[*place as usize] = rank);
+        units.retain_mut(|unit| {
+            let is_mixed =
+                unit.arm == MIXED || self.cluster_arms.get(unit.cluster as usize) == Some(&MIXED);
+            unit.cluster = ranks.get(unit.cluster as usize).copied().unwrap_or(0);
+            tally.late += u64::from(unit.time >= end);
+            tally.mixed_units += u64::from(is_mixed && unit.time < end);
+            !is_mixed && unit.time < end
+        });
+        units.shrink_to_fit();
+        let shift = 64 - units.len().max(2).ilog2();
+        let mut directory = vec![0; (1 << (64 - shift)) + 1];
+        units
+            .iter()
+            .for_each(|unit| directory[(unit.key >> shift) as usize + 1] += 1);
+        (1..directory.len()).for_each(|at| directory[at] += directory[at - 1]);
+        let (offsets, width) = offsets(&design.measures);
+        Join {
+            horizon: self.horizon,
+            origin,
+            clusters: ranks.len(),
+            cells: vec![0; units.len() * width],
+            values: vec![Vec::new(); design.measures.len()],
+            pass: 0..units.len() as u32,
+            is_first_pass: true,
+            waiting: Vec::new(),
+            held: Vec::new(),
+            most_held: HELD_BYTES / size_of::<Held>(),
+            design,
+            units,
+            shift,
+            directory,
+            offsets,
+            width,
+            tally,
+        }
+    }
+}
+
+/// Returns the place of each measure among the words of a unit, and the number of these.
+fn offsets(measures: &[Measure]) -> (Vec<usize>, usize) {
+    let mut width = 0;
+    let offsets = measures.iter().map(|measure| {
+        let words = match measure.fold {
+            Fold::Count => 1,
+            Fold::Sum => 4,
+            Fold::Values => 0,
+        };
+        width += words;
+        width - words
+    });
+    (offsets.collect(), width)
+}
+
+fn sum_in(words: &[u32]) -> i128 {
+    words[..4]
+        .iter()
+        .rev()
+        .fold(0, |sum, word| sum << 32 | i128::from(*word))
+}
+
+/// An event on its way to its unit. A value that is missing is NaN, and an id that is missing is 0.
+#[derive(Clone, Copy, Debug)]
+struct Held {
+    unit: u32,
+    event: u16,
+    id: u64,
+    time: i64,
+    value: f64,
+}
+
+/// The second step of an analysis. It takes the events, in one or more passes.
+pub struct Join {
+    pub(crate) design: Arc<Design>,
+    pub(crate) horizon: Horizon,
+    /// The time from which looks are counted.
+    pub(crate) origin: i64,
+    pub(crate) units: Vec<Unit>,
+    pub(crate) clusters: usize,
+    /// For each measure of a quantile, the values with their units.
+    pub(crate) values: Vec<Vec<(f64, u32)>>,
+    pub(crate) tally: Tally,
+    /// The first unit for each beginning of a key.
+    directory: Vec<u32>,
+    shift: u32,
+    cells: Vec<u32>,
+    offsets: Vec<usize>,
+    width: usize,
+    waiting: Vec<((u64, u16), Held)>,
+    /// The events with ids of the units of this pass.
+    held: Vec<Held>,
+    most_held: usize,
+    pass: std::ops::Range<u32>,
+    is_first_pass: bool,
+}
+
+impl Join {
+    /// Sets the memory for events with ids.
+    pub fn hold_at_most(&mut self, bytes: usize) {
+        self.most_held = (bytes / size_of::<Held>()).max(4);
+    }
+
+    /// Takes an event.
+    pub fn take(&mut self, row: &Row<'_>) {
+        let event = self.design.events.iter().position(|name| name == row.name);
+        if self.is_first_pass {
+            self.tally.event_rows += 1;
+            self.tally.last_event = self.tally.last_event.max(Some(row.time));
+            event
+                .into_iter()
+                .for_each(|event| self.tally.events[event][0] += 1);
+        }
+        let id = row.id.filter(|_| !self.design.has(Mutant::RepeatsCounted));
+        let Some(event) = event.filter(|_| self.is_first_pass || id.is_some()) else {
+            return;
+        };
+        let held = Held {
+            unit: 0,
+            event: event as u16,
+            id: id.map_or(0, |id| xxh3_64(id.as_bytes()).max(1)),
+            time: row.time,
+            // Adding 0 makes -0 and 0 the same.
+            value: row
+                .value
+                .filter(|value| value.abs() <= MAX_VALUE)
+                .map_or(f64::NAN, |value| value + 0.0),
+        };
+        self.waiting.push((key(row.unit), held));
+        if self.waiting.len() == BATCH {
+            self.place_waiting();
+        }
+    }
+
+    fn place_waiting(&mut self) {
+        let mut waiting = std::mem::take(&mut self.waiting);
+        for ((key, _), held) in &mut waiting {
+            held.unit = self.directory[(*key >> self.shift) as usize];
+        }
+        // A step without a branch, which brings the units into the cache side by side.
+        for ((key, _), held) in &mut waiting {
+            held.unit += u32::from(
+                self.units
+                    .get(held.unit as usize)
+                    .is_some_and(|unit| unit.key < *key),
+            );
+        }
+        waiting.retain_mut(|(wanted, held)| {
+            let mut units = self.units[held.unit as usize..]
+                .iter()
+                .map(|unit| (unit.key, unit.check))
+                .zip(held.unit..);
+            let found = units
+                .find(|(key, _)| key >= wanted)
+                .filter(|(key, _)| key == wanted);
+            found.inspect(|(_, place)| held.unit = *place).is_some()
+        });
+        for (_, held) in waiting.drain(..) {
+            self.tally.events[usize::from(held.event)][1] += u64::from(self.is_first_pass);
+            match held.id {
+                0 => self.add(held),
+                _ => self.hold(held),
+            }
+        }
+        self.waiting = waiting;
+    }
+
+    fn counts(&self, measure: &Measure, held: &Held) -> bool {
+        let since = held
+            .time
+            .saturating_sub(self.units[held.unit as usize].time);
+        let to = measure.to + i64::from(self.design.has(Mutant::WindowEndIncluded));
+        let is_known = self.horizon.time().is_none_or(|end| held.time < end);
+        measure.event == usize::from(held.event) && (measure.from..to).contains(&since) && is_known
+    }
+
+    fn hold(&mut self, held: Held) {
+        if !self.pass.contains(&held.unit)
+            || !self
+                .design
+                .measures
+                .iter()
+                .any(|measure| self.counts(measure, &held))
+        {
+            return;
+        }
+        self.held.push(held);
+        if self.held.len() >= self.most_held {
+            // The last quarter of the units waits for the next pass. The events of one unit must fit.
+            let cut = self.held.len() / 4 * 3;
+            let end = self
+                .held
+                .select_nth_unstable_by_key(cut, |held| held.unit)
+                .1
+                .unit;
+            self.pass.end = end.max(self.pass.start + 1);
+            self.held.retain(|held| held.unit < self.pass.end);
+            self.most_held = self.most_held.max(self.held.len() / 3 * 4);
+        }
+    }
+
+    fn add(&mut self, held: Held) {
+        let mut lacks_value = false;
+        for (at, measure) in self.design.measures.iter().enumerate() {
+            if !self.counts(measure, &held) {
+                continue;
+            }
+            let words = &mut self.cells[held.unit as usize * self.width + self.offsets[at]..];
+            match measure.fold {
+                Fold::Count => words[0] = words[0].saturating_add(1),
+                _ if held.value.is_nan() => lacks_value = true,
+                Fold::Sum => {
+                    let whole = held.value as i64;
+                    let parts =
+                        ((held.value - whole as f64) * SCALE + 0.5_f64.copysign(held.value)) as i64;
+                    let sum = sum_in(words) + i128::from(whole) * SCALE as i128 + i128::from(parts);
+                    (0..4).for_each(|word| words[word] = (sum >> (32 * word)) as u32);
+                }
+                Fold::Values => self.values[at].push((held.value, held.unit)),
+            }
+        }
+        self.tally.events[usize::from(held.event)][2] += u64::from(lacks_value);
+    }
+
+    /// Ends a pass over all events. Returns true if they have to be given once more.
+    pub fn end_pass(&mut self) -> bool {
+        self.place_waiting();
+        let mut held = std::mem::take(&mut self.held);
+        held.sort_unstable_by_key(|held| (held.unit, held.event, held.id));
+        for copies in held.chunk_by(|a, b| (a.unit, a.event, a.id) == (b.unit, b.event, b.id)) {
+            self.tally.repeated_events += copies.len() as u64 - 1;
+            let least = |one: Held, other: &Held| Held {
+                time: one.time.min(other.time),
+                value: one.value.min(other.value),
+                ..one
+            };
+            self.add(copies.iter().fold(copies[0], least));
+        }
+        (self.pass, self.is_first_pass) = (self.pass.end..self.units.len() as u32, false);
+        if self.pass.is_empty() {
+            let order = |a: &(f64, u32), b: &(f64, u32)| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
+            self.values
+                .iter_mut()
+                .for_each(|values| values.sort_unstable_by(order));
+        }
+        !self.pass.is_empty()
+    }
+
+    /// Returns the memory that it holds.
+    pub fn bytes(&self) -> usize {
+        let values: usize = self
+            .values
+            .iter()
+            .map(|values| size_of_val(&values[..]))
+            .sum();
+        size_of_val(&self.units[..])
+            + 4 * (self.directory.len() + self.cells.len())
+            + size_of_val(&self.held[..])
+            + values
+    }
+
+    /// Returns the count or the sum of a measure for a unit.
+    pub(crate) fn measured(&self, unit: usize, measure: usize) -> f64 {
+        let words = &self.cells[unit * self.width + self.offsets[measure]..];
+        match self.design.measures[measure].fold {
+            Fold::Count => f64::from(words[0]),
+            Fold::Sum => {
+                let sum = sum_in(words);
+                i64::try_from(sum).map_or_else(|_| sum as f64, |sum| sum as f64) / SCALE
+            }
+            Fold::Values => 0.0,
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Spans of time and shares, as people write them in a plan.
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use serde_json::Value;
+use std::{borrow::Cow, fmt, str::FromStr};
+
+const SECOND: i64 = 1_000_000;
+pub(crate) const DAY: i64 = 86_400 * SECOND;
+/// The units of a span, from the longest. The first word of each is the short one, and the second is for sentences.
+const UNITS: [(i64, &[&str]); 5] = [
+    (7 * DAY, &["w", "week", "weeks"]),
+    (DAY, &["d", "day", "days"]),
+    (3_600 * SECOND, &["h", "hour", "hours", "hr", "hrs"]),
+    (60 * SECOND, &["m", "minute", "minutes", "min", "mins"]),
+    (SECOND, &["s", "second", "seconds", "sec", "secs"]),
+];
+
+/// A span of time in microseconds, written as `7d` or `90 minutes`. It has whole seconds, and at most ten years.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Span(pub i64);
+
+impl Span {
+    /// Returns the number and the words of the longest unit that fits. Weeks are told as days.
+    fn whole(self) -> (i64, &'static [&'static str]) {
+        let fits = UNITS[1..].iter().find(|(size, _)| self.0 % size == 0);
+        let (size, words) = fits.unwrap_or(&UNITS[4]);
+        (self.0 / size, words)
+    }
+}
+
+impl FromStr for Span {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Span, String> {
+        let lower = text.trim().to_lowercase();
+        let (number, word) = lower.split_at(lower.find(char::is_alphabetic).unwrap_or(0));
+        let unit = UNITS.iter().find(|(_, words)| words.contains(&word));
+        let seconds = unit.zip(number.trim().parse::<f64>().ok());
+        let seconds = seconds.map(|((size, _), number)| (number * (size / SECOND) as f64).round());
+        match seconds {
+            Some(seconds) if (0.0..=3_660.0 * 86_400.0).contains(&seconds) => {
+                Ok(Span(seconds as i64 * SECOND))
+            }
+            _ => Err(format!(
+                "`{text}` is no span of time of up to ten years: write a number and one of s, m, h, d and w, such as \"7d\""
+            )),
+        }
+    }
+}
+
+impl fmt::Display for Span {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (number, words) = self.whole();
+        write!(f, "{number} {}", words[if number == 1 { 1 } else { 2 }])
+    }
+}
+
+impl Serialize for Span {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let (number, words) = self.whole();
+        to.collect_str(&format_args!("{number}{}", words[0]))
+    }
+}
+
+impl<'de> Deserialize<'de> for Span {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Span, D::Error> {
+        match Value::deserialize(from)? {
+            Value::String(text) => text.parse(),
+            other => other.to_string().parse(),
+        }
+        .map_err(D::Error::custom)
+    }
+}
+
+impl JsonSchema for Span {
+    fn schema_name() -> Cow<'static, str> {
+        "ExperimentSpan".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": "string", "description": "A span of time, such as 7d or 90m."})
+    }
+}
+
+/// A share, written as `0.05` or `"5%"`. A bare number above 1 is refused, since it may mean percent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd, Serialize)]
+pub struct Share(pub f64);
+
+impl FromStr for Share {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Share, String> {
+        let percent = text.trim().strip_suffix('%');
+        let number = percent.unwrap_or(text).trim().replace(',', ".");
+        match (number.parse::<f64>(), percent) {
+            (Ok(number), Some(_)) if (0.0..=100.0).contains(&number) => Ok(Share(number / 100.0)),
+            (Ok(number), None) if (0.0..=1.0).contains(&number) => Ok(Share(number)),
+            _ => Err(format!(
+                "`{text}` is no share: write a number from 0 to 1 such as 0.05, or a text such as \"5%\""
+            )),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Share {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Share, D::Error> {
+        match Value::deserialize(from)? {
+            Value::String(text) => text.parse(),
+            other => other.to_string().parse(),
+        }
+        .map_err(D::Error::custom)
+    }
+}
+
+impl JsonSchema for Share {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "ExperimentShare".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": "number", "minimum": 0, "maximum": 1})
+    }
+}

@@ -1,0 +1,331 @@
+//! The estimates of a metric in each arm, look after look.
+
+use crate::{
+    Horizon, Join, Mutant,
+    join::Unit,
+    plan::{Kind, Metric},
+};
+use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
+
+/// The most looks. A longer experiment keeps every second one, or every fourth.
+const MAX_LOOKS: i64 = 400;
+/// The most steps for the looks of a metric that is worked out anew at each.
+const MAX_WORK: usize = 200_000_000;
+
+/// The times of the looks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Schedule {
+    pub origin: i64,
+    pub every: i64,
+    /// The time of the last one.
+    pub last: i64,
+    /// True if the last one is the planned end.
+    pub is_complete: bool,
+}
+
+impl Schedule {
+    fn of(join: &Join, window: i64) -> Schedule {
+        let origin = join.origin;
+        let end = join
+            .design
+            .plan
+            .duration
+            .map(|span| origin + span.0 + window);
+        let reach = match join.horizon {
+            Horizon::Whole => join
+                .units
+                .iter()
+                .map(|unit| unit.time + window)
+                .max()
+                .unwrap_or(origin),
+            Horizon::Running(time) | Horizon::Stopped(time) => {
+                end.map_or(time, |end| end.min(time)).max(origin)
+            }
+        };
+        let mut every = join.design.look_every();
+        while (reach - origin) / every > MAX_LOOKS {
+            every *= 2;
+        }
+        let is_open = join.design.plan.duration.is_none() && join.design.plan.units.is_none();
+        let (last, is_complete) = match join.horizon {
+            Horizon::Whole => (reach, true),
+            _ if end == Some(reach) => (reach, true),
+            Horizon::Stopped(_) => (reach, is_open),
+            Horizon::Running(_) => (reach - (reach - origin) % every, false),
+        };
+        Schedule {
+            origin,
+            every,
+            last,
+            is_complete,
+        }
+    }
+
+    fn looks(&self) -> usize {
+        ((self.last - self.origin + self.every - 1) / self.every) as usize
+    }
+
+    pub fn time(&self, look: usize) -> i64 {
+        (self.origin + (look as i64 + 1) * self.every).min(self.last)
+    }
+}
+
+/// A metric in one arm at one look.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cell {
+    pub units: u64,
+    pub value: Option<f64>,
+    /// The estimate that tests use, and the variance that it would have without CUPED.
+    pub estimate: Option<Estimate>,
+    pub plain_variance: f64,
+    /// The exact interval of a quantile of independent values.
+    pub exact: Option<[f64; 2]>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Look {
+    pub time: i64,
+    pub cells: Vec<Cell>,
+    pub theta: Option<f64>,
+}
+
+impl Look {
+    pub fn units(&self) -> u64 {
+        self.cells.iter().map(|cell| cell.units).sum()
+    }
+}
+
+pub(crate) struct Series {
+    pub schedule: Schedule,
+    /// The looks that have units.
+    pub looks: Vec<Look>,
+    /// The arms with all their units, also those whose window is open.
+    pub so_far: Vec<Cell>,
+}
+
+struct Reading<'a> {
+    join: &'a Join,
+    metric: &'a Metric,
+    inputs: (usize, Option<usize>),
+    window: i64,
+    schedule: Schedule,
+    /// The number of looks. The step after the last has the units whose window is open.
+    open: usize,
+}
+
+impl Series {
+    pub fn of(join: &Join, place: usize) -> Series {
+        let metric = &join.design.plan.metrics[place];
+        let window = join.design.window(metric);
+        let schedule = Schedule::of(join, window);
+        let reading = Reading {
+            join,
+            metric,
+            inputs: join.design.inputs[place],
+            window,
+            schedule,
+            open: schedule.looks(),
+        };
+        let mut looks = match metric.quantile {
+            Some(share) => reading.of_quantile(share.0),
+            None if join.design.plan.cluster.is_some() => reading.of_clusters(),
+            None => reading.of_units(),
+        };
+        let so_far = looks.pop().expect("the last step is always taken").cells;
+        looks.retain(|look| look.units() > 0);
+        Series {
+            schedule,
+            looks,
+            so_far,
+        }
+    }
+}
+
+impl Reading<'_> {
+    /// Returns the first step that has a unit.
+    fn step(&self, unit: &Unit) -> usize {
+        let over = unit.time
+            + if self.join.design.has(Mutant::OpenWindowsCounted) {
+                1
+            } else {
+                self.window
+            };
+        match over > self.schedule.last {
+            true => self.open,
+            false => ((over - self.schedule.origin - 1) / self.schedule.every) as usize,
+        }
+    }
+
+    /// Returns the steps to take if each costs so much. The last look is among them.
+    fn steps(&self, cost: usize) -> impl Iterator<Item = usize> {
+        let stride = (cost * self.open / MAX_WORK + 1).next_power_of_two();
+        (0..=self.open).filter(move |step| (step + 1) % stride == 0 || step + 1 >= self.open)
+    }
+
+    /// Returns the value of a unit, and its denominator or its value before.
+    fn pair(&self, unit: usize) -> (f64, Option<f64>) {
+        let most = if self.metric.kind.is_binary() {
+            1.0
+        } else {
+            self.metric.cap.unwrap_or(f64::MAX)
+        };
+        let measured = |measure| self.join.measured(unit, measure).min(most);
+        (measured(self.inputs.0), self.inputs.1.map(measured))
+    }
+
+    fn ratio(&self, moments: &Comoments, units: u64) -> Cell {
+        let mut estimate = moments.ratio();
+        if let Some(estimate) = estimate
+            .as_mut()
+            .filter(|_| self.join.design.has(Mutant::EventsAsUnits))
+        {
+            estimate.variance /= moments.x().mean().max(1.0);
+        }
+        let value = estimate.map(|estimate| estimate.value);
+        let below = moments.x().mean();
+        Cell {
+            units,
+            value: value.or((below != 0.0).then(|| moments.y().mean() / below)),
+            estimate,
+            ..Cell::default()
+        }
+    }
+
+    fn of_units(&self) -> Vec<Look> {
+        let arms = self.join.design.arms.len();
+        let mut cohorts = vec![Comoments::default(); (self.open + 1) * arms];
+        for (place, unit) in self.join.units.iter().enumerate() {
+            let (y, x) = self.pair(place);
+            cohorts[self.step(unit) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
+        }
+        let (mut totals, mut pooled) = (vec![Comoments::default(); arms], Comoments::default());
+        let looks = cohorts.chunks(arms).enumerate().map(|(step, cohort)| {
+            for (total, new) in totals.iter_mut().zip(cohort) {
+                total.merge(new);
+                pooled.merge(new);
+            }
+            let theta = self.metric.cuped.map(|_| pooled.theta());
+            let cell = |total: &Comoments| match self.metric.kind {
+                Kind::Ratio => self.ratio(total, total.count()),
+                _ => Cell {
+                    units: total.count(),
+                    value: (total.count() > 0).then(|| total.y().mean()),
+                    estimate: Some(
+                        theta.map_or(total.y().estimate(), |theta| total.adjusted(theta)),
+                    ),
+                    plain_variance: total.y().estimate().variance,
+                    exact: None,
+                },
+            };
+            Look {
+                time: self.schedule.time(step),
+                cells: totals.iter().map(cell).collect(),
+                theta,
+            }
+        });
+        looks.collect()
+    }
+
+    /// A metric of clusters is a ratio of their totals: over their units, or over the denominator.
+    fn of_clusters(&self) -> Vec<Look> {
+        let (units, arms) = (&self.join.units, self.join.design.arms.len());
+        let mut order: Vec<(u32, u32)> = units
+            .iter()
+            .zip(0..)
+            .map(|(unit, place)| (self.step(unit) as u32, place))
+            .collect();
+        order.sort_unstable();
+        let (mut order, mut counts) = (order.into_iter().peekable(), vec![0; arms]);
+        let mut totals: Vec<Option<(u16, f64, f64)>> = vec![None; self.join.clusters];
+        let looks = self.steps(totals.len()).map(|step| {
+            while let Some((_, place)) = order.next_if(|(own, _)| *own as usize <= step) {
+                let (unit, (y, x)) = (&units[place as usize], self.pair(place as usize));
+                let total = totals[unit.cluster as usize].get_or_insert((unit.arm, 0.0, 0.0));
+                (total.1, total.2) = (total.1 + y, total.2 + x.unwrap_or(1.0));
+                counts[usize::from(unit.arm)] += 1;
+            }
+            let mut moments = vec![Comoments::default(); arms];
+            totals
+                .iter()
+                .flatten()
+                .for_each(|(arm, y, x)| moments[usize::from(*arm)].push(*y, *x));
+            let cells = moments
+                .iter()
+                .zip(&counts)
+                .map(|(moments, units)| self.ratio(moments, *units));
+            Look {
+                time: self.schedule.time(step),
+                cells: cells.collect(),
+                theta: None,
+            }
+        });
+        looks.collect()
+    }
+
+    /// The values of one unit or cluster are not independent, so its variance comes from their shares below the quantile.
+    fn of_quantile(&self, share: f64) -> Vec<Look> {
+        let (units, arms) = (&self.join.units, self.join.design.arms.len());
+        let is_clustered = self.join.design.plan.cluster.is_some();
+        let (mut values, mut counts) = (vec![Vec::new(); arms], vec![vec![0; self.open + 1]; arms]);
+        units
+            .iter()
+            .for_each(|unit| counts[usize::from(unit.arm)][self.step(unit)] += 1);
+        // Groups get dense numbers, so that a look costs nothing for units without values.
+        let mut numbers = vec![
+            u32::MAX;
+            if is_clustered {
+                self.join.clusters
+            } else {
+                units.len()
+            }
+        ];
+        let mut groups = vec![0; arms];
+        for (value, place) in &self.join.values[self.inputs.0] {
+            let unit = &units[*place as usize];
+            let (arm, number) = (
+                usize::from(unit.arm),
+                &mut numbers[if is_clustered { unit.cluster } else { *place } as usize],
+            );
+            if *number == u32::MAX {
+                (*number, groups[arm]) = (groups[arm], groups[arm] + 1);
+            }
+            values[arm].push((*value, *number, self.step(unit) as u32));
+        }
+        let confidence = 1.0 - self.join.design.plan.alpha.0;
+        let cell = |arm: usize, step: usize| {
+            let known = values[arm]
+                .iter()
+                .filter(|(_, _, own)| *own as usize <= step);
+            let sorted: Vec<f64> = known.clone().map(|(value, _, _)| *value).collect();
+            let value = quantile(&sorted, share);
+            let mut pairs = vec![(0_u32, 0_u32); groups[arm] as usize];
+            for (own, group, _) in known {
+                let pair = &mut pairs[*group as usize];
+                *pair = (pair.0 + u32::from(Some(*own) <= value), pair.1 + 1);
+            }
+            let mut below = Comoments::default();
+            pairs
+                .iter()
+                .filter(|(_, all)| *all > 0)
+                .for_each(|(low, all)| below.push(f64::from(*low), f64::from(*all)));
+            let is_independent = below.count() == sorted.len() as u64 && step + 1 == self.open;
+            Cell {
+                units: counts[arm][..=step].iter().sum(),
+                value,
+                estimate: clustered_quantile(&sorted, share, &below),
+                plain_variance: 0.0,
+                exact: is_independent
+                    .then(|| quantile_interval(&sorted, share, confidence))
+                    .flatten(),
+            }
+        };
+        let looks = self
+            .steps(4 * self.join.values[self.inputs.0].len())
+            .map(|step| Look {
+                time: self.schedule.time(step),
+                cells: (0..arms).map(|arm| cell(arm, step)).collect(),
+                theta: None,
+            });
+        looks.collect()
+    }
+}

@@ -1,0 +1,208 @@
+//! Works out before the start how many units and days an experiment needs.
+
+use crate::{
+    Design,
+    compare::family,
+    plan::{Correction, Kind, Method, Metric, Role},
+    quantity::DAY,
+    text::{count, percent},
+};
+use holdfast_statistics::{
+    group_sequential_bounds, normal_quantile, power, sample_size, sequential_sample_size, spending,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt::Write;
+
+/// The exponent with which a group-sequential test spends its alpha.
+pub(crate) const SPENDING: f64 = 2.0;
+
+/// The size of an experiment.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExperimentSizing")]
+pub struct Sizing {
+    /// The planned units of all variants: the plan's own number, or else the most that a primary metric needs.
+    pub units: Option<u64>,
+    /// The units that come within the plan's duration.
+    pub expected_units: Option<u64>,
+    /// The needs of the metrics that have `baseline` and `effect`.
+    pub needs: Vec<Need>,
+}
+
+/// The size that one metric needs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExperimentNeed")]
+pub struct Need {
+    /// The metric.
+    pub metric: String,
+    /// The relative effect that is to be found.
+    pub effect: f64,
+    /// The units of all variants with the plan's method. Sequential tests often decide sooner.
+    pub units: u64,
+    /// The units that a test with one look would need.
+    pub fixed_units: u64,
+    /// The days until that many have come, and their windows are over.
+    pub days: Option<u64>,
+    /// The power of a test with one look at the units that are planned or expected.
+    pub fixed_power: Option<f64>,
+}
+
+/// Returns the effect in standard deviations.
+fn standardised(metric: &Metric) -> Result<Option<f64>, &'static str> {
+    let (baseline, effect) = match (metric.baseline, metric.effect) {
+        (None, None) => return Ok(None),
+        (Some(baseline), Some(effect)) if baseline != 0.0 && effect.0 > 0.0 => (baseline, effect.0),
+        _ => return Err("planning needs both `baseline` and `effect`, and neither may be 0"),
+    };
+    let change = baseline.abs() * effect;
+    let changed = baseline + metric.sign() * change;
+    let deviation = match metric.deviation {
+        _ if metric.kind == Kind::Quantile => {
+            return Err("the size of a quantile cannot be planned: give the plan `units`");
+        }
+        Some(deviation) if deviation > 0.0 => deviation,
+        None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
+            ((baseline * (1.0 - baseline) + changed * (1.0 - changed)) / 2.0).sqrt()
+        }
+        None if metric.kind.is_binary() => {
+            return Err("a proportion's `baseline` lies between 0 and 1, also with the effect");
+        }
+        _ => return Err("planning needs the `deviation` among units, above 0"),
+    };
+    Ok(Some(change / deviation))
+}
+
+/// Returns the factor by which a group-sequential test needs more units than one look, if only its last look counted.
+fn inflation(alpha: f64, power: f64) -> f64 {
+    let fractions: Vec<f64> = (1..=20).map(|look| f64::from(look) / 20.0).collect();
+    let spent: Vec<f64> = fractions
+        .iter()
+        .map(|part| spending(alpha, *part, SPENDING))
+        .collect();
+    let (last, beyond) = (
+        group_sequential_bounds(&fractions, &spent)[19],
+        normal_quantile(power),
+    );
+    let ratio = (last + beyond) / (beyond - normal_quantile(alpha / 2.0));
+    ratio * ratio
+}
+
+/// Returns the shares of all units on the two sides of the comparison that has the fewest.
+fn sides(design: &Design) -> (f64, f64) {
+    let pairs = design.factors.iter().flat_map(|factor| {
+        let total: f64 = factor.variants.iter().map(|level| level.weight).sum();
+        let others = factor.variants[1..].iter();
+        others.map(move |level| (factor.variants[0].weight / total, level.weight / total))
+    });
+    let noise = |(control, other): &(f64, f64)| 1.0 / control + 1.0 / other;
+    pairs
+        .max_by(|a, b| noise(a).total_cmp(&noise(b)))
+        .expect("there are two variants")
+}
+
+impl Sizing {
+    /// Works out the size of a design.
+    ///
+    /// # Errors
+    /// The metric whose figures are incomplete, and the reason.
+    pub fn of(design: &Design) -> Result<Sizing, String> {
+        let plan = &design.plan;
+        let kept = 1.0 - plan.holdout.as_ref().map_or(0.0, |holdout| holdout.share.0);
+        let daily = plan
+            .units_per_day
+            .map(|units| units as f64 * plan.traffic.0 * kept);
+        let expected = daily
+            .zip(plan.duration)
+            .map(|(daily, span)| (daily * span.0 as f64 / DAY as f64) as u64);
+        let (control, other) = sides(design);
+        let (mut needs, mut most) = (Vec::new(), None);
+        for metric in &plan.metrics {
+            let fault = |why| format!("metric `{}`: {why}", metric.name);
+            let Some(effect) = standardised(metric).map_err(fault)? else {
+                continue;
+            };
+            let tests = if plan.correction == Correction::None {
+                1
+            } else {
+                family(design, metric.role)
+            };
+            let (alpha, ratio) = (plan.alpha.0 / tests as f64, other / control);
+            let fixed = sample_size(effect, alpha, plan.power.0, ratio);
+            let own = match plan.method {
+                Method::Fixed => fixed,
+                Method::GroupSequential => {
+                    fixed.map(|units| units * inflation(alpha, plan.power.0))
+                }
+                Method::Sequential => sequential_sample_size(effect, alpha, plan.power.0, ratio),
+            };
+            let (own, fixed) = own
+                .zip(fixed)
+                .ok_or_else(|| fault("the effect is too small to be found"))?;
+            let units = (own / control).ceil();
+            if metric.role == Role::Primary {
+                most = most.max(Some(units as u64));
+            }
+            needs.push(Need {
+                metric: metric.name.clone(),
+                effect: metric.effect.unwrap_or_default().0,
+                units: units as u64,
+                fixed_units: (fixed / control).ceil() as u64,
+                days: daily.map(|daily| {
+                    (units / daily + design.window(metric) as f64 / DAY as f64).ceil() as u64
+                }),
+                fixed_power: plan
+                    .units
+                    .or(expected)
+                    .map(|units| power(effect, alpha, units as f64 * control, ratio)),
+            });
+        }
+        Ok(Sizing {
+            units: plan.units.or(most),
+            expected_units: expected,
+            needs,
+        })
+    }
+
+    /// Writes it for people.
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        for need in &self.needs {
+            let _ = write!(
+                text,
+                "{}: to find a change of {}, it needs {} units",
+                need.metric,
+                percent(need.effect),
+                count(need.units)
+            );
+            if let Some(days) = need.days {
+                let _ = write!(
+                    text,
+                    ", which takes {} days with the last window",
+                    count(days)
+                );
+            }
+            if need.units > need.fixed_units {
+                let _ = write!(
+                    text,
+                    " (the method `fixed`, with one look, needs {})",
+                    count(need.fixed_units)
+                );
+            }
+            text.push('\n');
+            if let Some(expected) = self
+                .expected_units
+                .filter(|expected| *expected < need.units)
+            {
+                let _ = writeln!(
+                    text,
+                    "warning: only {} units come within the planned duration",
+                    count(expected)
+                );
+            }
+        }
+        if self.needs.is_empty() {
+            text.push_str("no size is known: give a metric `baseline` and `effect`, and the plan `units_per_day`\n");
+        }
+        text
+    }
+}

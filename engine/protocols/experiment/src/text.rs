@@ -1,0 +1,284 @@
+//! Numbers and readings in words, and the report for a terminal.
+
+use crate::{
+    Design, Join, Report, Span,
+    compare::LEAST_UNITS,
+    plan::{Direction, Kind, Metric, Role, Term},
+    report::{Comparison, MetricResult, Status},
+};
+use std::fmt::Write;
+
+/// Writes a whole number with commas.
+pub(crate) fn count(number: u64) -> String {
+    let digits = number.to_string();
+    let groups = digits
+        .as_bytes()
+        .rchunks(3)
+        .rev()
+        .map(String::from_utf8_lossy);
+    groups.collect::<Vec<_>>().join(",")
+}
+
+/// Writes a number with three digits that matter, or with all before the point.
+pub(crate) fn number(value: f64) -> String {
+    let size = value.abs();
+    match [100.0, 10.0, 1.0, 0.1, 0.01, 0.001]
+        .iter()
+        .position(|least| size >= *least)
+    {
+        Some(0) if size < 1e15 => format!(
+            "{}{}",
+            if value < 0.0 { "-" } else { "" },
+            count(size.round() as u64)
+        ),
+        Some(places @ 1..) => format!("{value:.places$}"),
+        _ if size == 0.0 => "0".to_owned(),
+        _ => format!("{value:.2e}"),
+    }
+}
+
+pub(crate) fn signed(value: f64) -> String {
+    format!("{}{}", if value > 0.0 { "+" } else { "" }, number(value))
+}
+
+pub(crate) fn percent(share: f64) -> String {
+    let digits = number(100.0 * share);
+    match digits.contains('.') && !digits.contains('e') {
+        true => format!("{} %", digits.trim_end_matches('0').trim_end_matches('.')),
+        false => format!("{digits} %"),
+    }
+}
+
+/// Writes a time to the second.
+pub(crate) fn moment(micros: i64) -> String {
+    let time = holdfast_events::format_time(micros - micros.rem_euclid(1_000_000));
+    format!("{} UTC", time.trim_end_matches('Z').replace('T', " "))
+}
+
+impl MetricResult {
+    pub(crate) fn value(&self, value: Option<f64>) -> String {
+        value.map_or(
+            "none".to_owned(),
+            if self.kind.is_binary() {
+                percent
+            } else {
+                number
+            },
+        )
+    }
+
+    /// Returns the factor with which differences are shown, and their unit.
+    pub(crate) fn scale(&self) -> (f64, &'static str) {
+        if self.kind.is_binary() {
+            (100.0, " points")
+        } else {
+            (1.0, "")
+        }
+    }
+
+    pub(crate) fn interval(&self, [low, high]: [f64; 2]) -> String {
+        let (factor, unit) = self.scale();
+        format!(
+            "{} to {}{unit}",
+            signed(factor * low),
+            signed(factor * high)
+        )
+    }
+
+    /// Returns true if some units have an open window, and none has one that is over.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.variants.iter().all(|variant| variant.units == 0)
+    }
+}
+
+/// Says how a metric has changed, as the rest of a sentence that begins with its name.
+pub(crate) fn change(metric: &MetricResult, one: &Comparison) -> String {
+    let ((factor, unit), effect) = (metric.scale(), one.absolute.map_or(0.0, |test| test.effect));
+    let size = one.relative.map_or_else(
+        || format!("{}{unit}", number(factor * effect.abs())),
+        |test| percent(test.effect.abs()),
+    );
+    format!(
+        "is {size} {}",
+        if effect > 0.0 { "higher" } else { "lower" }
+    )
+}
+
+/// Defines a metric in words.
+pub(crate) fn about(design: &Design, metric: &Metric) -> String {
+    let event = metric.event.as_deref().unwrap_or_default();
+    let term = |term: &Option<Term>| match term {
+        Some(Term::Sum(event)) => format!("the sum of `{event}`"),
+        Some(Term::Count(event)) => format!("the number of `{event}`"),
+        None => String::new(),
+    };
+    let mut words = match metric.kind {
+        Kind::Proportion | Kind::Retention => format!("The share of units with `{event}`"),
+        Kind::Count => format!("The number of `{event}` per unit"),
+        Kind::Mean => format!("The sum of `{event}` per unit"),
+        Kind::Ratio => format!(
+            "The ratio of {} to {}",
+            term(&metric.numerator),
+            term(&metric.denominator)
+        ),
+        Kind::Quantile => format!(
+            "The {} quantile of `{event}`",
+            percent(metric.quantile.unwrap_or_default().0)
+        ),
+    };
+    let window = Span(design.window(metric));
+    let _ = match metric.after {
+        Some(after) => write!(words, ", from {after} to {window} after the first exposure"),
+        None => write!(words, ", within {window} of the first exposure"),
+    };
+    words.extend(
+        metric
+            .cap
+            .map(|cap| format!(", at most {} for a unit", number(cap))),
+    );
+    words.extend(
+        metric
+            .cuped
+            .map(|before| format!(", adjusted by the {before} before it")),
+    );
+    words
+        + if metric.better == Some(Direction::Lower) {
+            ". Lower is better."
+        } else {
+            "."
+        }
+}
+
+/// Says what a comparison has found, and how sure that is.
+pub(crate) fn reading(
+    join: &Join,
+    metric: &Metric,
+    result: &MetricResult,
+    one: &Comparison,
+) -> String {
+    let (plan, margin) = (
+        &join.design.plan,
+        percent(metric.margin.unwrap_or_default().0),
+    );
+    let Some(look) = one.looks.last().filter(|_| one.status != Status::TooEarly) else {
+        let noun = if plan.cluster.is_some() {
+            "clusters"
+        } else {
+            "units"
+        };
+        let is_few = result
+            .variants
+            .iter()
+            .any(|variant| variant.units < LEAST_UNITS);
+        return match one.looks.is_empty() {
+            true if result.is_waiting() && !result.is_final => {
+                format!(
+                    "No result yet: a unit counts at the first look after its {} are over.",
+                    Span(join.design.window(metric))
+                )
+            }
+            true if is_few || one.absolute.is_some() => {
+                format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
+            }
+            true => "No result: the values are too few, or vary too little for a test.".to_owned(),
+            false => "No result before the planned end: this test allows one look.".to_owned(),
+        };
+    };
+    let is_apart = look.ci[0] > 0.0 || look.ci[1] < 0.0;
+    let verdict = match one.status {
+        Status::Better => "Better".to_owned(),
+        Status::Worse => "Worse".to_owned(),
+        Status::Interacts => "The effect of one depends on the other".to_owned(),
+        Status::Holds => format!("Holds, within its margin of {margin}"),
+        Status::Broken => format!("Broken, beyond its margin of {margin}"),
+        _ if metric.role == Role::Guardrail => {
+            format!("Not broken, but harm beyond {margin} is not ruled out")
+        }
+        _ if is_apart => "Not clear after the correction for many comparisons".to_owned(),
+        _ => "No clear difference".to_owned(),
+    };
+    let lift = one
+        .relative
+        .map(|test| format!("{} %, ", signed((1000.0 * test.effect).round() / 10.0)));
+    let (factor, unit) = result.scale();
+    format!(
+        "{verdict}: {}{}{unit} (likely {}).",
+        lift.unwrap_or_default(),
+        signed(factor * look.effect),
+        result.interval(look.ci)
+    )
+}
+
+impl Report {
+    /// Writes the report for a terminal. The split comes first.
+    pub fn text(&self) -> String {
+        let mut text = format!("{}\n{}\n", self.experiment, self.split.words);
+        let units = self
+            .split
+            .variants
+            .iter()
+            .map(|one| format!("{} {}", one.variant, count(one.units)));
+        let _ = write!(text, "  {}", units.collect::<Vec<_>>().join(", "));
+        if self.split.units_in_two_variants > 0 {
+            let _ = write!(
+                text,
+                "; {} seen in several variants are left out",
+                count(self.split.units_in_two_variants)
+            );
+        }
+        text.push('\n');
+        text.extend(
+            self.warnings
+                .iter()
+                .map(|warning| format!("Warning: {warning}\n")),
+        );
+        let _ = writeln!(text, "\n{}\nNext: {}", self.headline, self.next);
+        for metric in &self.metrics {
+            let role = match metric.role {
+                Role::Primary => "",
+                Role::Secondary => " (secondary)",
+                Role::Guardrail => " (guardrail)",
+            };
+            let shown = |one: &crate::report::VariantValue| {
+                metric.value(if metric.is_waiting() {
+                    one.so_far
+                } else {
+                    one.value
+                })
+            };
+            let values: Vec<String> = metric
+                .variants
+                .iter()
+                .map(|one| format!("{} {}", one.variant, shown(one)))
+                .collect();
+            let _ = writeln!(
+                text,
+                "\n{}{role}{}: {}",
+                metric.name,
+                if metric.is_waiting() { ", so far" } else { "" },
+                values.join(", ")
+            );
+            let doubt = if self.split.is_healthy {
+                ""
+            } else {
+                " (not to be trusted)"
+            };
+            text.extend(
+                metric
+                    .comparisons
+                    .iter()
+                    .map(|one| format!("  {}{doubt}: {}\n", one.name, one.words)),
+            );
+        }
+        text
+    }
+
+    /// Writes the query of each metric.
+    pub fn sql(&self) -> String {
+        let queries = self
+            .metrics
+            .iter()
+            .map(|metric| format!("-- {}\n{};\n", metric.name, metric.sql));
+        queries.collect::<Vec<_>>().join("\n")
+    }
+}

@@ -1,0 +1,385 @@
+//! Puts a report together: the check of the split, doubts about the data, and the advice.
+
+use crate::{
+    Horizon, Join, Report, Sizing,
+    compare::{contrasts, results},
+    design::Fold,
+    plan::{Method, Role},
+    report::{Decision, MetricResult, Split, Status, VariantShare},
+    text::{change, count, moment, percent},
+};
+use holdfast_events::format_time;
+use holdfast_statistics::sample_ratio_p;
+
+/// The p-value below which a split is broken.
+const BROKEN_SPLIT: f64 = 0.001;
+/// The share of units in several variants above which a report warns.
+const MANY_MIXED: f64 = 0.01;
+
+impl Join {
+    /// Analyses the experiment. The last pass must have [ended](Join::end_pass).
+    pub fn report(&self) -> Report {
+        let plan = &self.design.plan;
+        let sizing = Sizing::of(&self.design).expect("the design was checked");
+        let (split, metrics) = (self.split(), results(self, &sizing));
+        let (decision, headline, next) = self.advice(&split, &metrics, &sizing);
+        Report {
+            experiment: plan.id.clone(),
+            hypothesis: plan.hypothesis.clone(),
+            warnings: [self.doubts_of_exposures(), self.doubts_of_events()].concat(),
+            as_of: self.horizon.time().map(format_time),
+            method: plan.method,
+            correction: plan.correction,
+            alpha: plan.alpha.0,
+            exposure_rows: self.tally.exposure_rows,
+            event_rows: self.tally.event_rows,
+            repeated_events: self.tally.repeated_events,
+            split,
+            decision,
+            headline,
+            next,
+            metrics,
+            sizing,
+        }
+    }
+
+    fn split(&self) -> Split {
+        let (arms, is_clustered) = (&self.design.arms, self.design.plan.cluster.is_some());
+        let (mut units, mut clusters, mut seen) = (
+            vec![0; arms.len()],
+            vec![0; arms.len()],
+            vec![false; self.clusters],
+        );
+        for unit in &self.units {
+            units[usize::from(unit.arm)] += 1;
+            if is_clustered && !std::mem::replace(&mut seen[unit.cluster as usize], true) {
+                clusters[usize::from(unit.arm)] += 1;
+            }
+        }
+        let (drawn, noun) = if is_clustered {
+            (&clusters, "clusters")
+        } else {
+            (&units, "units")
+        };
+        let (total, planned) = (
+            drawn.iter().sum::<u64>(),
+            arms.iter().map(|arm| arm.share).collect::<Vec<_>>(),
+        );
+        // The chi-square test needs five expected units in each variant.
+        let p_value = sample_ratio_p(drawn, &planned)
+            .filter(|_| planned.iter().all(|share| share * total as f64 >= 5.0));
+        let variant = |arm: usize| VariantShare {
+            variant: arms[arm].name.clone(),
+            units: units[arm],
+            clusters: is_clustered.then_some(clusters[arm]),
+            share: drawn[arm] as f64 / total.max(1) as f64,
+            planned: planned[arm],
+        };
+        let variants: Vec<VariantShare> = (0..arms.len()).map(variant).collect();
+        let lack = |one: &&VariantShare| (one.planned - one.share) / one.planned.sqrt();
+        let short = variants
+            .iter()
+            .max_by(|a, b| lack(a).total_cmp(&lack(b)))
+            .expect("there are variants");
+        let is_healthy = p_value.is_none_or(|p| p >= BROKEN_SPLIT);
+        let words = match p_value {
+            None => format!(
+                "The split cannot be checked yet: there are {} {noun}.",
+                count(total)
+            ),
+            Some(_) if is_healthy => format!(
+                "The split is healthy: the {} {noun} are divided as planned.",
+                count(total)
+            ),
+            Some(_) => format!(
+                "The split is broken: `{}` has {} of the {noun}, and should have {}. Chance does not explain that, so the results cannot be trusted.",
+                short.variant,
+                percent(short.share),
+                percent(short.planned)
+            ),
+        };
+        Split {
+            is_healthy,
+            words,
+            p_value,
+            variants,
+            units_in_two_variants: self.tally.mixed_units,
+        }
+    }
+
+    fn doubts_of_exposures(&self) -> Vec<String> {
+        let tally = &self.tally;
+        let has_many_mixed = tally.mixed_units as f64 > MANY_MIXED * self.units.len() as f64;
+        let other = format!(
+            "exposures belong to other experiments, such as `{}`, and are left out",
+            tally.other.as_deref().unwrap_or_default()
+        );
+        let start = format!(
+            "exposures are from before the start, {}, and are left out",
+            moment(self.origin)
+        );
+        let doubts = [
+            (
+                tally.mixed_units * u64::from(has_many_mixed),
+                "units were seen in several variants, and are left out. So many can bias the results",
+            ),
+            (tally.foreign, &other),
+            (tally.early, &start),
+            (
+                tally.late,
+                "exposures are from after the planned duration, and are left out",
+            ),
+            (
+                tally.misassigned,
+                "exposures name another variant than the flag gives to their unit",
+            ),
+        ];
+        let found = doubts.iter().filter(|(number, _)| *number > 0);
+        found
+            .map(|(number, words)| format!("{} {words}.", count(*number)))
+            .collect()
+    }
+
+    fn doubts_of_events(&self) -> Vec<String> {
+        let mut doubts = Vec::new();
+        if self.units.is_empty() {
+            return doubts;
+        }
+        for (name, [rows, joined, without_value]) in
+            self.design.events.iter().zip(&self.tally.events)
+        {
+            if *rows == 0 {
+                doubts.push(format!("There is no event `{name}`. Is it spelled as in the data, with the same upper and lower case?"));
+            } else if *joined == 0 {
+                doubts.push(format!("No event `{name}` belongs to an exposed unit. Do exposures and events use the same ids?"));
+            } else if *without_value > 0 {
+                doubts.push(format!(
+                    "{} events `{name}` have no value, and add nothing to sums or quantiles.",
+                    count(*without_value)
+                ));
+            }
+        }
+        let measures = self.design.measures.iter();
+        let longest = measures.map(|measure| measure.to).max().unwrap_or(0);
+        if let Some(last) = self
+            .tally
+            .last_event
+            .filter(|_| self.horizon == Horizon::Whole)
+        {
+            let cut = self
+                .units
+                .iter()
+                .filter(|unit| unit.time + longest > last)
+                .count();
+            if cut * 20 > self.units.len() {
+                doubts.push(format!(
+                    "The windows of {} units reach beyond the last event, {}. If the files end there, give that time as --as-of.",
+                    count(cut as u64),
+                    moment(last)
+                ));
+            }
+        }
+        for (metric, (measure, _)) in self.design.plan.metrics.iter().zip(&self.design.inputs) {
+            if self.design.measures[*measure].fold != Fold::Sum || metric.cap.is_some() {
+                continue;
+            }
+            let sizes = (0..self.units.len()).map(|unit| self.measured(unit, *measure).abs());
+            let (most, total, some) = sizes.fold((0.0, 0.0, 0), |(most, total, some), size| {
+                (size.max(most), total + size, some + u64::from(size > 0.0))
+            });
+            if some >= 100 && most > 0.2 * total {
+                doubts.push(format!(
+                    "One unit has {} of all `{}`. Check its events, or give a mean a `cap`.",
+                    percent(most / total),
+                    metric.name
+                ));
+            }
+        }
+        doubts
+    }
+
+    /// Returns the variant that is best by the first primary metric in which it wins, with the sentence that says so.
+    fn winner(&self, primary: &[&MetricResult]) -> Option<(String, String)> {
+        let (design, contrasts) = (&self.design, contrasts(&self.design, Role::Primary));
+        let (mut levels, mut reasons) = (vec![0; design.factors.len()], Vec::new());
+        for (factor, chosen) in levels.iter_mut().enumerate() {
+            let is_fit = |at: &usize| {
+                let is_own = contrasts[*at].level.is_some_and(|(own, _)| own == factor);
+                is_own
+                    && primary
+                        .iter()
+                        .all(|metric| metric.comparisons[*at].status != Status::Worse)
+            };
+            let best = primary.iter().find_map(|metric| {
+                let gain = |at: &usize| {
+                    metric.comparisons[*at]
+                        .absolute
+                        .map_or(0.0, |test| test.effect.abs())
+                };
+                let better = (0..contrasts.len())
+                    .filter(is_fit)
+                    .filter(|at| metric.comparisons[*at].status == Status::Better);
+                better
+                    .max_by(|a, b| gain(a).total_cmp(&gain(b)))
+                    .map(|at| (metric, at))
+            });
+            if let Some((metric, at)) = best {
+                *chosen = contrasts[at].level.map_or(0, |(_, level)| level);
+                reasons.push(format!(
+                    "`{}` is better: {} {}.",
+                    contrasts[at].name,
+                    metric.name,
+                    change(metric, &metric.comparisons[at])
+                ));
+            }
+        }
+        let arm = design
+            .arms
+            .iter()
+            .skip(1)
+            .find(|arm| arm.levels == levels)?;
+        Some((arm.name.clone(), reasons.join(" ")))
+    }
+
+    fn advice(
+        &self,
+        split: &Split,
+        metrics: &[MetricResult],
+        sizing: &Sizing,
+    ) -> (Decision, String, String) {
+        let (control, is_stopped) = (
+            &self.design.arms[0].name,
+            matches!(self.horizon, Horizon::Stopped(_)),
+        );
+        let all = || {
+            metrics
+                .iter()
+                .flat_map(|metric| metric.comparisons.iter().map(move |one| (metric, one)))
+        };
+        let with = |status| {
+            all().find(|(metric, one)| one.status == status && metric.role != Role::Secondary)
+        };
+        let primary: Vec<&MetricResult> = metrics
+            .iter()
+            .filter(|metric| metric.role == Role::Primary)
+            .collect();
+        if !split.is_healthy {
+            let next = "Find out where units are lost or added, such as a crash or a redirect before the exposure is logged, or other \
+                        weights than the plan's. Then start a new experiment.";
+            return (
+                Decision::Distrust,
+                "The results cannot be trusted.".to_owned(),
+                next.to_owned(),
+            );
+        }
+        if let Some((metric, one)) = with(Status::Broken) {
+            let headline = format!(
+                "`{}` breaks a guardrail: {} {}.",
+                one.name,
+                metric.name,
+                change(metric, one)
+            );
+            return (
+                Decision::Stop,
+                headline,
+                format!("Do not ship `{}`.", one.name),
+            );
+        }
+        if let Some((variant, headline)) = self.winner(&primary) {
+            let mut next = format!("Ship `{variant}`.");
+            if let Some((_, one)) = with(Status::Interacts) {
+                next += &format!(
+                    " But first compare the single combinations, since {} interact.",
+                    one.name
+                );
+            }
+            let is_open = |(metric, one): &(&MetricResult, &_)| {
+                metric.role == Role::Guardrail && is_undecided(one, &variant)
+            };
+            if let Some((metric, _)) = all().find(is_open) {
+                next += &format!(
+                    " The guardrail `{}` is not broken, but harm is not ruled out.",
+                    metric.name
+                );
+            }
+            return (Decision::Ship, headline, next);
+        }
+        let contrasts = contrasts(&self.design, Role::Primary);
+        let is_worse = |at: usize| {
+            primary
+                .iter()
+                .any(|metric| metric.comparisons[at].status == Status::Worse)
+        };
+        let are_all_worse =
+            (0..contrasts.len()).all(|at| contrasts[at].is_interaction || is_worse(at));
+        if let Some((metric, one)) = with(Status::Worse).filter(|_| are_all_worse) {
+            let headline = format!(
+                "`{}` is worse: {} {}.",
+                one.name,
+                metric.name,
+                change(metric, one)
+            );
+            return (Decision::Stop, headline, format!("Keep `{control}`."));
+        }
+        let is_over = is_stopped
+            || metrics.iter().all(|metric| {
+                metric.is_final || (metric.role != Role::Primary && !primary.is_empty())
+            });
+        match (self.units.is_empty(), is_over) {
+            (true, _) => {
+                let decision = if is_over {
+                    Decision::Inconclusive
+                } else {
+                    Decision::Wait
+                };
+                (
+                    decision,
+                    "No unit was exposed.".to_owned(),
+                    "Check that exposures are sent, and that their times are right.".to_owned(),
+                )
+            }
+            (_, true) => {
+                let next = format!(
+                    "Keep `{control}`, or choose by other reasons. The intervals say how large an effect may have been missed."
+                );
+                (
+                    Decision::Inconclusive,
+                    "No variant is clearly better.".to_owned(),
+                    next,
+                )
+            }
+            (_, false) => (
+                Decision::Wait,
+                "It is too early to say.".to_owned(),
+                self.outlook(sizing),
+            ),
+        }
+    }
+
+    fn outlook(&self, sizing: &Sizing) -> String {
+        let plan = &self.design.plan;
+        let mut next = "Let it run.".to_owned();
+        if let Some(units) = sizing.units {
+            next += &format!(
+                " It has {} of the {} planned units.",
+                count(self.units.len() as u64),
+                count(units)
+            );
+        }
+        if let Some(duration) = plan.duration {
+            let windows = plan.metrics.iter().map(|metric| self.design.window(metric));
+            next += &format!(
+                " The last window ends {}.",
+                moment(self.origin + duration.0 + windows.max().unwrap_or(0))
+            );
+        }
+        if plan.method != Method::Fixed {
+            next += " You may look as often as you like.";
+        }
+        next
+    }
+}
+
+fn is_undecided(guard: &crate::report::Comparison, variant: &str) -> bool {
+    guard.name == variant && guard.status != Status::Holds
+}
