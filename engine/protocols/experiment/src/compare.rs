@@ -10,7 +10,7 @@ use crate::{
 };
 use holdfast_events::format_time;
 use holdfast_statistics::{
-    Difference, Estimate, benjamini_hochberg, group_sequential_bounds, holm, proportion_p,
+    Difference, Estimate, Test, benjamini_hochberg, group_sequential_bounds, holm, proportion_p,
     running_minimum, spending,
 };
 
@@ -18,6 +18,8 @@ use holdfast_statistics::{
 pub(crate) const LEAST_UNITS: u64 = 20;
 /// The number of units at which a confidence sequence is tightest, if the plan has no size.
 const TUNING: f64 = 10_000.0;
+/// The ratio of two planned shares above which they are uneven.
+const UNEVEN: f64 = 1.1;
 
 /// A weighted sum of arms. Those with a negative weight are the base, unless it is an interaction.
 pub(crate) struct Contrast {
@@ -134,6 +136,26 @@ impl Contrast {
         Difference::contrast(&self.estimates(look)?)
     }
 
+    /// Returns the difference that decides. With uneven shares, its variance is at least the pooled one.
+    ///
+    /// A small arm often lacks the rare or large values. It then seems both low and certain, and Welch's test alarms far too often.
+    fn cautious(&self, design: &Design, look: &Look) -> Option<Difference> {
+        let mut difference = self.difference(look)?;
+        let shares = || self.terms.iter().map(|(_, arm)| design.arms[*arm].share);
+        if shares().fold(0.0, f64::max) > UNEVEN * shares().fold(1.0, f64::min) {
+            let (mut squares, mut noise) = (0.0, 0.0);
+            for (weight, arm) in self.estimates(look)? {
+                let count = arm.count as f64;
+                squares += arm.variance * count * count;
+                noise += weight * weight / count;
+            }
+            difference.variance = difference
+                .variance
+                .max(squares / difference.count as f64 * noise);
+        }
+        Some(difference)
+    }
+
     fn has_enough(&self, look: &Look) -> bool {
         self.estimates(look).is_some_and(|all| {
             all.iter()
@@ -159,6 +181,15 @@ impl Judge<'_> {
         self.planned.map_or(TUNING, |units| units as f64)
     }
 
+    /// Evaluates the confidence sequence. Sizes count the units of all arms, while a difference counts its own units or clusters.
+    fn sequence(&self, look: &Look, difference: &Difference, alpha: f64) -> Test {
+        let part = match self.planned.is_some() || self.design.plan.cluster.is_some() {
+            true => difference.count as f64 / look.units() as f64,
+            false => 1.0,
+        };
+        difference.sequence(alpha, self.tuning() * part)
+    }
+
     /// Returns the bound of each look for a group-sequential test. It spends by the share of the planned units.
     fn bounds(&self, steps: &[(&Look, Difference)]) -> Vec<f64> {
         let information: Vec<f64> = steps.iter().map(|(look, _)| look.units() as f64).collect();
@@ -174,14 +205,14 @@ impl Judge<'_> {
 
     /// Judges a guardrail by the confidence sequence of its gain, with the margin added.
     fn guard(&self, contrast: &Contrast, look: &Look) -> Option<Status> {
-        let ([base, _], mut gain) = (contrast.sides(look)?, contrast.difference(look)?);
+        let ([base, _], mut gain) = (contrast.sides(look)?, contrast.cautious(self.design, look)?);
         gain.effect = self.metric.sign() * gain.effect
             + self.metric.margin.unwrap_or_default().0 * base.level.abs();
         // The margin is a share of the control's value, so it carries a share of its noise.
         let share = 1.0
             - self.metric.sign() * base.level.signum() * self.metric.margin.unwrap_or_default().0;
         gain.variance += (share * share - 1.0) * base.variance;
-        Some(match gain.sequence(self.divided, self.tuning()).ci {
+        Some(match self.sequence(look, &gain, self.divided).ci {
             [_, high] if high < 0.0 => Status::Broken,
             [low, _] if low > 0.0 => Status::Holds,
             _ => Status::Unclear,
@@ -194,15 +225,16 @@ impl Judge<'_> {
         let (alpha, is_guardrail) = (plan.alpha.0, self.metric.role == Role::Guardrail);
         let usable = self.looks.iter().filter(|look| contrast.has_enough(look));
         let mut steps: Vec<(&Look, Difference)> = usable
-            .filter_map(|look| Some((look, contrast.difference(look)?)))
+            .filter_map(|look| Some((look, contrast.cautious(self.design, look)?)))
             .collect();
         let is_current = steps.last().map(|(look, _)| look.time) == last.map(|look| look.time);
         steps.dedup_by_key(|(look, _)| look.units());
         let bounds = (self.method == Method::GroupSequential).then(|| self.bounds(&steps));
-        let test = |difference: &Difference| match self.method {
-            Method::Sequential if !self.design.has(Mutant::Peeking) => difference.sequence(
+        let test = |look: &Look, difference: &Difference| match self.method {
+            Method::Sequential if !self.design.has(Mutant::Peeking) => self.sequence(
+                look,
+                difference,
                 if is_guardrail { self.divided } else { alpha },
-                self.tuning(),
             ),
             _ => difference.test(alpha),
         };
@@ -211,7 +243,7 @@ impl Judge<'_> {
             units: look.units(),
             effect: difference.effect,
             ci: bounds.as_ref().map_or_else(
-                || test(difference).ci,
+                || test(look, difference).ci,
                 |bounds| difference.bounded(bounds[at]),
             ),
         };
@@ -231,13 +263,34 @@ impl Judge<'_> {
             (Some(_), _) => Status::Unclear,
             (None, _) => Status::TooEarly,
         };
+        Comparison {
+            status,
+            adjusted_p: decisive
+                .filter(|_| bounds.is_none() && !is_guardrail)
+                .map(|(look, difference)| test(look, difference).p_value),
+            bound: bounds.as_ref().and_then(|bounds| bounds.last().copied()),
+            looks,
+            ..self.views(contrast, &steps)
+        }
+    }
+
+    /// Returns a comparison with only the figures that decide nothing.
+    fn views(&self, contrast: &Contrast, steps: &[(&Look, Difference)]) -> Comparison {
+        let (plan, last) = (&self.design.plan, self.looks.last());
+        let alpha = plan.alpha.0;
         let (difference, sides) = (
             last.and_then(|look| contrast.difference(look)),
             last.and_then(|look| contrast.sides(look)),
         );
         let relative = sides.and_then(|[base, other]| Difference::relative(&base, &other));
-        let lowest = |p: &dyn Fn(&Difference) -> f64| {
-            running_minimum(&steps.iter().map(|(_, step)| p(step)).collect::<Vec<_>>()).pop()
+        let lowest = |p: &dyn Fn(&Look, &Difference) -> f64| {
+            running_minimum(
+                &steps
+                    .iter()
+                    .map(|(look, step)| p(look, step))
+                    .collect::<Vec<_>>(),
+            )
+            .pop()
         };
         let tau = self
             .metric
@@ -249,11 +302,9 @@ impl Judge<'_> {
         let counts = |side: Estimate| ((side.level * side.count as f64).round() as u64, side.count);
         Comparison {
             name: contrast.name.clone(),
-            status,
+            status: Status::TooEarly,
             words: String::new(),
-            adjusted_p: decisive
-                .filter(|_| bounds.is_none() && !is_guardrail)
-                .map(|(_, difference)| test(difference).p_value),
+            adjusted_p: None,
             absolute: difference.map(|difference| difference.test(alpha)),
             relative: relative.map(|difference| difference.test(alpha)),
             holm_p: None,
@@ -261,13 +312,15 @@ impl Judge<'_> {
             proportion_p: sides
                 .filter(|_| has_counts)
                 .and_then(|[base, other]| proportion_p(counts(base), counts(other))),
-            sequential: difference.map(|difference| difference.sequence(alpha, self.tuning())),
-            lowest_sequential_p: lowest(&|step| step.sequence(alpha, self.tuning()).p_value),
-            mixture_p: tau.and_then(|tau| lowest(&|step| step.mixture_p(tau))),
-            bound: bounds.as_ref().and_then(|bounds| bounds.last().copied()),
+            sequential: last.and_then(|look| {
+                Some(self.sequence(look, &contrast.cautious(self.design, look)?, alpha))
+            }),
+            lowest_sequential_p: lowest(&|look, step| self.sequence(look, step, alpha).p_value),
+            mixture_p: tau.and_then(|tau| lowest(&|_, step| step.mixture_p(tau))),
+            bound: None,
             bayes: relative
                 .map(|difference| difference.posterior(plan.prior.map(|prior| prior.0), alpha)),
-            looks,
+            looks: Vec::new(),
         }
     }
 }
@@ -280,14 +333,18 @@ fn moved(metric: &Metric, contrast: &Contrast, effect: f64) -> Status {
     }
 }
 
+/// Returns the share of the variance that CUPED has removed.
+fn reduction(look: &Look) -> Option<f64> {
+    let plain: f64 = look.cells.iter().map(|cell| cell.plain_variance).sum();
+    let estimates = look.cells.iter().flat_map(|cell| cell.estimate);
+    let adjusted: f64 = estimates.map(|estimate| estimate.variance).sum();
+    (look.theta.is_some() && plain > 0.0).then(|| 1.0 - adjusted / plain)
+}
+
 fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
     let (design, series) = (&*join.design, Series::of(join, place));
     let (plan, metric) = (&design.plan, &design.plan.metrics[place]);
-    let method = if metric.role == Role::Guardrail {
-        Method::Sequential
-    } else {
-        plan.method
-    };
+    let method = metric.method(plan);
     // A test with an end ends at the first look that has the planned units. One with one look prefers a planned time, or the whole files.
     let goal = sizing.units.filter(|_| match method {
         Method::Sequential => false,
@@ -326,16 +383,6 @@ fn metric_result(join: &Join, place: usize, sizing: &Sizing) -> MetricResult {
             exact_ci: cell.exact,
             so_far: series.so_far[arm].value,
         }
-    };
-    let reduction = |look: &Look| {
-        let plain: f64 = look.cells.iter().map(|cell| cell.plain_variance).sum();
-        let adjusted: f64 = look
-            .cells
-            .iter()
-            .flat_map(|cell| cell.estimate)
-            .map(|estimate| estimate.variance)
-            .sum();
-        (look.theta.is_some() && plain > 0.0).then(|| 1.0 - adjusted / plain)
     };
     MetricResult {
         name: metric.name.clone(),

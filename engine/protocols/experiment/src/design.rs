@@ -204,7 +204,11 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), String> {
         .quantile
         .is_some_and(|share| share.0 > 0.0 && share.0 < 1.0);
     check(
-        is_inner == (kind == Kind::Quantile),
+        if kind == Kind::Quantile {
+            is_inner
+        } else {
+            metric.quantile.is_none()
+        },
         "the kind `quantile`, and no other, needs a `quantile` between 0 and 1",
     )?;
     check(

@@ -65,7 +65,7 @@ pub(crate) struct Tally {
     pub late: u64,
     pub foreign: u64,
     pub misassigned: u64,
-    /// One of the other experiments.
+    /// The first of the other experiments in the alphabet.
     pub other: Option<String>,
     pub mixed_units: u64,
     pub repeated_events: u64,
@@ -115,7 +115,9 @@ impl Exposed {
         tally.exposure_rows += 1;
         if let Some(other) = row.experiment.filter(|id| *id != design.plan.id) {
             tally.foreign += 1;
-            tally.other.get_or_insert_with(|| other.to_owned());
+            if tally.other.as_deref().is_none_or(|known| other < known) {
+                tally.other = Some(other.to_owned());
+            }
             return Ok(());
         }
         let arm = design.arm_of(row)? as u16;

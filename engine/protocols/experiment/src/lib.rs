@@ -10,6 +10,7 @@
 //!   tests require.
 
 mod assignment;
+pub mod calibration;
 mod compare;
 mod design;
 mod join;

@@ -376,6 +376,14 @@ pub enum Direction {
 }
 
 impl Metric {
+    /// Returns the test that decides it. A guardrail is watched all the time.
+    pub(crate) fn method(&self, plan: &Plan) -> Method {
+        match self.role {
+            Role::Guardrail => Method::Sequential,
+            _ => plan.method,
+        }
+    }
+
     /// Returns 1 if more is better, and otherwise -1.
     pub(crate) fn sign(&self) -> f64 {
         match self.better.unwrap_or_default() {

@@ -48,7 +48,10 @@ pub struct Need {
 }
 
 /// Returns the effect in standard deviations.
-fn standardised(metric: &Metric) -> Result<Option<f64>, &'static str> {
+fn standardised(
+    metric: &Metric,
+    (control, other): (f64, f64),
+) -> Result<Option<f64>, &'static str> {
     let (baseline, effect) = match (metric.baseline, metric.effect) {
         (None, None) => return Ok(None),
         (Some(baseline), Some(effect)) if baseline != 0.0 && effect.0 > 0.0 => (baseline, effect.0),
@@ -62,7 +65,10 @@ fn standardised(metric: &Metric) -> Result<Option<f64>, &'static str> {
         }
         Some(deviation) if deviation > 0.0 => deviation,
         None if metric.kind.is_binary() && baseline > 0.0 && baseline.max(changed) < 1.0 => {
-            ((baseline * (1.0 - baseline) + changed * (1.0 - changed)) / 2.0).sqrt()
+            // Uneven variants are tested with the larger of Welch's variance and the pooled one.
+            let (one, two) = (baseline * (1.0 - baseline), changed * (1.0 - changed));
+            let most = control.max(other) / (control + other);
+            (most * one.max(two) + (1.0 - most) * one.min(two)).sqrt()
         }
         None if metric.kind.is_binary() => {
             return Err("a proportion's `baseline` lies between 0 and 1, also with the effect");
@@ -118,7 +124,7 @@ impl Sizing {
         let (mut needs, mut most) = (Vec::new(), None);
         for metric in &plan.metrics {
             let fault = |why| format!("metric `{}`: {why}", metric.name);
-            let Some(effect) = standardised(metric).map_err(fault)? else {
+            let Some(effect) = standardised(metric, (control, other)).map_err(fault)? else {
                 continue;
             };
             let tests = if plan.correction == Correction::None {
@@ -128,7 +134,7 @@ impl Sizing {
             };
             let (alpha, ratio) = (plan.alpha.0 / tests as f64, other / control);
             let fixed = sample_size(effect, alpha, plan.power.0, ratio);
-            let own = match plan.method {
+            let own = match metric.method(plan) {
                 Method::Fixed => fixed,
                 Method::GroupSequential => {
                     fixed.map(|units| units * inflation(alpha, plan.power.0))

@@ -5,7 +5,7 @@ use crate::{
     compare::{contrasts, results},
     design::Fold,
     plan::{Method, Role},
-    report::{Decision, MetricResult, Split, Status, VariantShare},
+    report::{Comparison, Decision, MetricResult, Split, Status, VariantShare},
     text::{change, count, moment, percent},
 };
 use holdfast_events::format_time;
@@ -247,18 +247,8 @@ impl Join {
         metrics: &[MetricResult],
         sizing: &Sizing,
     ) -> (Decision, String, String) {
-        let (control, is_stopped) = (
-            &self.design.arms[0].name,
-            matches!(self.horizon, Horizon::Stopped(_)),
-        );
-        let all = || {
-            metrics
-                .iter()
-                .flat_map(|metric| metric.comparisons.iter().map(move |one| (metric, one)))
-        };
-        let with = |status| {
-            all().find(|(metric, one)| one.status == status && metric.role != Role::Secondary)
-        };
+        let control = &self.design.arms[0].name;
+        let with = |status| first_with(metrics, status);
         let primary: Vec<&MetricResult> = metrics
             .iter()
             .filter(|metric| metric.role == Role::Primary)
@@ -286,22 +276,7 @@ impl Join {
             );
         }
         if let Some((variant, headline)) = self.winner(&primary) {
-            let mut next = format!("Ship `{variant}`.");
-            if let Some((_, one)) = with(Status::Interacts) {
-                next += &format!(
-                    " But first compare the single combinations, since {} interact.",
-                    one.name
-                );
-            }
-            let is_open = |(metric, one): &(&MetricResult, &_)| {
-                metric.role == Role::Guardrail && is_undecided(one, &variant)
-            };
-            if let Some((metric, _)) = all().find(is_open) {
-                next += &format!(
-                    " The guardrail `{}` is not broken, but harm is not ruled out.",
-                    metric.name
-                );
-            }
+            let next = shipping(metrics, &variant);
             return (Decision::Ship, headline, next);
         }
         let contrasts = contrasts(&self.design, Role::Primary);
@@ -321,10 +296,22 @@ impl Join {
             );
             return (Decision::Stop, headline, format!("Keep `{control}`."));
         }
+        self.without_winner(metrics, sizing)
+    }
+
+    /// Advises when no variant has won or lost.
+    fn without_winner(
+        &self,
+        metrics: &[MetricResult],
+        sizing: &Sizing,
+    ) -> (Decision, String, String) {
+        let control = &self.design.arms[0].name;
+        let is_stopped = matches!(self.horizon, Horizon::Stopped(_));
+        let has_primary = metrics.iter().any(|metric| metric.role == Role::Primary);
         let is_over = is_stopped
-            || metrics.iter().all(|metric| {
-                metric.is_final || (metric.role != Role::Primary && !primary.is_empty())
-            });
+            || metrics
+                .iter()
+                .all(|metric| metric.is_final || (metric.role != Role::Primary && has_primary));
         match (self.units.is_empty(), is_over) {
             (true, _) => {
                 let decision = if is_over {
@@ -380,6 +367,39 @@ impl Join {
     }
 }
 
-fn is_undecided(guard: &crate::report::Comparison, variant: &str) -> bool {
+fn comparisons(metrics: &[MetricResult]) -> impl Iterator<Item = (&MetricResult, &Comparison)> {
+    metrics
+        .iter()
+        .flat_map(|metric| metric.comparisons.iter().map(move |one| (metric, one)))
+}
+
+/// Returns the first comparison with a status among the metrics that decide.
+fn first_with(metrics: &[MetricResult], status: Status) -> Option<(&MetricResult, &Comparison)> {
+    comparisons(metrics)
+        .find(|(metric, one)| one.status == status && metric.role != Role::Secondary)
+}
+
+/// Advises to ship a variant, with the doubts that remain.
+fn shipping(metrics: &[MetricResult], variant: &str) -> String {
+    let mut next = format!("Ship `{variant}`.");
+    if let Some((_, one)) = first_with(metrics, Status::Interacts) {
+        next += &format!(
+            " But first compare the single combinations, since {} interact.",
+            one.name
+        );
+    }
+    let is_open = |(metric, one): &(&MetricResult, &_)| {
+        metric.role == Role::Guardrail && is_undecided(one, variant)
+    };
+    if let Some((metric, _)) = comparisons(metrics).find(is_open) {
+        next += &format!(
+            " The guardrail `{}` is not broken, but harm is not ruled out.",
+            metric.name
+        );
+    }
+    next
+}
+
+fn is_undecided(guard: &Comparison, variant: &str) -> bool {
     guard.name == variant && guard.status != Status::Holds
 }

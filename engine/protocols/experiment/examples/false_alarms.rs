@@ -1,0 +1,29 @@
+//! Prints the rate of false alarms of each case, and fails if one is over 1.1 times its promise.
+//!
+//! Usage: `false_alarms [EXPERIMENTS] [CASE]`. It takes 20,000 experiments and all cases unless told otherwise.
+
+use holdfast_experiment::calibration::CASES;
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    let mut arguments = std::env::args().skip(1);
+    let experiments = arguments.next().map_or(Ok(20_000), |text| text.parse());
+    let wanted = arguments.next();
+    let cases = CASES.iter().zip(1..);
+    let cases: Vec<_> = cases
+        .filter(|(case, _)| wanted.as_ref().is_none_or(|name| name == case.name))
+        .collect();
+    let (Ok(experiments @ 1..), false) = (experiments, cases.is_empty()) else {
+        eprintln!("usage: false_alarms [EXPERIMENTS] [CASE]");
+        return ExitCode::from(2);
+    };
+    let mut is_any_over = false;
+    for (case, seed) in cases {
+        let rate = f64::from(case.false_alarms(seed, experiments, None)) / f64::from(experiments);
+        let is_over = rate > 1.1 * case.promise;
+        is_any_over |= is_over;
+        let (name, promise, word) = (case.name, case.promise, if is_over { "OVER" } else { "ok" });
+        println!("{name:<30} {experiments:>7} {rate:.4} {promise:.2} {word}");
+    }
+    ExitCode::from(u8::from(is_any_over))
+}

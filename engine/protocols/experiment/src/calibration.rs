@@ -1,0 +1,339 @@
+//! Simulates whole experiments without an effect, looks at them daily, and counts the false alarms.
+//!
+//! Each goes the real way: a [`Design`], its drawing of variants, [`Exposed`], the join, and reports. The last report shows on which
+//! days an alarm is possible at all, and only for these is the day's own report made.
+
+use crate::{
+    Design, Exposed, Horizon, Mutant, Report,
+    plan::Method,
+    quantity::DAY,
+    report::{Point, Status},
+};
+use holdfast_events::{Row, format_time};
+use holdfast_statistics::sample_ratio_p;
+use rand::{Rng, RngCore, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::{ops::RangeInclusive, sync::Arc};
+
+const UNITS: usize = 1_008;
+const CLUSTERS: usize = 120;
+/// The days on which units arrive.
+const DAYS: i64 = 14;
+/// The days of the looks. Windows last a day, and the experiment starts at the time 0.
+const LOOKS: RangeInclusive<i64> = 2..=DAYS + 1;
+
+/// A plan, and a world in which its variants make no difference.
+#[derive(Clone, Copy, Debug)]
+pub struct Case {
+    /// Its name.
+    pub name: &'static str,
+    /// The promised chance of a false alarm.
+    pub promise: f64,
+    /// The members of the plan, without those that all cases share.
+    plan: [&'static str; 3],
+    world: World,
+    alarm: Alarm,
+}
+
+/// The behaviour of units.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum World {
+    /// A unit has an event with this chance.
+    Chance(f64),
+    /// The same with 30 %, and a twentieth less outside the control.
+    Harmed,
+    /// Four in ten units spend a log-normal amount.
+    Skewed,
+    /// A unit spends by its own level, before and after its exposure.
+    Habits,
+    /// A unit has several values around its own level.
+    Several,
+    /// Clusters of unequal sizes have their own levels, and their units arrive on any day.
+    Clustered,
+    /// Units have no events.
+    Silent,
+}
+
+/// The part of a report that raises an alarm.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Alarm {
+    Status,
+    Mixture,
+    Split,
+}
+
+const TWO: &str = r#""variants": ["control", "new"]"#;
+const THREE: &str = r#""variants": ["control", "one", "two"]"#;
+const UNEVEN: &str = r#""variants": {"control": 90, "new": 10}"#;
+const BY_CLUSTER: &str = r#""variants": ["control", "new"], "cluster": "company""#;
+const FACTORS: &str =
+    r#""factors": [{"name": "a", "levels": [0, 1]}, {"name": "b", "levels": [0, 1]}]"#;
+
+const FIXED: &str = r#""method": "fixed""#;
+const SEQUENTIAL: &str = r#""method": "sequential""#;
+const GROUPED: &str = r#""method": "group_sequential""#;
+const FIXED_RATE: &str = r#""method": "fixed", "correction": "benjamini_hochberg""#;
+const SEQUENTIAL_RATE: &str = r#""method": "sequential", "correction": "benjamini_hochberg""#;
+
+const SHARE: &str = r#"{"name": "m", "kind": "proportion", "event": "e"}"#;
+const MEAN: &str = r#"{"name": "m", "kind": "mean", "event": "e"}"#;
+const BOTH: &str = r#"{"name": "m", "kind": "mean", "event": "e"}, {"name": "p", "kind": "proportion", "event": "e"}"#;
+const CUPED: &str = r#"{"name": "m", "kind": "mean", "event": "e", "cuped": "7d"}"#;
+const RATIO: &str =
+    r#"{"name": "m", "kind": "ratio", "numerator": {"sum": "e"}, "denominator": {"count": "e"}}"#;
+const QUANTILE: &str = r#"{"name": "m", "kind": "quantile", "event": "e", "quantile": 0.9}"#;
+const GUARDRAIL: &str = r#"{"name": "m", "kind": "proportion", "event": "e", "role": "guardrail", "better": "higher", "margin": "5%"}"#;
+const PLANNED: &str =
+    r#"{"name": "m", "kind": "proportion", "event": "e", "baseline": 0.3, "effect": "25%"}"#;
+
+const COMMON: World = World::Chance(0.3);
+const RARE: World = World::Chance(0.02);
+
+const fn case(name: &'static str, plan: [&'static str; 3], world: World) -> Case {
+    Case {
+        name,
+        promise: 0.05,
+        plan,
+        world,
+        alarm: Alarm::Status,
+    }
+}
+
+/// All cases. The name of each that uses a confidence sequence for its decision begins with `sequential`.
+#[rustfmt::skip]
+pub const CASES: &[Case] = &[
+    case("fixed-proportion", [TWO, FIXED, SHARE], COMMON),
+    case("fixed-skewed-mean", [TWO, FIXED, MEAN], World::Skewed),
+    case("sequential-proportion", [TWO, SEQUENTIAL, SHARE], COMMON),
+    case("sequential-skewed-mean", [TWO, SEQUENTIAL, MEAN], World::Skewed),
+    case("group-sequential-proportion", [TWO, GROUPED, SHARE], COMMON),
+    case("group-sequential-skewed-mean", [TWO, GROUPED, MEAN], World::Skewed),
+    case("fixed-uneven-skewed-mean", [UNEVEN, FIXED, MEAN], World::Skewed),
+    case("sequential-uneven-rare", [UNEVEN, SEQUENTIAL, SHARE], RARE),
+    case("cuped", [TWO, FIXED, CUPED], World::Habits),
+    case("ratio", [TWO, FIXED, RATIO], World::Several),
+    case("quantile", [TWO, FIXED, QUANTILE], World::Several),
+    case("fixed-clusters", [BY_CLUSTER, FIXED, MEAN], World::Clustered),
+    case("sequential-clusters", [BY_CLUSTER, SEQUENTIAL, MEAN], World::Clustered),
+    case("holm", [THREE, FIXED, BOTH], World::Skewed),
+    case("benjamini-hochberg", [THREE, FIXED_RATE, BOTH], World::Skewed),
+    case("sequential-benjamini-hochberg", [THREE, SEQUENTIAL_RATE, BOTH], World::Skewed),
+    case("factorial", [FACTORS, FIXED, SHARE], COMMON),
+    case("guardrail", [TWO, SEQUENTIAL, GUARDRAIL], World::Harmed),
+    Case { alarm: Alarm::Mixture, ..case("mixture", [TWO, SEQUENTIAL, PLANNED], COMMON) },
+    Case { alarm: Alarm::Split, promise: 0.01, ..case("split", [TWO, SEQUENTIAL, SHARE], World::Silent) },
+];
+
+/// A simulated unit.
+struct Person {
+    name: String,
+    cluster: Option<usize>,
+    arm: usize,
+    time: i64,
+}
+
+/// The rows of one experiment.
+#[derive(Default)]
+struct Rows {
+    people: Vec<Person>,
+    /// The name and the level of each cluster.
+    clusters: Vec<(String, f64)>,
+    /// The unit, the time and the value of each event.
+    events: Vec<(usize, i64, f64)>,
+}
+
+fn name(rng: &mut ChaCha8Rng) -> String {
+    let bits = rng.next_u64();
+    (0..12)
+        .map(|at| char::from(b'@' + (bits >> (5 * at) & 31) as u8))
+        .collect()
+}
+
+/// Draws a positive number whose logarithm is normal with this deviation, by Marsaglia's polar method.
+fn log_normal(rng: &mut ChaCha8Rng, deviation: f64) -> f64 {
+    loop {
+        let [x, y] = [(); 2].map(|()| 2.0 * rng.random::<f64>() - 1.0);
+        let square = x * x + y * y;
+        if square > 0.0 && square < 1.0 {
+            return libm::exp(deviation * x * (-2.0 * libm::log(square) / square).sqrt());
+        }
+    }
+}
+
+impl Rows {
+    fn draw(design: &Design, world: World, rng: &mut ChaCha8Rng) -> Rows {
+        let (mut rows, drawing) = (Rows::default(), design.drawing());
+        if world == World::Clustered {
+            let cluster = |_| (name(rng), log_normal(rng, 0.5));
+            rows.clusters = (0..CLUSTERS).map(cluster).collect();
+        }
+        for unit in 0..UNITS {
+            let cluster = (world == World::Clustered).then(|| {
+                let place = rng.random::<f64>();
+                (place * (1.0 + place) / 2.0 * CLUSTERS as f64) as usize
+            });
+            let name = name(rng);
+            rows.people.push(Person {
+                arm: drawing(cluster.map_or(&name, |at| &rows.clusters[at].0)),
+                time: unit as i64 % DAYS * DAY + rng.random_range(1..DAY),
+                name,
+                cluster,
+            });
+            rows.behave(unit, world, rng);
+        }
+        rows
+    }
+
+    fn behave(&mut self, unit: usize, world: World, rng: &mut ChaCha8Rng) {
+        let person = &self.people[unit];
+        let mut add = |since: i64, value| self.events.push((unit, person.time + since, value));
+        match world {
+            World::Chance(chance) if rng.random_bool(chance) => add(1, 1.0),
+            World::Harmed if rng.random_bool([0.3, 0.285][person.arm]) => add(1, 1.0),
+            World::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
+            World::Habits => {
+                let level = log_normal(rng, 0.7);
+                for since in [-DAY, 1] {
+                    add(since, level * (0.5 + rng.random::<f64>()));
+                }
+            }
+            World::Several => {
+                let level = log_normal(rng, 0.6);
+                for since in 0..rng.random_range(1..=5_i64) {
+                    add(since, level * (0.8 + 0.4 * rng.random::<f64>()));
+                }
+            }
+            World::Clustered => {
+                let level = person.cluster.map_or(1.0, |at| self.clusters[at].1);
+                add(1, 2.0 * level * rng.random::<f64>());
+            }
+            _ => {}
+        }
+    }
+
+    fn report(&self, design: &Arc<Design>, day: i64) -> Report {
+        let row = |unit: usize, time, name, value| Row {
+            line: 1,
+            time,
+            unit: &self.people[unit].name,
+            name,
+            value,
+            id: None,
+            experiment: None,
+            cluster: self.people[unit].cluster.map(|at| &*self.clusters[at].0),
+        };
+        let mut exposed = Exposed::new(design.clone(), Horizon::Running(day * DAY));
+        for (unit, person) in self.people.iter().enumerate() {
+            let exposure = row(unit, person.time, &*design.arms[person.arm].name, None);
+            exposed.take(&exposure).expect("the variant is the plan's");
+        }
+        let mut join = exposed.join();
+        for (unit, time, value) in &self.events {
+            join.take(&row(*unit, *time, "e", Some(*value)));
+        }
+        let has_more = join.end_pass();
+        assert!(!has_more, "events without ids take one pass");
+        join.report()
+    }
+
+    /// Returns true if the split of two equal variants is odd enough on a day to ask that day's report.
+    fn is_split_odd(&self, day: i64) -> bool {
+        let mut counts = [0; 2];
+        for person in &self.people {
+            counts[person.arm] += u64::from(person.time < day * DAY);
+        }
+        sample_ratio_p(&counts, &[1.0; 2]).is_some_and(|p| p < 0.01)
+    }
+}
+
+impl Case {
+    /// Simulates experiments, and returns the number of those with an alarm at any of their 14 daily looks.
+    ///
+    /// A broken split is an alarm only in the case `split`, since that check has a promise of its own.
+    pub fn false_alarms(&self, seed: u64, experiments: u32, mutant: Option<Mutant>) -> u32 {
+        let (design, mut rng) = (self.design(mutant), ChaCha8Rng::seed_from_u64(seed));
+        let alarms = (0..experiments)
+            .filter(|_| self.ever_alarms(&design, &Rows::draw(&design, self.world, &mut rng)));
+        alarms.count() as u32
+    }
+
+    fn design(&self, mutant: Option<Mutant>) -> Arc<Design> {
+        let [arms, method, metrics] = self.plan;
+        let plan = format!(
+            r#"{{"id": "calibration", "window": "1d", "duration": "{DAYS}d", "units": {UNITS}, {arms}, {method}, "metrics": [{metrics}]}}"#
+        );
+        let mut design = Design::read(&plan).expect("the plan of a case is right");
+        (design.start, design.mutant) = (Some(0), mutant);
+        Arc::new(design)
+    }
+
+    fn alarms(&self, report: &Report) -> bool {
+        let mut all = report.metrics.iter().flat_map(|one| &one.comparisons);
+        match self.alarm {
+            Alarm::Split => !report.split.is_healthy,
+            Alarm::Mixture => all.any(|one| one.mixture_p.is_some_and(|p| p < report.alpha)),
+            Alarm::Status => all.any(|one| {
+                !matches!(
+                    one.status,
+                    Status::TooEarly | Status::Unclear | Status::Holds
+                )
+            }),
+        }
+    }
+
+    fn ever_alarms(&self, design: &Arc<Design>, rows: &Rows) -> bool {
+        let last = rows.report(design, *LOOKS.end());
+        let mut earlier = *LOOKS.start()..*LOOKS.end();
+        let on = |day| self.alarms(&rows.report(design, day));
+        self.alarms(&last)
+            || match self.alarm {
+                Alarm::Split => earlier.any(|day| rows.is_split_odd(day) && on(day)),
+                // Its p-value is the lowest of all looks.
+                Alarm::Mixture => false,
+                Alarm::Status if last.method == Method::Fixed => false,
+                Alarm::Status => earlier.any(|day| is_apart(design, &last, day) && on(day)),
+            }
+    }
+}
+
+/// Returns true if an interval of a day leaves out 0, as each alarm needs. A margin can narrow a guardrail's interval by its share.
+fn is_apart(design: &Design, last: &Report, day: i64) -> bool {
+    let time = format_time(day * DAY);
+    let mut metrics = design.plan.metrics.iter().zip(&last.metrics);
+    metrics.any(|(metric, result)| {
+        let part = 0.999 - metric.margin.unwrap_or_default().0;
+        let is_far = |look: &Point| look.effect.abs() > part * (look.ci[1] - look.effect);
+        let mut looks = result.comparisons.iter().flat_map(|one| &one.looks);
+        looks.any(|look| is_far(look) && look.time == time)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_short_way_finds_the_same_alarms_as_a_report_a_day() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        for case in CASES {
+            // A high alpha and a tilted split make alarms common.
+            let mut design = Arc::unwrap_or_clone(case.design(None));
+            design.plan.alpha.0 = 0.3;
+            let design = Arc::new(design);
+            for _ in 0..25 {
+                let mut rows = Rows::draw(&design, case.world, &mut rng);
+                if case.alarm == Alarm::Split {
+                    rows.people[..80].iter_mut().for_each(|one| one.arm = 0);
+                }
+                let daily: Vec<Report> = LOOKS.map(|day| rows.report(&design, day)).collect();
+                let expected = daily.iter().any(|report| case.alarms(report));
+                assert_eq!(case.ever_alarms(&design, &rows), expected, "{}", case.name);
+                let all = &daily[daily.len() - 1].metrics[0].comparisons[0].looks;
+                for report in &daily {
+                    let known = &report.metrics[0].comparisons[0].looks;
+                    assert!(all.starts_with(known), "{}: a look changed", case.name);
+                }
+            }
+        }
+    }
+}
