@@ -264,6 +264,8 @@ pub struct Assigner {
 impl Assigner {
     /// Returns the variant for a flag's context.
     ///
+    /// Rules round whole numbers beyond 2⁵³, as JavaScript does, so such ids must be given as texts.
+    ///
     /// # Errors
     /// The reason why the unit takes no part.
     pub fn assign(&self, context: &Value) -> Result<String, Skip> {

@@ -74,6 +74,9 @@ pub(crate) struct Tally {
     pub last_event: Option<i64>,
 }
 
+/// A function that tells the arm which the rules draw for a name.
+type Drawing = Box<dyn Fn(&str) -> usize + Send + Sync>;
+
 /// The first step of an analysis. It takes the exposures.
 pub struct Exposed {
     design: Arc<Design>,
@@ -84,7 +87,7 @@ pub struct Exposed {
     /// The place of each cluster by its hash, and the arm of each.
     clusters: BTreeMap<u128, u32>,
     cluster_arms: Vec<u16>,
-    drawing: Option<Box<dyn Fn(&str) -> usize + Send + Sync>>,
+    drawing: Option<Drawing>,
     tally: Tally,
 }
 

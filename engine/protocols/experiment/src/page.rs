@@ -3,7 +3,7 @@
 use crate::{
     Report,
     plan::{Correction, Direction, Method, Role},
-    report::{Comparison, Decision, MetricResult, Status, Test},
+    report::{Comparison, Decision, MetricResult, Point, Status, Test},
     text::{count, number, percent, signed},
 };
 use std::fmt::Write;
@@ -74,7 +74,7 @@ fn plot(metric: &MetricResult, one: &Comparison) -> String {
         .iter()
         .map(|look| LEFT + (time(&look.time) - begin) / length * (WIDTH - LEFT - 6.0))
         .collect();
-    let line = |value: fn(&crate::report::Point) -> f64| -> Vec<String> {
+    let line = |value: fn(&Point) -> f64| -> Vec<String> {
         xs.iter()
             .zip(&one.looks)
             .map(|(x, look)| format!("{x:.1},{:.1}", y(value(look))))
@@ -107,6 +107,12 @@ fn plot(metric: &MetricResult, one: &Comparison) -> String {
             signed(value * metric.scale().0)
         );
     }
+    svg + &dates(first, last, length) + "</svg>"
+}
+
+/// Labels the ends of a plot's axis of time, which is so many microseconds long.
+fn dates(first: &Point, last: &Point, length: f64) -> String {
+    let mut svg = String::new();
     let shown = if length < 3.0 * 86_400e6 { 19 } else { 10 };
     for (look, x, anchor) in [(first, LEFT, "start"), (last, WIDTH, "end")] {
         let label = look.time.get(..shown).unwrap_or_default().replace('T', " ");
@@ -116,7 +122,7 @@ fn plot(metric: &MetricResult, one: &Comparison) -> String {
             HEIGHT - 6.0
         );
     }
-    svg + "</svg>"
+    svg
 }
 
 /// Lists the numbers for analysts.

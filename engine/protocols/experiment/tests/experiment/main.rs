@@ -1,0 +1,8 @@
+//! Tests of experiments through the crate's public interface.
+
+mod assignment;
+mod calibration;
+mod data;
+mod join;
+mod plans;
+mod reports;
