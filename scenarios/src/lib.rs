@@ -10,6 +10,8 @@ pub mod columns;
 pub mod crawler;
 pub mod discovery;
 pub mod documents;
+#[cfg(feature = "columns")]
+pub mod experiments;
 pub mod flags;
 pub mod groups;
 mod info;
@@ -197,6 +199,8 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &search::FullText,
     #[cfg(feature = "columns")]
     &columns::ColumnStore,
+    #[cfg(feature = "columns")]
+    &experiments::Experiments,
     &links::BrokenLinks,
     &crawler::Crawler,
     &kademlia::Kademlia,

@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 21] = [
+pub const BENCHES: [(&str, &str); 22] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -91,6 +91,10 @@ pub const BENCHES: [(&str, &str); 21] = [
         "payouts: 100,000 from a list to files, and their reconciliation, beside lxml's check of the same files; memory as the history grows",
     ),
     (
+        "experiments",
+        "experiments: ten million exposures and fifty million events beside the same joins in polars; false alarms of each test",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -99,7 +103,7 @@ pub const BENCHES: [(&str, &str); 21] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -136,7 +140,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" | "payouts" => {
+        "columns" | "crawl" | "invoices" | "payouts" | "experiments" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         _ => vec![name.as_str(), "--json"],
@@ -185,6 +189,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     let python = match name {
         "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),
         "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
+        "experiments" => Some((clients::ensure(root, &clients::POLARS, output)?, "polars")),
         "invoices" => Some((declared_client(root, "saxonche", output)?, "Saxon")),
         "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
         _ => None,

@@ -93,6 +93,17 @@ pub const SCRAPY: Client = Client {
     needed_for: "the benchmark of the crawler",
 };
 
+/// Data frames in Python.
+pub const POLARS: Client = Client {
+    program: "polars",
+    source: Source::PythonLibrary,
+    package: "polars",
+    version: "2.2.0",
+    with: &["numpy==2.4.6"],
+    variable: "HOLDFAST_POLARS",
+    needed_for: "the benchmark of experiments",
+};
+
 /// A DHT in JavaScript.
 pub const BITTORRENT_DHT: Client = Client {
     program: "bittorrent-dht",

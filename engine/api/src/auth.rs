@@ -69,7 +69,7 @@ pub struct Identity {
 
 impl Identity {
     /// The node itself, which may do everything.
-    pub(crate) fn of_the_node() -> Identity {
+    pub fn of_the_node() -> Identity {
         Identity {
             actor: Actor::Anonymous,
             grants: None,

@@ -16,6 +16,7 @@ pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, TlsSection, parse_g
 pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
 pub use holdfast_crawl::CrawlSection;
+pub use holdfast_experiments::ExperimentsSection;
 pub use holdfast_invoices::InvoicesSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
@@ -73,6 +74,8 @@ pub struct NodeConfig {
     pub invoices: InvoicesSection,
     /// `[payouts]`: the places where files are exchanged with banks.
     pub payouts: PayoutsSection,
+    /// `[experiments]`: the guardrails' worker, and the size of uploads.
+    pub experiments: ExperimentsSection,
     /// `[search]`: full-text search.
     pub search: SearchSection,
     /// `[columns]`: the column store.

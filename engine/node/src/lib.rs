@@ -76,6 +76,7 @@ mod credentials;
 pub mod discovery;
 mod disk_group;
 mod embedded;
+mod experiments;
 pub mod folder;
 mod founding;
 mod groups;

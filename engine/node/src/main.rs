@@ -65,6 +65,7 @@ fn main() -> ExitCode {
         }
         cli::Command::Invoices(invoices) => production::run(|host| invoices.run(host, connection)),
         cli::Command::Payouts(payouts) => production::run(|host| payouts.run(host, connection)),
+        cli::Command::Experiments(command) => production::run(|host| command.run(host, connection)),
         cli::Command::Warc(warc) => warc.run(&connection),
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
         #[cfg(feature = "search")]

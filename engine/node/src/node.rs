@@ -313,6 +313,7 @@ impl Node {
             }
         };
         holdfast_host::race::both(self.server.shutdown(drain), columns).await;
+        crate::experiments::finish(&self.api, drain).await;
         if let Some(dht) = &self.dht {
             dht.shutdown().await;
         }
@@ -489,6 +490,7 @@ async fn serve(
         crate::columns::start(api, config, &starter, doors, &rig.planted).await;
     #[cfg(not(feature = "columns"))]
     let (columns, columns_drain) = (None, None);
+    let api = crate::experiments::start(api, config, &rig.planted, &upkeep);
     let group_tasks = ledger
         .map(|ledger| ledger.task)
         .into_iter()

@@ -20,6 +20,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_invoices::api::SERVICE,
     &holdfast_payouts::api::SERVICE,
     &holdfast_flags_service::api::SERVICE,
+    &holdfast_experiments::api::SERVICE,
     #[cfg(feature = "columns")]
     &holdfast_columns::api::SERVICE,
     #[cfg(feature = "search")]
@@ -32,7 +33,9 @@ pub static OFFERED: &[&Service] = &[
 /// The services that keep their state in tables.
 pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = OFFERED.iter().filter_map(|service| service.tables);
-    services.fold(Services::new(), |all, add| add(all, planted))
+    let services = services.fold(Services::new(), |all, add| add(all, planted));
+    // Their commands change flags, which only the node can give them.
+    services.with(crate::experiments::tables(planted))
 }
 
 #[cfg(test)]

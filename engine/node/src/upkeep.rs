@@ -29,7 +29,7 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 12] = [
+pub(crate) const ALARMS: [(&str, bool); 13] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -42,6 +42,7 @@ pub(crate) const ALARMS: [(&str, bool); 12] = [
     ("crawl-stuck", true),
     ("invoices-stuck", true),
     ("payouts-stuck", true),
+    ("experiments-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -67,6 +68,8 @@ pub(crate) struct Upkeep {
     pub invoices: Arc<OnceLock<TablesHandle>>,
     /// The same for payouts, with the failures of their worker.
     pub payouts: Arc<OnceLock<(TablesHandle, holdfast_payouts::Troubles)>>,
+    /// The experiments, which know their own failures.
+    pub experiments: Arc<OnceLock<holdfast_experiments::Lab>>,
     rivals: Rivals,
 }
 
@@ -88,6 +91,7 @@ impl Upkeep {
             crawl: Arc::default(),
             invoices: Arc::default(),
             payouts: Arc::default(),
+            experiments: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -170,6 +174,11 @@ impl Upkeep {
             crawls,
             invoices: invoices.unwrap_or_default(),
             payouts: payouts.unwrap_or_default(),
+            experiments: self
+                .experiments
+                .get()
+                .map(|lab| lab.troubles())
+                .unwrap_or_default(),
             now: self.host.now(),
             main,
             groups,

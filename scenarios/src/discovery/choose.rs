@@ -285,6 +285,7 @@ impl Chosen {
         config.raft.heartbeat_interval = self.election_timeout / 5;
         (config.links.enabled, config.invoices.enabled) = (false, false);
         config.payouts.enabled = false;
+        config.experiments.enabled = false;
         config.dht.enabled = true;
         config.dht.listen = dht_address(member);
         config.dht.bootstrap = self.bootstrap();

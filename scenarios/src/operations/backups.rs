@@ -155,6 +155,7 @@ pub(super) async fn judge(
         (config.search.enabled, config.columns.enabled) = (false, false);
         (config.crawl.enabled, config.invoices.enabled) = (false, false);
         config.payouts.enabled = false;
+        config.experiments.enabled = false;
         let target = Target {
             folder: config.node.data.clone(),
             node: config.node.id,

@@ -14,7 +14,7 @@ enum Room {
     Fixtures,
     Fuzz,
     Money,
-    Paper,
+    Composite,
     Protocols,
     Storage,
     Replication,
@@ -32,12 +32,13 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 19] = [
+    const FOLDERS: [(&str, Room); 20] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
-        ("engine/protocols/invoice/paper", Room::Paper),
+        ("engine/protocols/invoice/paper", Room::Composite),
+        ("engine/protocols/experiment", Room::Composite),
         ("engine/protocols/money", Room::Money),
         ("engine/protocols", Room::Protocols),
         ("engine/storage", Room::Storage),
@@ -67,7 +68,7 @@ impl Room {
         match self {
             Host | Money | Record | Fixtures => &[],
             Protocols => &[Money],
-            Fuzz | Paper => &[Protocols],
+            Fuzz | Composite => &[Protocols],
             Http => &[Host, Protocols],
             Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],
@@ -77,7 +78,7 @@ impl Room {
                 Http,
                 Money,
                 Protocols,
-                Paper,
+                Composite,
                 Storage,
                 Replication,
                 Api,
@@ -87,7 +88,7 @@ impl Room {
                 Http,
                 Money,
                 Protocols,
-                Paper,
+                Composite,
                 Storage,
                 Replication,
                 Api,
@@ -109,6 +110,7 @@ impl Room {
                 Http,
                 Money,
                 Protocols,
+                Composite,
                 Storage,
                 Replication,
                 Api,
@@ -123,7 +125,7 @@ impl Room {
                 Http,
                 Money,
                 Protocols,
-                Paper,
+                Composite,
                 Storage,
                 Replication,
                 Api,
@@ -161,8 +163,8 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Money | Paper | Protocols | Storage | Replication
-            | Api | Services | Node | Record => &[MADSIM, POLARS],
+            Host | Http | Fixtures | Fuzz | Money | Composite | Protocols | Storage
+            | Replication | Api | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],
         }

@@ -7,6 +7,7 @@ pub mod columns;
 pub mod crawl;
 mod credentials;
 pub mod dht;
+pub mod experiments;
 pub mod invoices;
 pub mod keys;
 pub mod kv;
@@ -20,6 +21,7 @@ pub mod search;
 pub mod serve;
 pub mod sitemap;
 pub mod status;
+mod upload;
 pub mod warc;
 
 use crate::production::{environment, without_parents};
@@ -88,6 +90,9 @@ pub enum Command {
     /// Pay people and companies over ACH, SEPA and wire, and reconcile the bank's statements
     #[command(subcommand)]
     Payouts(payouts::Payouts),
+    /// Plan A/B tests, take their events, and report what changed
+    #[command(subcommand)]
+    Experiments(experiments::Experiments),
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),

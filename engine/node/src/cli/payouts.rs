@@ -1,31 +1,27 @@
 //! The commands of `engine payouts` that read or write files. The others are derived from the operations.
 
-use super::{Connection, Failure, finish, print_json};
-use crate::production::{Output, exists, files::read_input};
+use super::{
+    Connection, Failure, finish, print_json,
+    upload::{about, upload},
+};
+use crate::production::{Output, exists};
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use holdfast_host::Host;
 use holdfast_node::{
     client::{Call, ClientError, Effect},
-    http::{client::decode, percent_encode},
+    http::percent_encode,
 };
 use holdfast_payouts::{
     api::{ANSWER_PATH, FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, Take},
     types::{Answer, FileState},
 };
 use http::Method;
-use serde::de::DeserializeOwned;
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
     process::ExitCode,
-    time::Duration,
 };
-
-/// The most bytes of a file that a command reads.
-const MAX_FILE_BYTES: u64 = 512 << 20;
-/// The longest time that a node may take for a file.
-const PATIENCE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Subcommand)]
 pub enum Payouts {
@@ -84,36 +80,6 @@ pub struct Import {
     /// The aim by which rails are chosen
     #[arg(long, value_parser = ["cheapest", "fastest"])]
     speed: Option<String>,
-}
-
-fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
-    Failure::Incomplete(format!("{}: {why}", file.display()))
-}
-
-/// Posts a file with those parameters that have a value. Sending it again has no second effect.
-async fn upload<T: DeserializeOwned>(
-    host: &Host,
-    connection: &Connection,
-    file: &Path,
-    path: &str,
-    parameters: &[(&str, Option<&str>)],
-) -> Result<T, Failure> {
-    let bytes = read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))?;
-    let given = parameters.iter().filter_map(|(name, value)| {
-        Some(format!("{name}={}", percent_encode((*value)?.as_bytes())))
-    });
-    let target = format!("{path}?{}", given.collect::<Vec<_>>().join("&"));
-    let call = Call {
-        body: Bytes::from(bytes).into(),
-        ..Call::new(Method::POST, target.trim_end_matches('?'), Effect::Command)
-    };
-    Ok(decode(
-        &connection
-            .client_for(host, Some(PATIENCE))
-            .await?
-            .once(call)
-            .await?,
-    )?)
 }
 
 impl Payouts {

@@ -29,8 +29,27 @@ impl NodeConfig {
             }};
         }
         let sections = differing!(
-            node, cluster, raft, limits, http, auth, audit, kv, links, dht, blobs, discovery,
-            ledger, invoices, payouts, search, columns, crawl, tls, peer_tls
+            node,
+            cluster,
+            raft,
+            limits,
+            http,
+            auth,
+            audit,
+            kv,
+            links,
+            dht,
+            blobs,
+            discovery,
+            ledger,
+            invoices,
+            payouts,
+            experiments,
+            search,
+            columns,
+            crawl,
+            tls,
+            peer_tls
         );
         sections.into_iter().flatten().collect()
     }

@@ -41,6 +41,8 @@ pub(crate) struct Reading {
     pub invoices: holdfast_invoices::Backlog,
     /// The same for payouts.
     pub payouts: holdfast_payouts::Backlog,
+    /// The failures of the work for experiments.
+    pub experiments: Vec<String>,
 }
 
 impl Reading {
@@ -70,6 +72,11 @@ impl Reading {
                 .trouble
                 .clone()
                 .map(|trouble| alarm("invoices-stuck", trouble)),
+        );
+        alarms.extend(
+            self.experiments
+                .first()
+                .map(|first| alarm("experiments-stuck", first.clone())),
         );
         alarms.extend(self.payouts.troubles.split_first().map(|(first, rest)| {
             let more = if rest.is_empty() {
@@ -244,6 +251,7 @@ mod tests {
             crawls: Vec::new(),
             invoices: Default::default(),
             payouts: Default::default(),
+            experiments: Vec::new(),
         };
         change(&mut reading);
         reading

@@ -420,6 +420,7 @@ fn answers_are_as_described() {
     see_blobs(&node, &mut judge);
     see_invoices(&node, &mut judge);
     see_payouts(&node, &mut judge);
+    see_experiments(&node, &mut judge);
     let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
     judge.see(
         "columnsImport",
@@ -539,6 +540,34 @@ fn see_payouts(node: &TestNode, judge: &mut Judge<'_>) {
     judge.see("payoutsContent", &node.get("/v1/payouts/files/x/content"));
     judge.see("payoutsRead", &send("POST", "/inbox", &file.body));
     judge.see("payoutsRead", &send("POST", "/inbox", b"<html/>"));
+}
+
+fn see_experiments(node: &TestNode, judge: &mut Judge<'_>) {
+    let post = |path: &str, body: &[u8]| {
+        let headers = ["Content-Type: application/json"];
+        node.request("POST", &format!("/v1/experiments{path}"), &headers, body)
+    };
+    let plan = br#"{"plan": {"id": "e", "variants": ["a", "b"], "metrics": [{"name": "m", "kind": "count", "event": "x"}]}}"#;
+    judge.see("experimentsApply", &post("", plan));
+    judge.see("experimentsStart", &post("/e/start", b""));
+    for rows in [
+        &b"time,unit,variant,event\n2026-01-04,u,a,x\n"[..],
+        b"time\n1\n",
+    ] {
+        judge.see(
+            "experimentsExposures",
+            &post("/exposures?experiment=e", rows),
+        );
+        judge.see("experimentsEvents", &post("/events", rows));
+    }
+    for id in ["e", "none"] {
+        let report = format!("/v1/experiments/{id}/report");
+        judge.see("experimentsReport", &node.get(&report));
+        judge.see(
+            "experimentsReportPage",
+            &node.get(&format!("{report}.html")),
+        );
+    }
 }
 
 /// Checks the answers of the link checker and of its records.

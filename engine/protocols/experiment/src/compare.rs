@@ -100,11 +100,24 @@ pub(crate) fn family(design: &Design, role: Role) -> usize {
 }
 
 impl Contrast {
+    /// Returns the arms with their weights. If each is constant, such as 0 % against 100 %, all get the variance between them.
     fn estimates(&self, look: &Look) -> Option<Vec<(f64, Estimate)>> {
-        self.terms
+        let all = self
+            .terms
             .iter()
-            .map(|(weight, arm)| Some((*weight, look.cells[*arm].estimate?)))
-            .collect()
+            .map(|(weight, arm)| Some((*weight, look.cells[*arm].estimate?)));
+        let mut all: Vec<(f64, Estimate)> = all.collect::<Option<_>>()?;
+        if all.iter().all(|(_, arm)| arm.variance == 0.0) {
+            let values = || all.iter().map(|(_, arm)| arm.value);
+            let half =
+                (values().fold(f64::MIN, f64::max) - values().fold(f64::MAX, f64::min)) / 2.0;
+            // Less than this is the rounding of equal values.
+            if half > 1e-9 * all[0].1.value.abs() {
+                all.iter_mut()
+                    .for_each(|(_, arm)| arm.variance = half * half / arm.count.max(1) as f64);
+            }
+        }
+        Some(all)
     }
 
     /// Returns the averages of the base and of the other side.
@@ -261,6 +274,10 @@ impl Judge<'_> {
                 moved(self.metric, contrast, point.effect)
             }
             (Some(_), _) => Status::Unclear,
+            // All units have the same value, as when nothing has crashed.
+            (None, _) if is_guardrail && last.is_some_and(|look| contrast.has_enough(look)) => {
+                Status::Unclear
+            }
             (None, _) => Status::TooEarly,
         };
         Comparison {

@@ -165,18 +165,18 @@ fn arms(factors: &[Factor]) -> Vec<Arm> {
         levels: Vec::new(),
     }];
     for factor in factors {
-        let widths = buckets(factor);
+        let total: f64 = factor.variants.iter().map(|level| level.weight).sum();
         let extend = |arm: &Arm, level: usize| Arm {
             name: match arm.name.as_str() {
                 "" => factor.variants[level].name.clone(),
                 before => format!("{before}+{}", factor.variants[level].name),
             },
-            share: arm.share * f64::from(widths[level]) / f64::from(BUCKETS),
+            share: arm.share * factor.variants[level].weight / total,
             levels: [&arm.levels[..], &[level]].concat(),
         };
         let all = arms
             .iter()
-            .flat_map(|arm| (0..widths.len()).map(move |level| extend(arm, level)));
+            .flat_map(|arm| (0..factor.variants.len()).map(move |level| extend(arm, level)));
         arms = all.collect();
     }
     arms
@@ -466,7 +466,19 @@ impl Design {
 
     /// Returns true if flags give the variants out.
     pub fn has_flags(&self) -> bool {
-        self.factors.iter().any(|factor| factor.flag.is_some())
+        self.flags().next().is_some()
+    }
+
+    /// Returns the names of its flags.
+    pub fn flags(&self) -> impl Iterator<Item = &str> {
+        self.factors
+            .iter()
+            .filter_map(|factor| factor.flag.as_deref())
+    }
+
+    /// Returns the set of its flags.
+    pub fn set(&self) -> &str {
+        self.plan.set.as_deref().unwrap_or("default")
     }
 
     pub(crate) fn has(&self, mutant: Mutant) -> bool {

@@ -6,6 +6,7 @@
 use crate::{
     Design, Mutant,
     design::{Fold, Measure},
+    quantity::DAY,
 };
 use holdfast_events::{MAX_VALUE, Row};
 use std::{collections::BTreeMap, sync::Arc};
@@ -71,6 +72,10 @@ pub(crate) struct Tally {
     pub repeated_events: u64,
     /// For each event of the plan: its rows, those of known units, and those that count and lack a value.
     pub events: Vec<[u64; 3]>,
+    /// For each event of the plan: those of known units in the day before their exposure, and in the day after it.
+    pub around: Vec<[u64; 2]>,
+    /// The first name, by the alphabet, that differs from an event of the plan only in upper and lower case.
+    pub miscased: Option<String>,
     pub last_event: Option<i64>,
 }
 
@@ -103,6 +108,7 @@ impl Exposed {
             drawing: design.has_flags().then(|| Box::new(design.drawing()) as _),
             tally: Tally {
                 events: vec![[0; 3]; design.events.len()],
+                around: vec![[0; 2]; design.events.len()],
                 ..Tally::default()
             },
             design,
@@ -321,6 +327,21 @@ impl Join {
         let event = self.design.events.iter().position(|name| name == row.name);
         if self.is_first_pass {
             self.tally.event_rows += 1;
+            let is_miscased = event.is_none()
+                && self
+                    .design
+                    .events
+                    .iter()
+                    .any(|name| name.eq_ignore_ascii_case(row.name));
+            if is_miscased
+                && self
+                    .tally
+                    .miscased
+                    .as_deref()
+                    .is_none_or(|known| row.name < known)
+            {
+                self.tally.miscased = Some(row.name.to_owned());
+            }
             self.tally.last_event = self.tally.last_event.max(Some(row.time));
             event
                 .into_iter()
@@ -372,6 +393,12 @@ impl Join {
         });
         for (_, held) in waiting.drain(..) {
             self.tally.events[usize::from(held.event)][1] += u64::from(self.is_first_pass);
+            let since = held
+                .time
+                .saturating_sub(self.units[held.unit as usize].time);
+            if self.is_first_pass && (-DAY..DAY).contains(&since) {
+                self.tally.around[usize::from(held.event)][usize::from(since >= 0)] += 1;
+            }
             match held.id {
                 0 => self.add(held),
                 _ => self.hold(held),

@@ -138,7 +138,7 @@ fn figures(metric: &MetricResult, one: &Comparison) -> String {
     };
     let is_up = metric.better == Direction::Higher;
     let rows = [
-        ("Adjusted p, which decides", one.adjusted_p.map(number)),
+        ("The deciding p, adjusted", one.adjusted_p.map(number)),
         ("Welch, for one look", one.absolute.map(welch)),
         ("Relative, for one look", one.relative.map(lift)),
         ("Proportion test, p", one.proportion_p.map(number)),
@@ -189,7 +189,9 @@ fn figures(metric: &MetricResult, one: &Comparison) -> String {
         .filter_map(|(name, value)| Some(format!("<tr><th>{name}</th><td>{}</td></tr>", value?)));
     match rows.collect::<String>() {
         rows if rows.is_empty() => rows,
-        rows => format!("<table><caption>For analysts</caption>{rows}</table>"),
+        rows => format!(
+            "<table><caption>For analysts: the verdict rests on the plan's method, and other views may differ</caption>{rows}</table>"
+        ),
     }
 }
 

@@ -312,7 +312,8 @@ impl Reading<'_> {
             Cell {
                 units: counts[arm][..=step].iter().sum(),
                 value,
-                estimate: clustered_quantile(&sorted, share, &below),
+                estimate: clustered_quantile(&sorted, share, &below)
+                    .or_else(|| tied(&sorted, share, below.count())),
                 plain_variance: 0.0,
                 exact: is_independent
                     .then(|| quantile_interval(&sorted, share, confidence))
@@ -328,4 +329,27 @@ impl Reading<'_> {
             });
         looks.collect()
     }
+}
+
+/// Estimates a quantile that lies deep within a run of equal values. Its interval reaches halfway to the next other value.
+fn tied(sorted: &[f64], share: f64, groups: u64) -> Option<Estimate> {
+    let reach = 2.0 * (share * (1.0 - share) / groups as f64).sqrt();
+    let at = |share: f64| {
+        sorted
+            .get((share * sorted.len() as f64) as usize)
+            .filter(|_| share >= 0.0)
+    };
+    let value = *at(share - reach).filter(|low| Some(*low) == at(share + reach))?;
+    let before = sorted[..sorted.partition_point(|other| *other < value)].last();
+    let after = sorted.get(sorted.partition_point(|other| *other <= value));
+    let gap = before
+        .into_iter()
+        .chain(after)
+        .fold(0.0, |gap, other| (other - value).abs().max(gap));
+    Some(Estimate::of_quantile(
+        groups,
+        value,
+        value - gap / 2.0,
+        value + gap / 2.0,
+    ))
 }

@@ -27,6 +27,8 @@ pub struct Sizing {
     pub expected_units: Option<u64>,
     /// The needs of the metrics that have `baseline` and `effect`.
     pub needs: Vec<Need>,
+    /// True if the plan assigns clusters. The needs take units for independent, and are too low then.
+    pub is_clustered: bool,
 }
 
 /// The size that one metric needs.
@@ -166,6 +168,7 @@ impl Sizing {
             units: plan.units.or(most),
             expected_units: expected,
             needs,
+            is_clustered: plan.cluster.is_some(),
         })
     }
 
@@ -205,6 +208,13 @@ impl Sizing {
                     count(expected)
                 );
             }
+        }
+        let most = self.needs.iter().map(|need| need.units).max();
+        if let Some(planned) = self.units.filter(|planned| Some(*planned) < most) {
+            let _ = writeln!(text, "warning: the plan has only {} units", count(planned));
+        }
+        if self.is_clustered && most.is_some() {
+            text.push_str("warning: this takes units for independent; if those of a cluster are alike, it needs many times more\n");
         }
         if self.needs.is_empty() {
             text.push_str("no size is known: give a metric `baseline` and `effect`, and the plan `units_per_day`\n");

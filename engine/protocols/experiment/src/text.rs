@@ -3,7 +3,7 @@
 use crate::{
     Design, Join, Report, Span,
     compare::LEAST_UNITS,
-    plan::{Direction, Kind, Metric, Role, Term},
+    plan::{Direction, Kind, Method, Metric, Role, Term},
     report::{Comparison, MetricResult, Status},
 };
 use std::fmt::Write;
@@ -170,18 +170,23 @@ pub(crate) fn reading(
             .variants
             .iter()
             .any(|variant| variant.units < LEAST_UNITS);
-        return match one.looks.is_empty() {
-            true if result.is_waiting() && !result.is_final => {
+        return match () {
+            () if one.status == Status::Unclear => {
+                "No difference so far: all units have the same value.".to_owned()
+            }
+            () if result.is_waiting() && !result.is_final => {
                 format!(
                     "No result yet: a unit counts at the first look after its {} are over.",
                     Span(join.design.window(metric))
                 )
             }
-            true if is_few || one.absolute.is_some() => {
+            () if !one.looks.is_empty() && plan.method == Method::Fixed && !result.is_final => {
+                "No result before the planned end: this test allows one look.".to_owned()
+            }
+            () if is_few || one.absolute.is_some() => {
                 format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
             }
-            true => "No result: the values are too few, or vary too little for a test.".to_owned(),
-            false => "No result before the planned end: this test allows one look.".to_owned(),
+            () => "No result: the values are too few, or vary too little for a test.".to_owned(),
         };
     };
     let is_apart = look.ci[0] > 0.0 || look.ci[1] < 0.0;

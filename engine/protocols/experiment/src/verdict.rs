@@ -4,8 +4,8 @@ use crate::{
     Horizon, Join, Report, Sizing,
     compare::{contrasts, results},
     design::Fold,
-    plan::{Method, Role},
-    report::{Comparison, Decision, MetricResult, Split, Status, VariantShare},
+    plan::{Direction, Method, Role},
+    report::{Comparison, Decision, MetricResult, Split, Status, VariantShare, VariantValue},
     text::{change, count, moment, percent},
 };
 use holdfast_events::format_time;
@@ -15,6 +15,8 @@ use holdfast_statistics::sample_ratio_p;
 const BROKEN_SPLIT: f64 = 0.001;
 /// The share of units in several variants above which a report warns.
 const MANY_MIXED: f64 = 0.01;
+/// The share above which the split is broken.
+const TOO_MANY_MIXED: f64 = 0.2;
 
 impl Join {
     /// Analyses the experiment. The last pass must have [ended](Join::end_pass).
@@ -26,7 +28,12 @@ impl Join {
         Report {
             experiment: plan.id.clone(),
             hypothesis: plan.hypothesis.clone(),
-            warnings: [self.doubts_of_exposures(), self.doubts_of_events()].concat(),
+            warnings: [
+                self.doubts_of_exposures(),
+                self.doubts_of_events(),
+                self.doubts_of_size(&metrics, &sizing),
+            ]
+            .concat(),
             as_of: self.horizon.time().map(format_time),
             method: plan.method,
             correction: plan.correction,
@@ -81,8 +88,15 @@ impl Join {
             .iter()
             .max_by(|a, b| lack(a).total_cmp(&lack(b)))
             .expect("there are variants");
-        let is_healthy = p_value.is_none_or(|p| p >= BROKEN_SPLIT);
+        let mixed = self.tally.mixed_units;
+        let is_muddled =
+            mixed >= 20 && mixed as f64 > TOO_MANY_MIXED * (self.units.len() as u64 + mixed) as f64;
+        let is_healthy = p_value.is_none_or(|p| p >= BROKEN_SPLIT) && !is_muddled;
         let words = match p_value {
+            _ if is_muddled => format!(
+                "The split is broken: {} units were seen in several variants, so the results cannot be trusted.",
+                count(mixed)
+            ),
             None => format!(
                 "The split cannot be checked yet: there are {} {noun}.",
                 count(total)
@@ -140,6 +154,16 @@ impl Join {
             .collect()
     }
 
+    fn doubts_of_size(&self, metrics: &[MetricResult], sizing: &Sizing) -> Vec<String> {
+        let has = self.units.len() as u64;
+        let planned = sizing
+            .units
+            .filter(|planned| has < planned / 10 * 9 && self.is_over(metrics));
+        Vec::from_iter(planned.map(|planned| {
+            format!("It has only {} of the {} planned units. If you ended it because of its result, only the method `sequential` holds.", count(has), count(planned))
+        }))
+    }
+
     fn doubts_of_events(&self) -> Vec<String> {
         let mut doubts = Vec::new();
         if self.units.is_empty() {
@@ -156,6 +180,14 @@ impl Join {
                 doubts.push(format!(
                     "{} events `{name}` have no value, and add nothing to sums or quantiles.",
                     count(*without_value)
+                ));
+            }
+        }
+        doubts.extend(self.tally.miscased.iter().map(|name| format!("Events `{name}` do not count: the plan spells the name with other upper and lower case.")));
+        for (name, [before, after]) in self.design.events.iter().zip(&self.tally.around) {
+            if *before > 2 * after + 50 {
+                doubts.push(format!(
+                    "Most events `{name}` near an exposure lie just before it, and do not count. Do the files have the same time zone, and times of day?"
                 ));
             }
         }
@@ -254,7 +286,7 @@ impl Join {
             .filter(|metric| metric.role == Role::Primary)
             .collect();
         if !split.is_healthy {
-            let next = "Find out where units are lost or added, such as a crash or a redirect before the exposure is logged, or other \
+            let next = "Find out where units are lost, added or moved, such as a crash or a redirect before the exposure is logged, or other \
                         weights than the plan's. Then start a new experiment.";
             return (
                 Decision::Distrust,
@@ -275,9 +307,11 @@ impl Join {
                 format!("Do not ship `{}`.", one.name),
             );
         }
+        if let Some((metric, one)) = with(Status::Interacts) {
+            return self.with_interaction(metric, &one.name, metrics);
+        }
         if let Some((variant, headline)) = self.winner(&primary) {
-            let next = shipping(metrics, &variant);
-            return (Decision::Ship, headline, next);
+            return self.with_winner(&variant, headline, metrics);
         }
         let contrasts = contrasts(&self.design, Role::Primary);
         let is_worse = |at: usize| {
@@ -299,6 +333,101 @@ impl Join {
         self.without_winner(metrics, sizing)
     }
 
+    fn is_over(&self, metrics: &[MetricResult]) -> bool {
+        let has_primary = metrics.iter().any(|metric| metric.role == Role::Primary);
+        let is_done = |metric: &MetricResult| {
+            metric.is_final || (metric.role != Role::Primary && has_primary)
+        };
+        matches!(self.horizon, Horizon::Stopped(_)) || metrics.iter().all(is_done)
+    }
+
+    /// Advises when the main effects are averages that may hold for no combination.
+    fn with_interaction(
+        &self,
+        metric: &MetricResult,
+        factors: &str,
+        metrics: &[MetricResult],
+    ) -> (Decision, String, String) {
+        let sign = if metric.better == Direction::Higher {
+            1.0
+        } else {
+            -1.0
+        };
+        let gain = |one: &&VariantValue| one.value.map_or(f64::MIN, |value| sign * value);
+        let best = metric
+            .variants
+            .iter()
+            .max_by(|a, b| gain(a).total_cmp(&gain(b)))
+            .expect("there are variants");
+        let headline = format!(
+            "{factors} interact, so each alone says little. `{}` has the best {}: {}.",
+            best.variant,
+            metric.name,
+            metric.value(best.value)
+        );
+        let next = format!(
+            "Choose among the combinations, not the factors. The best of several may be lucky, so confirm `{}` in a test of its own.",
+            best.variant
+        );
+        (
+            if self.is_over(metrics) {
+                Decision::Inconclusive
+            } else {
+                Decision::Wait
+            },
+            headline,
+            next,
+        )
+    }
+
+    /// Advises to ship, unless a guardrail has not judged the variant yet.
+    fn with_winner(
+        &self,
+        variant: &str,
+        headline: String,
+        metrics: &[MetricResult],
+    ) -> (Decision, String, String) {
+        let guardrail = |status| {
+            let has = |metric: &&MetricResult| {
+                metric
+                    .comparisons
+                    .iter()
+                    .any(|one| one.name == variant && one.status == status)
+            };
+            metrics
+                .iter()
+                .filter(|metric| metric.role == Role::Guardrail)
+                .find(has)
+        };
+        if let Some(metric) = guardrail(Status::TooEarly) {
+            let is_over = metric.is_final || matches!(self.horizon, Horizon::Stopped(_));
+            let next = format!(
+                "Do not ship `{variant}` yet: the guardrail `{}` has no result.",
+                metric.name
+            );
+            return (
+                if is_over {
+                    Decision::Inconclusive
+                } else {
+                    Decision::Wait
+                },
+                headline,
+                next,
+            );
+        }
+        let doubt = guardrail(Status::Unclear).map(|metric| {
+            format!(
+                " The guardrail `{}` is not broken, but harm is not ruled out.",
+                metric.name
+            )
+        });
+        (
+            Decision::Ship,
+            headline,
+            format!("Ship `{variant}`.{}", doubt.unwrap_or_default()),
+        )
+    }
+
     /// Advises when no variant has won or lost.
     fn without_winner(
         &self,
@@ -306,12 +435,14 @@ impl Join {
         sizing: &Sizing,
     ) -> (Decision, String, String) {
         let control = &self.design.arms[0].name;
-        let is_stopped = matches!(self.horizon, Horizon::Stopped(_));
-        let has_primary = metrics.iter().any(|metric| metric.role == Role::Primary);
-        let is_over = is_stopped
-            || metrics
-                .iter()
-                .all(|metric| metric.is_final || (metric.role != Role::Primary && has_primary));
+        let is_over = self.is_over(metrics);
+        let deciding = metrics
+            .iter()
+            .filter(|metric| metric.role != Role::Secondary);
+        let mut all = deciding.flat_map(|metric| &metric.comparisons);
+        let has_result = all
+            .clone()
+            .any(|one| one.status != Status::TooEarly && !one.looks.is_empty());
         match (self.units.is_empty(), is_over) {
             (true, _) => {
                 let decision = if is_over {
@@ -323,6 +454,14 @@ impl Join {
                     decision,
                     "No unit was exposed.".to_owned(),
                     "Check that exposures are sent, and that their times are right.".to_owned(),
+                )
+            }
+            (_, true) if !has_result => {
+                let why = all.next().map_or("", |one| &one.words);
+                (
+                    Decision::Inconclusive,
+                    "No test could be made.".to_owned(),
+                    format!("Check the data and the plan. {why}"),
                 )
             }
             (_, true) => {
@@ -377,29 +516,4 @@ fn comparisons(metrics: &[MetricResult]) -> impl Iterator<Item = (&MetricResult,
 fn first_with(metrics: &[MetricResult], status: Status) -> Option<(&MetricResult, &Comparison)> {
     comparisons(metrics)
         .find(|(metric, one)| one.status == status && metric.role != Role::Secondary)
-}
-
-/// Advises to ship a variant, with the doubts that remain.
-fn shipping(metrics: &[MetricResult], variant: &str) -> String {
-    let mut next = format!("Ship `{variant}`.");
-    if let Some((_, one)) = first_with(metrics, Status::Interacts) {
-        next += &format!(
-            " But first compare the single combinations, since {} interact.",
-            one.name
-        );
-    }
-    let is_open = |(metric, one): &(&MetricResult, &_)| {
-        metric.role == Role::Guardrail && is_undecided(one, variant)
-    };
-    if let Some((metric, _)) = comparisons(metrics).find(is_open) {
-        next += &format!(
-            " The guardrail `{}` is not broken, but harm is not ruled out.",
-            metric.name
-        );
-    }
-    next
-}
-
-fn is_undecided(guard: &Comparison, variant: &str) -> bool {
-    guard.name == variant && guard.status != Status::Holds
 }

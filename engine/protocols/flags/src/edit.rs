@@ -1,5 +1,5 @@
 use crate::source::{Fault, Members, Source, items};
-use serde_json::value::RawValue;
+use serde_json::{Value, value::RawValue};
 
 /// Switches a flag on or off in the text of a flag file, and leaves everything else as it is written.
 ///
@@ -20,17 +20,55 @@ pub fn switch(text: &str, key: &str, is_on: bool) -> Result<String, Fault> {
         (false, true) => ("enabled", "true"),
         (false, false) => ("enabled", "false"),
     };
+    Ok(with_member(source, (flag, &members), member, state))
+}
+
+/// Returns the rules and the variants of a flag; a flag without rules has `{}`. `None`: there is no such flag, or the file is not in
+/// flagd's format with flagd's bucketing.
+pub fn rules_and_variants(text: &str, key: &str) -> Option<(Value, Value)> {
+    let file = Members::of(Source(text.trim_start_matches('\u{feff}')).read().ok()?)?;
+    let is_flagd = file
+        .get("$bucketing")
+        .is_none_or(|name| name.get() == "\"flagd\"");
+    let (_, members) = find(&file, key).filter(|_| is_flagd && file.get("flags").is_some())?;
+    let value = |name| serde_json::from_str::<Value>(members.get(name)?.get()).ok();
+    let rules = value("targeting").filter(|rules| !rules.is_null());
+    Some((
+        rules.unwrap_or_else(|| serde_json::Map::new().into()),
+        value("variants")?,
+    ))
+}
+
+/// Gives a flag in flagd's format other rules, and leaves everything else as it is written. `None`: there is no such flag.
+pub fn retarget(text: &str, key: &str, rules: &Value) -> Option<String> {
+    let source = Source(text.trim_start_matches('\u{feff}'));
+    let (flag, members) = find(&Members::of(source.read().ok()?)?, key)?;
+    Some(with_member(
+        source,
+        (flag, &members),
+        "targeting",
+        &rules.to_string(),
+    ))
+}
+
+/// Returns the file with another value for a member of a flag.
+fn with_member(
+    source: Source<'_>,
+    (flag, members): (&RawValue, &Members<'_>),
+    member: &str,
+    value: &str,
+) -> String {
     let (at, old, new) = match members.get(member) {
-        Some(old) => (source.offset(old.get()), old.get().len(), state.to_owned()),
+        Some(old) => (source.offset(old.get()), old.get().len(), value.to_owned()),
         // The first member; a flag has others.
         None => (
             source.offset(flag.get()) + 1,
             0,
-            format!("\"{member}\": {state}, "),
+            format!("\"{member}\": {value}, "),
         ),
     };
     let (before, after) = (&source.0[..at], &source.0[at + old..]);
-    Ok([before, &new, after].concat())
+    [before, &new, after].concat()
 }
 
 /// The text and the members of a flag.

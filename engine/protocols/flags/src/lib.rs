@@ -24,7 +24,7 @@ mod yaml;
 
 pub use clients::{Given, LeftOut, Library};
 pub use difference::{Difference, Move, difference};
-pub use edit::switch;
+pub use edit::{retarget, rules_and_variants, switch};
 pub use evaluate::{Answer, ErrorCode, Reason, Step};
 pub use set::{Flag, FlagSet, Format, Kind, MAX_FLAGS, MAX_NAME_BYTES};
 pub use source::Fault;

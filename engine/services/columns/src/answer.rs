@@ -102,6 +102,25 @@ impl Answer {
         Ok(bytes)
     }
 
+    /// Gives all rows to `take`, which returns the memory that the state holds then.
+    pub async fn fold<S: Send + 'static>(
+        self,
+        mut state: S,
+        take: fn(&mut S, &Batch) -> Result<usize>,
+    ) -> Result<S> {
+        let Some(mut running) = self.running else {
+            return Ok(state);
+        };
+        let work = move |job: &crate::job::Job<'_, '_>| {
+            let mut memory = Reservation::new("an analysis");
+            while let Some(batch) = job.next(&mut running.cursor)? {
+                memory.resize(&job.columns.budget, take(&mut state, &batch)?)?;
+            }
+            Ok(state)
+        };
+        self.columns.job(self.patience, work).await
+    }
+
     /// Returns all of it as the body of a response. A later error breaks the connection off, so that nobody takes a part for the whole.
     pub async fn into_body(mut self, encoder: Box<dyn Encode>) -> Result<ReplyBody> {
         self.encode_with(encoder);

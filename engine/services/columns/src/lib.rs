@@ -14,6 +14,7 @@ pub mod clickhouse;
 pub mod delta;
 mod handle;
 mod input;
+mod inside;
 mod job;
 mod machine;
 mod output;

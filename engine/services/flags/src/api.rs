@@ -23,7 +23,9 @@ pub use read::{
     ShowRequest, VersionReply,
 };
 
-use crate::{DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, libraries::PATHS};
+use crate::{
+    DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
+};
 use holdfast_api::{Parts, Scope, table::Service, typed_paths};
 
 /// The service's part of the route table.
@@ -47,7 +49,7 @@ pub static SERVICE: Service = Service {
     foreign: PATHS,
     tables: Some(|services, planted| {
         let mutant = planted.get();
-        services.with(Flags { mutant }).with(Drafts)
+        services.with(Flags { mutant }).with(Drafts).with(Holds)
     }),
     begin: Some(|node| {
         let flags = LiveFlags::new(node.backend.clone());

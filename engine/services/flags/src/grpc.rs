@@ -316,9 +316,7 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let set = self.set(selected(&headers, "")).await?;
         let Resolve { flag_key, context } = asked.into_inner();
         let context = Value::Object(from_struct(context.unwrap_or_default()));
-        let answer = set
-            .evaluate(&flag_key, &context, self.flags.time())
-            .of(A::KIND);
+        let answer = self.flags.expose(&set, &flag_key, &context).of(A::KIND);
         if let Some((code, message)) = answer.error {
             return Err(match code {
                 ErrorCode::FlagNotFound => Status::not_found(message),

@@ -9,6 +9,7 @@ pub mod api;
 mod audience;
 mod drafts;
 pub mod grpc;
+pub mod holds;
 pub mod libraries;
 mod live;
 mod mutant;
@@ -16,6 +17,6 @@ pub mod ofrep;
 mod service;
 
 pub use drafts::{Drafts, MAX_DRAFTS};
-pub use live::{FRESH, LiveFlags, LiveSet, Sets};
+pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use mutant::Mutant;
 pub use service::{Command, DEFAULT_SET, Flags, MAX_SETS, MAX_VERSIONS, Refusal};

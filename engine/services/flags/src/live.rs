@@ -1,6 +1,7 @@
 use crate::{
     Mutant,
     audience::Audience,
+    holds::{self, Hold},
     service::{changes, definition_of, sets},
 };
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
@@ -21,6 +22,9 @@ const QUIET: Duration = Duration::from_secs(60);
 /// Least time between two looks of the follower.
 const LOOK: Duration = Duration::from_millis(5);
 
+/// Hears of each evaluation that gives a variant of a held flag: the holder, its terms, and the context.
+pub type Witness = Box<dyn Fn(&str, &str, &Value) + Send + Sync>;
+
 /// The flag sets of a node, in memory. Clones are the same.
 #[derive(Clone)]
 pub struct LiveFlags(Arc<Inner>);
@@ -32,6 +36,7 @@ struct Inner {
     /// Held while somebody asks the cluster, so that others wait for the same answer.
     asking: tokio::sync::Mutex<()>,
     state: Mutex<State>,
+    witness: OnceLock<Witness>,
 }
 
 #[derive(Default)]
@@ -71,6 +76,7 @@ pub struct LiveSet {
     pub flags: Arc<FlagSet>,
     /// The flag file.
     pub definition: String,
+    pub(crate) holds: Vec<Hold>,
     /// Files for client libraries, once somebody has asked for them.
     written: [OnceLock<Written>; Library::ALL.len()],
     /// A planted bug: the version is part of the salt.
@@ -138,7 +144,26 @@ impl LiveFlags {
             sets: watch::Sender::default(),
             asking: tokio::sync::Mutex::default(),
             state: Mutex::default(),
+            witness: OnceLock::new(),
         }))
+    }
+
+    /// Sets the witness. Only the first one counts.
+    pub fn tell(&self, witness: Witness) {
+        let _ = self.0.witness.set(witness);
+    }
+
+    /// Evaluates one flag for a program that is about to use it, so that an experiment counts the exposure.
+    pub(crate) fn expose<'s>(&self, set: &'s LiveSet, key: &str, context: &Value) -> Answer<'s> {
+        let answer = set.evaluate(key, context, self.time());
+        let hold = set
+            .holds
+            .iter()
+            .find(|hold| hold.flag == key && answer.variant.is_some());
+        if let Some((hold, witness)) = hold.zip(self.0.witness.get()) {
+            witness(&hold.holder, &hold.terms, context);
+        }
+        answer
     }
 
     /// Plants a bug.
@@ -327,7 +352,8 @@ impl LiveFlags {
             let mut new = Vec::new();
             for (name, version) in sets(reader)? {
                 if versions.get(&name) != Some(&version) {
-                    new.extend(definition_of(reader, &name, None)?.map(|set| (name, set)));
+                    let holds = holds::of_set(reader, &name)?;
+                    new.extend(definition_of(reader, &name, None)?.map(|set| (name, set, holds)));
                 }
             }
             Ok(Some((now, new)))
@@ -336,7 +362,7 @@ impl LiveFlags {
             return Ok(());
         };
         let mut all = known.sets.clone();
-        for (name, set) in new {
+        for (name, set, holds) in new {
             let flags = match FlagSet::read(&set.definition) {
                 Ok((flags, _)) => flags,
                 Err(fault) => {
@@ -350,6 +376,7 @@ impl LiveFlags {
                 version: set.version,
                 flags: before.map_or_else(|| Arc::new(flags), |before| before.flags.clone()),
                 definition: set.definition,
+                holds,
                 written: Default::default(),
                 is_salted: self.has(Mutant::SaltedByVersion),
             };

@@ -194,7 +194,7 @@ async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         }
         set => set?,
     };
-    let answer = set.evaluate(&key, &context, live(call.parts).time());
+    let answer = live(call.parts).expose(&set, &key, &context);
     let status = match &answer.error {
         None => StatusCode::OK,
         Some((ErrorCode::FlagNotFound, _)) => StatusCode::NOT_FOUND,

@@ -43,6 +43,26 @@ pub enum Refusal {
     /// There are too many sets.
     #[error("there are {MAX_SETS} sets, and no more are kept")]
     TooManySets,
+    /// The file changes a flag that an experiment holds.
+    #[error(
+        "the flag `{flag}` belongs to the running experiment `{holder}`: leave its rules and variants as they are, or stop the experiment"
+    )]
+    Held {
+        /// The flag.
+        flag: String,
+        /// The experiment.
+        holder: String,
+    },
+    /// The file has the rule of an experiment that is over.
+    #[error(
+        "the flag `{flag}` has the rule of the experiment `{holder}`, which is over: take a version from before its start or after its end"
+    )]
+    Ended {
+        /// The flag.
+        flag: String,
+        /// The experiment.
+        holder: String,
+    },
 }
 
 impl Service for Flags {
@@ -107,7 +127,8 @@ pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), 
     if new.expected.is_some_and(|expected| expected != version) {
         return Err(Fault::Refused(Refusal::OtherVersion(version)));
     }
-    if current.is_some_and(|current| current.definition == new.definition) {
+    let definition = crate::holds::admitted(**change, set, new.definition)?;
+    if current.is_some_and(|current| current.definition == definition) {
         return Ok((version, false));
     }
     if version == 0 && sets(**change)?.len() >= MAX_SETS {
@@ -124,7 +145,7 @@ pub(crate) fn put(change: &mut Change<'_>, new: New<'_>) -> Result<(u64, bool), 
         params![
             set,
             version.cast_signed(),
-            new.definition,
+            &*definition,
             new.note,
             new.author,
             change.time().as_nanos().cast_signed(),

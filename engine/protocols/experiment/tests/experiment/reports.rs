@@ -48,7 +48,7 @@ fn a_factorial_design_has_main_effects_and_an_interaction() {
     }
     assert_close(all[0].relative.unwrap().effect, 3.0 / 9.5);
     assert!(
-        report.next.starts_with("Ship `1+0`. But first"),
+        report.decision == Decision::Inconclusive && report.next.contains("confirm `1+0`"),
         "{}",
         report.next
     );
@@ -259,5 +259,61 @@ fn degenerate_data_gives_only_finite_numbers() {
                 assert!(!(is_moved && *control == new), "{}", report.text());
             }
         }
+    }
+}
+
+/// Returns a plan in which `m` gains, with a guardrail on the same event for which more is bad.
+fn with_guardrail(changes: Value) -> holdfast_experiment::Design {
+    let mut guardrail = json!({"name": "g", "event": "e", "role": "guardrail", "better": "lower"});
+    guardrail
+        .as_object_mut()
+        .unwrap()
+        .extend(changes.as_object().unwrap().clone());
+    design(&json!({"metrics": [{"name": "m", "kind": "mean", "event": "e"}, guardrail]}))
+}
+
+#[test]
+fn a_guardrail_breaks_although_its_values_do_not_vary() {
+    let constant = Data::default()
+        .with("control", 200, &[1.0])
+        .with("new", 200, &[2.0]);
+    let tied = Data::default()
+        .with("control", 200, &[1.0, 1.0, 1.0, 2.0])
+        .with("new", 200, &[5.0, 5.0, 5.0, 4.0]);
+    for (data, kind) in [
+        (constant, json!({"kind": "mean"})),
+        (tied, json!({"kind": "quantile", "quantile": 0.5})),
+    ] {
+        let report = data.report(&with_guardrail(kind), Horizon::Whole);
+        assert_eq!(report.decision, Decision::Stop, "{}", report.text());
+    }
+}
+
+#[test]
+fn shipping_waits_for_a_guardrail_with_an_open_window_and_not_for_one_that_stays_equal() {
+    for (guardrail, decision) in [
+        (json!({"kind": "mean", "window": "30d"}), Decision::Wait),
+        (json!({"kind": "count"}), Decision::Ship),
+    ] {
+        let report = two(12.0).report(&with_guardrail(guardrail), Horizon::Running(3 * DAY));
+        assert_eq!(report.decision, decision, "{}", report.text());
+    }
+}
+
+#[test]
+fn events_in_another_case_or_before_their_exposures_are_told() {
+    let (mut miscased, mut early) = (two(12.0), two(12.0));
+    miscased.events[0].name = "E".to_owned();
+    early
+        .events
+        .iter_mut()
+        .for_each(|event| event.time -= 12 * HOUR);
+    for (data, words) in [
+        (&miscased, "Events `E` do not count"),
+        (&early, "lie just before it"),
+        (&early, "No test could be made"),
+    ] {
+        let text = data.report(&design(&json!({})), Horizon::Whole).text();
+        assert!(text.contains(words), "{text}");
     }
 }

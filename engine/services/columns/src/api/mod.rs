@@ -127,7 +127,7 @@ fn table_name(text: &str) -> Name {
     parse_name(text).unwrap_or_else(|_| Name::new("", text))
 }
 
-fn problem(error: Error) -> Problem {
+pub(crate) fn problem(error: Error) -> Problem {
     use ErrorKind::*;
     let kind = match error.kind {
         Syntax | Unsupported | NoColumn | NoFunction | Invalid | Type | Value | Range

@@ -269,6 +269,9 @@ pub(super) fn refusal(refusal: Refusal) -> Problem {
             Problem::new(P::PreconditionFailed, detail).with("version", version)
         }
         Refusal::TooManySets => Problem::new(P::QuotaReached, refusal.to_string()),
+        Refusal::Held { .. } | Refusal::Ended { .. } => {
+            Problem::new(P::WrongStatus, refusal.to_string())
+        }
     }
 }
 

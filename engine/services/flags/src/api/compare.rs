@@ -5,6 +5,7 @@ use super::{
     apply::{newest, read},
     default_set, live,
 };
+use crate::holds;
 use holdfast_api::{
     Answer, Asked, Carrying, Problem, ProblemKind as P, Typed,
     backend::READ,
@@ -15,6 +16,7 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use std::borrow::Cow;
 use std::fmt::Write;
 
 /// Most contexts of a comparison.
@@ -139,7 +141,7 @@ pub(super) async fn compare(
         let detail = format!("contexts: at most {MAX_CONTEXTS}");
         return Err(Problem::bad_request(detail).with("field", "contexts"));
     }
-    let (_, new, _) = read(definition)?;
+    let (definition, mut new, _) = read(definition)?;
     let mut contexts: Vec<Value> = contexts.into_iter().map(Value::Object).collect();
     if contexts.is_empty() {
         let keys = (1..=MADE_UP).map(|user| json!({"targetingKey": format!("user-{user}")}));
@@ -149,6 +151,11 @@ pub(super) async fn compare(
         Err(problem) if problem.kind == P::NotFound => None,
         old => Some(old?),
     };
+    // The rules of running experiments stay. A file that changes their flags is compared as it is.
+    if let Some(Ok(Cow::Owned(kept))) = old.as_ref().map(|old| holds::kept(&old.holds, &definition))
+    {
+        new = read(&kept)?.1;
+    }
     let empty = FlagSet::default();
     let old = old.as_ref().map_or(&empty, |old| &old.flags);
     let time = live(asked.parts).time();

@@ -118,7 +118,10 @@ async fn evaluate(
     let time = live(asked.parts).time();
     let (answer, steps) = match with_steps {
         true => set.explain(&request.flag, &context, time),
-        false => (set.evaluate(&request.flag, &context, time), Vec::new()),
+        false => (
+            live(asked.parts).expose(&set, &request.flag, &context),
+            Vec::new(),
+        ),
     };
     if let Some((ErrorCode::FlagNotFound, detail)) = answer.error {
         return Err(Problem::new(P::NotFound, detail));

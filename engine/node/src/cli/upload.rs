@@ -1,0 +1,49 @@
+//! Sends a file as the body of a request.
+
+use super::{Connection, Failure};
+use crate::production::files::read_input;
+use bytes::Bytes;
+use holdfast_host::Host;
+use holdfast_node::{
+    client::{Call, Effect},
+    http::{client::decode, percent_encode},
+};
+use http::Method;
+use serde::de::DeserializeOwned;
+use std::{path::Path, time::Duration};
+
+/// The most bytes of a file that a command reads.
+const MAX_FILE_BYTES: u64 = 512 << 20;
+/// The longest time that a node may take for a file.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// Returns a failure that names its file.
+pub(super) fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
+    Failure::Incomplete(format!("{}: {why}", file.display()))
+}
+
+/// Posts a file with those parameters that have a value. Sending it again has no second effect.
+pub(super) async fn upload<T: DeserializeOwned>(
+    host: &Host,
+    connection: &Connection,
+    file: &Path,
+    path: &str,
+    parameters: &[(&str, Option<&str>)],
+) -> Result<T, Failure> {
+    let bytes = read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))?;
+    let given = parameters.iter().filter_map(|(name, value)| {
+        Some(format!("{name}={}", percent_encode((*value)?.as_bytes())))
+    });
+    let target = format!("{path}?{}", given.collect::<Vec<_>>().join("&"));
+    let call = Call {
+        body: Bytes::from(bytes).into(),
+        ..Call::new(Method::POST, target.trim_end_matches('?'), Effect::Command)
+    };
+    Ok(decode(
+        &connection
+            .client_for(host, Some(PATIENCE))
+            .await?
+            .once(call)
+            .await?,
+    )?)
+}

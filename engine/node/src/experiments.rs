@@ -1,0 +1,186 @@
+//! The node's experiments, with the flags and the column store as they see them.
+
+use crate::{api::Api, config::NodeConfig, http::Planted, upkeep::Upkeep};
+use holdfast_experiments::{Experiments, FlagChange, FlagTables, Guard, Lab, Store};
+use holdfast_flags_service::{
+    LiveFlags,
+    holds::{Edit, Overlay, is_off},
+};
+use holdfast_tables::{Change, Fault, Reader, SqlError};
+use serde_json::Value;
+use std::time::Duration;
+
+/// Returns the service of tables.
+pub(crate) fn tables(planted: &Planted) -> Experiments {
+    Experiments {
+        flags: &Flags,
+        mutant: planted.get(),
+    }
+}
+
+/// Gives the operations what they need, lets them hear of the flags' evaluations, and starts the watch over guardrails.
+pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted, upkeep: &Upkeep) -> Api {
+    #[cfg(feature = "columns")]
+    let store = api
+        .part::<holdfast_columns::Columns>()
+        .map(|columns| Box::new(stored::Tables(columns.clone())) as Box<dyn Store>);
+    #[cfg(not(feature = "columns"))]
+    let store: Option<Box<dyn Store>> = None;
+    let lab = Lab::new(
+        api.backend(),
+        config.experiments.clone(),
+        store,
+        tables(planted),
+    );
+    if let Some(flags) = api.part::<LiveFlags>() {
+        let lab = lab.clone();
+        flags.tell(Box::new(move |id, terms, context| {
+            lab.witness(id, terms, context)
+        }));
+    }
+    upkeep.experiments.get_or_init(|| lab.clone());
+    api.with_part(Guard::start(&lab)).with_part(lab)
+}
+
+/// Stores the last exposures from flags.
+pub(crate) async fn finish(api: &Api, patience: Duration) {
+    if let Some(lab) = api.part::<Lab>() {
+        lab.finish(patience).await;
+    }
+}
+
+struct Flags;
+
+fn edit<T>(flags: &FlagChange, work: impl FnOnce(Edit<'_>, &[Overlay<'_>]) -> T) -> T {
+    let read = |text: &str| serde_json::from_str(text).unwrap_or(Value::Null);
+    let values: Vec<(Value, Value)> = flags
+        .rules
+        .iter()
+        .map(|rule| (read(&rule.condition), read(&rule.choice)))
+        .collect();
+    let rules = flags.rules.iter().zip(&values);
+    let overlays = rules.map(|(rule, (condition, choice))| Overlay {
+        flag: &rule.flag,
+        variants: &rule.variants,
+        condition,
+        choice,
+    });
+    let edit = Edit {
+        set: &flags.set,
+        holder: &flags.holder,
+        author: &flags.author,
+        note: &flags.note,
+        is_approved: flags.is_approved,
+    };
+    work(edit, &overlays.collect::<Vec<_>>())
+}
+
+impl FlagTables for Flags {
+    fn hold(
+        &self,
+        change: &mut Change<'_>,
+        flags: &FlagChange,
+        terms: &str,
+    ) -> Result<(), Fault<String>> {
+        edit(flags, |edit, overlays| edit.hold(change, overlays, terms))
+    }
+
+    fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>> {
+        edit(flags, |edit, overlays| edit.release(change, overlays))
+    }
+
+    fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
+        is_off(tables, set, flag)
+    }
+}
+
+#[cfg(feature = "columns")]
+mod stored {
+    use crate::http::{Problem, ProblemKind as P};
+    use holdfast_columns::{
+        Columns,
+        sql::{Array, Batch, ErrorKind, Result as Sql},
+    };
+    use holdfast_experiments::{Reading, Store, Table};
+    use holdfast_host::BoxFuture;
+
+    pub struct Tables(pub Columns);
+
+    impl Store for Tables {
+        fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>> {
+            Box::pin(async move {
+                self.0
+                    .append((table.name, table.columns), table.create, csv)
+                    .await
+                    .map_err(ours)
+            })
+        }
+
+        fn scan<'a>(
+            &'a self,
+            query: &'a str,
+            reading: Box<Reading>,
+        ) -> BoxFuture<'a, Result<Box<Reading>, Problem>> {
+            Box::pin(async move {
+                self.0
+                    .fold(query, reading, |reading, batch| take(reading, batch))
+                    .await
+                    .map_err(ours)
+            })
+        }
+    }
+
+    /// Rewords a refusal that blames a statement, since no client has written it.
+    fn ours(problem: Problem) -> Problem {
+        match problem.kind {
+            P::BadRequest => Problem::new(
+                P::WrongStatus,
+                format!(
+                    "experiment_exposures or experiment_events was altered, and must get its columns back: {}",
+                    problem.detail
+                ),
+            ),
+            P::QuotaReached => Problem::new(
+                P::QuotaReached,
+                "this needs more memory than is left of columns.query_bytes: raise that",
+            ),
+            _ => problem,
+        }
+    }
+
+    fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
+        let (times, texts, values) = match &batch.columns[..] {
+            [
+                Array::Int(times),
+                Array::Text(a),
+                Array::Text(b),
+                Array::Text(c),
+            ] => (times, [a, b, c], None),
+            [
+                Array::Int(times),
+                Array::Text(a),
+                Array::Text(b),
+                Array::Text(c),
+                Array::Float(values),
+            ] => (times, [a, b, c], Some(values)),
+            _ => {
+                return Err(ErrorKind::Exists.because(
+                    "a table of the experiments has columns of other types than they need",
+                ));
+            }
+        };
+        for (row, time) in times.iter().enumerate() {
+            let texts =
+                texts.map(|column| column.get(row).and_then(|text| str::from_utf8(text).ok()));
+            let value = values
+                .filter(|_| !batch.columns[4].is_null(row))
+                .map(|values| values.value(row));
+            if let Some(time) = time {
+                reading
+                    .take(*time, texts, value)
+                    .map_err(|why| ErrorKind::Exists.because(why))?;
+            }
+        }
+        Ok(reading.bytes())
+    }
+}

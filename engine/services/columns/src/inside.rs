@@ -1,0 +1,88 @@
+//! Tables for other services of the node, which add rows and read them back without a client's connection.
+
+use crate::{
+    Columns,
+    api::problem,
+    input::Input,
+    session::{Reply, Request, Session},
+    spool::Spool,
+};
+use holdfast_api::{Problem, auth::Identity};
+use holdfast_columnar::sql::{
+    Batch, Dialect, ErrorKind, Name, Result, Statement,
+    statement::{CopyOptions, Target},
+};
+use std::sync::Arc;
+
+impl Session {
+    async fn run(&mut self, statement: &str) -> Result<Reply> {
+        let (statement, _) = self.parse(statement.to_owned()).await?.remove(0);
+        self.execute_last(&statement.into()).await
+    }
+}
+
+impl Columns {
+    fn own_session(&self) -> Session {
+        Session::new(self, Identity::of_the_node(), Dialect::Postgres)
+    }
+
+    /// Adds rows in CSV to some columns of a table, in one transaction. If there is no such table, the statement `create` makes it.
+    ///
+    /// # Errors
+    /// If the rows do not fit, or the cluster does not confirm them.
+    pub async fn append(
+        &self,
+        (table, columns): (&str, &[&str]),
+        create: &str,
+        csv: &[u8],
+    ) -> std::result::Result<(), Problem> {
+        let options = CopyOptions {
+            format: "csv".to_owned(),
+            ..CopyOptions::default()
+        };
+        let target = Target {
+            table: Name::new("", table),
+            columns: columns.iter().map(|name| (*name).to_owned()).collect(),
+        };
+        let spool = Spool::new(self).with(self, csv).await.map_err(problem)?;
+        let input = Input {
+            spool,
+            start: 0,
+            options: options.clone(),
+            is_clickhouse: false,
+            import: None,
+        };
+        let request = Request {
+            input: Some(Arc::new(input)),
+            ..Statement::CopyIn(target, options).into()
+        };
+        let mut session = self.own_session();
+        let mut done = session.execute_last(&request).await;
+        if done
+            .as_ref()
+            .is_err_and(|error| error.kind == ErrorKind::NoTable)
+        {
+            session.run(create).await.map_err(problem)?;
+            done = session.execute_last(&request).await;
+        }
+        done.map(drop).map_err(problem)
+    }
+
+    /// Gives the rows of a query to `take`, which returns the memory that the state holds then. That counts as the query's. A table that
+    /// is not there has no rows.
+    ///
+    /// # Errors
+    /// If the query or `take` fails, or the memory is used up.
+    pub async fn fold<S: Send + 'static>(
+        &self,
+        query: &str,
+        state: S,
+        take: fn(&mut S, &Batch) -> Result<usize>,
+    ) -> std::result::Result<S, Problem> {
+        match self.own_session().run(query).await {
+            Ok(Reply::Rows(answer)) => answer.fold(state, take).await.map_err(problem),
+            Err(error) if error.kind != ErrorKind::NoTable => Err(problem(error)),
+            _ => Ok(state),
+        }
+    }
+}

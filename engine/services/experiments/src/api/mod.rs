@@ -1,0 +1,62 @@
+//! The operations for clients.
+
+mod plans;
+mod results;
+mod uploads;
+
+pub use plans::{
+    Apply, ApplyRequest, Delete, Get, List, Named, PlanText, Ship, ShipRequest, Start, Stop,
+    StopRequest,
+};
+pub use results::{Assign, AssignRequest, Assigned, GetReport};
+pub use uploads::{EVENTS_PATH, EXPOSURES_PATH, Taken};
+
+use crate::Lab;
+use holdfast_api::{
+    Parts, ProblemKind as P, Scope,
+    backend::{COMMAND, READ},
+    table::{Path, Service, joined},
+    typed_paths,
+};
+
+/// The service's part of the route table. The node adds its tables, since it gives them the flags.
+pub static SERVICE: Service = Service {
+    name: "experiments",
+    about: "A/B tests and factorial experiments: their plans, their exposures and events, and their reports.",
+    paths: &joined::<{ uploads::PATHS.len() + TYPED.len() }>(uploads::PATHS, TYPED),
+    page: Some(include_str!("../console.js")),
+    ..Service::BARE
+};
+
+const TYPED: &[Path] = typed_paths!("experiments":
+    List, Apply;
+    Get, Delete;
+    Start;
+    Stop;
+    Ship;
+    Assign;
+    GetReport;
+);
+
+const READS: Scope = Scope::new("experiments:read");
+const WRITES: Scope = Scope::new("experiments:write");
+/// Programs that send events need not be able to stop an experiment.
+const SENDS: Scope = Scope::new("events:write");
+const OF_READS: &[&[P]] = &[
+    &[
+        P::NotFound,
+        P::InvalidCursor,
+        P::WrongStatus,
+        P::QuotaReached,
+    ],
+    READ,
+];
+const OF_CHANGES: &[&[P]] = &[
+    &[P::NotFound, P::WrongStatus, P::QuotaReached],
+    READ,
+    COMMAND,
+];
+
+fn lab(parts: &Parts) -> &Lab {
+    parts.get().expect("the node brings it")
+}

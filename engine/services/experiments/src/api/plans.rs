@@ -1,0 +1,367 @@
+//! The life of an experiment: its plan, its start and its end.
+
+use super::{OF_CHANGES, OF_READS, READS, WRITES, lab};
+use crate::{
+    Experiment, Experiments, FlagChange, FlagRule, State,
+    apply::{Command, Order},
+    record::{Place, Record},
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Consistency, Problem, Scope, Typed,
+    page::{ListRequest, Page, Position},
+    show,
+    table::{Operation, Reply},
+};
+use holdfast_experiment::Design;
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+/// The scope that an experiment with flags needs, too.
+const FLAGS: Scope = Scope::new("flags:write");
+const PAGE: usize = 100;
+const MAX_REASON_BYTES: usize = 1_000;
+
+/// Names an experiment.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentName")]
+pub struct Named {
+    /// The experiment.
+    pub id: String,
+}
+
+/// A plan in JSON or YAML. An object may stand in place of the text.
+#[derive(Clone, Debug, Serialize)]
+pub struct PlanText(pub String);
+
+impl<'de> Deserialize<'de> for PlanText {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<PlanText, D::Error> {
+        Ok(PlanText(match Value::deserialize(from)? {
+            Value::String(text) => text,
+            object => object.to_string(),
+        }))
+    }
+}
+
+/// A plan to keep.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentApplyRequest")]
+pub struct ApplyRequest {
+    /// The plan, in JSON or YAML.
+    #[schemars(with = "String", extend("format" = "file"))]
+    pub plan: PlanText,
+}
+
+/// An experiment to stop.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentStopRequest")]
+pub struct StopRequest {
+    /// The experiment.
+    pub id: String,
+    /// The reason, which is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// A variant for everybody.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentShipRequest")]
+pub struct ShipRequest {
+    /// The experiment.
+    pub id: String,
+    /// The variant.
+    pub variant: String,
+}
+
+fn text(one: &Experiment) -> String {
+    let id = &one.id;
+    match one.state {
+        State::Draft => format!(
+            "`{id}` is a draft; `engine experiments start {id}` fixes its plan and starts it\n{}",
+            one.sizing.text()
+        ),
+        State::Running => format!(
+            "`{id}` runs since {}\n",
+            one.started.as_deref().unwrap_or_default()
+        ),
+        State::Stopped => {
+            let shipped = one
+                .shipped
+                .as_ref()
+                .map(|variant| format!("its variant for everybody is `{variant}`\n"));
+            let (time, reason) = (
+                one.stopped.as_deref().unwrap_or_default(),
+                one.reason.as_deref().unwrap_or_default(),
+            );
+            format!(
+                "`{id}` was stopped at {time}: {reason}\n{}",
+                shipped.unwrap_or_default()
+            )
+        }
+    }
+}
+
+async fn carry(asked: &Asked<'_>, id: String, order: Order) -> Result<Answer<Experiment>, Problem> {
+    let carried = asked.propose::<Experiments>(&Command { id, order }).await?;
+    Ok(Answer::from(carried.outcome?.view()?).replayed(carried.replayed))
+}
+
+/// Returns a change that gives out variants. It needs the right to change flags, and in a protected set that of an administrator.
+fn giving(
+    asked: &Asked<'_>,
+    design: &Design,
+    what: &str,
+    rules: Vec<FlagRule>,
+) -> Result<Option<FlagChange>, Problem> {
+    let change = FlagChange::of(design, &asked.identity.actor.to_string(), what);
+    change
+        .iter()
+        .try_for_each(|_| asked.identity.check(FLAGS))?;
+    let is_approved = asked.identity.check(Scope::ADMIN).is_ok();
+    Ok(change.map(|change| FlagChange {
+        rules,
+        is_approved,
+        ..change
+    }))
+}
+
+async fn apply(asked: Asked<'_>, request: ApplyRequest) -> Result<Answer<Experiment>, Problem> {
+    let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
+    if ["events", "exposures"].contains(&design.plan.id.as_str()) {
+        return Err(Problem::bad_request(
+            "id: `events` and `exposures` are words of the paths",
+        ));
+    }
+    if design.has_flags() && design.start.is_some() {
+        return Err(Problem::bad_request(
+            "start: an experiment with a flag begins when it is started, so leave `start` out",
+        ));
+    }
+    let plan = serde_json::to_string(&design.plan).expect("a plan encodes");
+    // With its defaults written out, it may have grown too long.
+    Design::read(&plan).map_err(Problem::bad_request)?;
+    carry(
+        &asked,
+        design.plan.id,
+        Order::Put {
+            plan,
+            author: asked.identity.actor.to_string(),
+        },
+    )
+    .await
+}
+
+async fn start(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
+    let (lab, record) = (lab(asked.parts), Record::get(asked.backend, &id).await?);
+    lab.store()?;
+    let design = record.design(lab.mutant)?;
+    let place = Place::among(
+        &design,
+        &asked
+            .backend
+            .read_tables(Consistency::Stale, Record::running)
+            .await?,
+    );
+    let flags = giving(
+        &asked,
+        &design,
+        "starts",
+        FlagRule::of_start(&design, place.first_slot),
+    )?;
+    carry(
+        &asked,
+        id,
+        Order::Start {
+            plan: record.plan,
+            place,
+            flags,
+        },
+    )
+    .await
+}
+
+async fn stop(
+    asked: Asked<'_>,
+    StopRequest { id, reason }: StopRequest,
+) -> Result<Answer<Experiment>, Problem> {
+    let (design, actor) = (
+        Record::get_started(asked.backend, &id)
+            .await?
+            .design(None)?,
+        asked.identity.actor.to_string(),
+    );
+    let reason = reason.unwrap_or_else(|| "by hand".to_owned());
+    if reason.len() > MAX_REASON_BYTES {
+        return Err(Problem::bad_request(format!(
+            "reason: may have at most {MAX_REASON_BYTES} bytes"
+        )));
+    }
+    let flags = FlagChange::of(&design, &actor, "is stopped");
+    carry(
+        &asked,
+        id,
+        Order::Stop {
+            reason,
+            shipped: None,
+            is_automatic: false,
+            flags,
+        },
+    )
+    .await
+}
+
+async fn ship(
+    asked: Asked<'_>,
+    ShipRequest { id, variant }: ShipRequest,
+) -> Result<Answer<Experiment>, Problem> {
+    let design = Record::get_started(asked.backend, &id)
+        .await?
+        .design(None)?;
+    let flags = giving(
+        &asked,
+        &design,
+        &format!("ships {variant}"),
+        FlagRule::of_shipping(&design, &variant)?,
+    )?;
+    let order = Order::Stop {
+        reason: "a variant was shipped".to_owned(),
+        shipped: Some(variant),
+        is_automatic: false,
+        flags,
+    };
+    carry(&asked, id, order).await
+}
+
+async fn delete(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experiment>, Problem> {
+    carry(&asked, id, Order::Delete).await
+}
+
+/// Declares a change whose reply is the experiment.
+macro_rules! change {
+    ($name:ident, $method:ident $path:literal $id:literal, $summary:literal, $request:ty $(: $body:literal)?, $verb:literal $places:expr, $run:ident, $show:expr) => {
+        #[doc = concat!($summary, ".")]
+        pub struct $name;
+
+        impl Typed for $name {
+            type Request = $request;
+            type Reply = Experiment;
+
+            const PATH: &'static str = $path;
+            const OPERATION: Operation = Operation::change::<Self>(Method::$method, $id, WRITES, $summary, Reply::json::<Experiment>("The experiment."))
+                .refusing(OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $places);
+
+            fn show(reply: &Experiment) -> String {
+                $show(reply)
+            }
+
+            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, Experiment> {
+                Box::pin($run(asked, request))
+            }
+        }
+    };
+}
+
+change!(Apply, POST "/v1/experiments" "experimentsApply", "Check a plan and keep it as a draft", ApplyRequest: "The plan.",
+    "apply" &[("plan", "")], apply, text);
+change!(Delete, DELETE "/v1/experiments/{id}" "experimentsDelete", "Delete a draft", Named,
+    "delete" &[], delete, |one: &Experiment| format!("the draft `{}` is deleted\n", one.id));
+change!(Start, POST "/v1/experiments/{id}/start" "experimentsStart", "Fix the plan, and let its flags give the variants out", Named,
+    "start" &[], start, text);
+change!(Stop, POST "/v1/experiments/{id}/stop" "experimentsStop", "Stop an experiment, and give its flags their earlier rules back",
+    StopRequest: "The reason.", "stop" &[], stop, text);
+change!(Ship, POST "/v1/experiments/{id}/ship" "experimentsShip", "Stop an experiment, and give one variant to its whole audience",
+    ShipRequest: "The variant.", "ship" &[("variant", "")], ship, text);
+
+/// Reads an experiment.
+pub struct Get;
+
+impl Typed for Get {
+    type Request = Named;
+    type Reply = Experiment;
+
+    const PATH: &'static str = "/v1/experiments/{id}";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "experimentsGet",
+        READS,
+        "Show an experiment and its plan",
+        "The experiment.",
+    )
+    .refusing(OF_READS)
+    .verb("show", &[]);
+
+    fn show(reply: &Experiment) -> String {
+        format!(
+            "{}{}\n",
+            text(reply),
+            serde_json::to_string_pretty(&reply.plan).expect("a plan encodes")
+        )
+    }
+
+    fn carry_out(asked: Asked<'_>, request: Named) -> Carrying<'_, Experiment> {
+        Box::pin(async move {
+            Ok(Record::get(asked.backend, &request.id)
+                .await?
+                .view()?
+                .into())
+        })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct After(String);
+
+impl Position for After {
+    const LIST: u8 = 27;
+}
+
+/// Lists the experiments.
+pub struct List;
+
+impl Typed for List {
+    type Request = ListRequest;
+    type Reply = Page<Experiment>;
+
+    const PATH: &'static str = "/v1/experiments";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "experimentsList",
+        READS,
+        "List the experiments",
+        "A page of them, by name.",
+    )
+    .refusing(OF_READS)
+    .verb("list", &[]);
+
+    fn show(reply: &Page<Experiment>) -> String {
+        show::columns(
+            &reply.items,
+            &["id", "state", "started", "stopped", "shipped"],
+        )
+    }
+
+    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, Page<Experiment>> {
+        Box::pin(async move {
+            let read = |tables: holdfast_tables::Reader<'_>, after: Option<After>, limit| {
+                Record::page(
+                    tables,
+                    &after.map(|after| after.0).unwrap_or_default(),
+                    limit,
+                )
+            };
+            let (records, next) = asked
+                .list(&request, PAGE, read, |record| After(record.id.clone()))
+                .await?;
+            Ok(Page::answer((
+                records
+                    .into_iter()
+                    .map(Record::view)
+                    .collect::<Result<_, _>>()?,
+                next,
+            )))
+        })
+    }
+}

@@ -1,0 +1,184 @@
+//! Tells a unit's variant, and an experiment's results.
+
+use super::{Named, OF_READS, READS, lab};
+use crate::record::Record;
+use holdfast_api::{
+    Asked, Carrying, Consistency, Problem, ProblemKind as P, Query, ReplyBody, Typed,
+    table::{Call, Operation},
+};
+use holdfast_experiment::{Assignment, Report};
+use http::{HeaderValue, Response, header};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// Asks for a unit's variant.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ExperimentAssignRequest")]
+pub struct AssignRequest {
+    /// The experiment.
+    pub id: String,
+    /// The unit.
+    pub unit: String,
+    /// Its cluster, if the plan assigns clusters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// Its further attributes as a JSON object, if the plan has an audience.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<String>,
+}
+
+/// A unit's variant.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExperimentAssigned")]
+pub struct Assigned {
+    /// The variant, if the unit takes part.
+    pub variant: Option<String>,
+    /// The reason why it takes no part.
+    pub reason: Option<String>,
+}
+
+/// Sets an attribute, whose name may be a path with dots.
+fn set(context: &mut Value, attribute: &str, text: String) {
+    let place = attribute.split('.').fold(context, |within, name| {
+        if !within.is_object() {
+            *within = Map::new().into();
+        }
+        &mut within[name]
+    });
+    *place = text.into();
+}
+
+/// Tells a unit's variant. That is no exposure.
+pub struct Assign;
+
+impl Typed for Assign {
+    type Request = AssignRequest;
+    type Reply = Assigned;
+
+    const PATH: &'static str = "/v1/experiments/{id}/assignment";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "experimentsAssign",
+        READS,
+        "Tell a unit's variant, without noting an exposure",
+        "The variant.",
+    )
+    .refusing(OF_READS)
+    .verb("assign", &[("unit", "")]);
+
+    fn show(reply: &Assigned) -> String {
+        match &reply.variant {
+            Some(variant) => format!("{variant}\n"),
+            None => format!(
+                "no variant: {}\n",
+                reply.reason.as_deref().unwrap_or_default()
+            ),
+        }
+    }
+
+    fn carry_out(asked: Asked<'_>, request: AssignRequest) -> Carrying<'_, Assigned> {
+        Box::pin(async move {
+            let given = serde_json::from_str::<Map<String, Value>>(
+                request.context.as_deref().unwrap_or("{}"),
+            );
+            let mut context = given
+                .map_err(|error| {
+                    Problem::bad_request(format!("context: must be a JSON object: {error}"))
+                })?
+                .into();
+            let record = Record::get_started(asked.backend, &request.id).await?;
+            let design = record.design(lab(asked.parts).mutant)?;
+            set(&mut context, design.unit(), request.unit);
+            if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
+                set(&mut context, attribute, cluster);
+            }
+            let assigner = Assignment {
+                design: &design,
+                first_slot: record.place.first_slot,
+            }
+            .assigner();
+            let assigned = assigner
+                .map_err(|why| Problem::new(P::Internal, why))?
+                .assign(&context);
+            Ok(Assigned {
+                reason: assigned.as_ref().err().map(ToString::to_string),
+                variant: assigned.ok(),
+            }
+            .into())
+        })
+    }
+}
+
+/// Analyses an experiment.
+pub struct GetReport;
+
+impl Typed for GetReport {
+    type Request = Named;
+    type Reply = Report;
+
+    const PATH: &'static str = "/v1/experiments/{id}/report";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "experimentsReport",
+        READS,
+        "Analyse an experiment",
+        "The report.",
+    )
+    .refusing(OF_READS);
+
+    fn carry_out(asked: Asked<'_>, request: Named) -> Carrying<'_, Report> {
+        Box::pin(async move { Ok(report(lab(asked.parts), &request.id).await?.into()) })
+    }
+}
+
+async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {
+    let record = Record::get_started(&lab.backend, id).await?;
+    // Exposures that cannot be stored now are tried again, and have their own alarm.
+    let _ = lab.flush().await;
+    let mut report = lab.analyse(&record).await?;
+    if record.stopped.is_none() || record.shipped.is_some() {
+        let (design, flags) = (record.design(None)?, lab.flags);
+        let off = lab.backend.read_tables(Consistency::Stale, move |tables| {
+            let mut off = Vec::new();
+            for flag in design.flags() {
+                if flags.is_off(tables, design.set(), flag)? {
+                    off.push(format!("The flag `{flag}` is switched off, so nobody gets a variant. Units that had one have lost it."));
+                }
+            }
+            Ok(off)
+        });
+        report.warnings.splice(..0, off.await?);
+    }
+    if let Some(reason) = &record.reason {
+        report.warnings.insert(
+            0,
+            format!(
+                "The experiment was stopped: {}.",
+                reason.trim_end_matches('.')
+            ),
+        );
+        if let Some(variant) = &record.shipped {
+            report.next = format!(
+                "`{variant}` was given to everybody. The advice was: {}",
+                report.next
+            );
+        }
+    }
+    Ok(report)
+}
+
+pub(super) async fn page(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    Query::parse(call.head.uri.query())?.finish()?;
+    let id = String::from_utf8_lossy(&call.path.get("id")).into_owned();
+    let mut response = Response::new(ReplyBody::full(report(lab(call.parts), &id).await?.html()));
+    let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
+    for (name, value) in [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CONTENT_SECURITY_POLICY, policy),
+    ] {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
+    Ok(response)
+}

@@ -1,0 +1,262 @@
+//! The operations whose request or reply is a file.
+
+use super::{OF_CHANGES, OF_READS, READS, SENDS, lab, results};
+use crate::{
+    Lab, Table,
+    intake::{self, Rows},
+    record::Record,
+};
+use holdfast_api::{
+    Problem, ProblemKind as P, Query, ReplyBody,
+    call::json_reply,
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
+        Reply, RequestBody,
+    },
+};
+use holdfast_experiment::events::{Fault, Options, Summary};
+use http::{Method, Response};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// The path to which exposures are posted.
+pub const EXPOSURES_PATH: &str = "/v1/experiments/exposures";
+/// The path to which events are posted.
+pub const EVENTS_PATH: &str = "/v1/experiments/events";
+
+/// The result of an upload.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExperimentRowsTaken")]
+pub struct Taken {
+    /// The number of rows that are stored.
+    pub rows: u64,
+    /// The number of rows that were left out.
+    pub skipped: u64,
+    /// The first rows that were left out, and the guesses that were made.
+    pub notes: Vec<String>,
+}
+
+const PARAMETERS: &[Parameter] = &[
+    Parameter::query(
+        "experiment",
+        Kind::Text,
+        "The experiment of all rows, if the file has no such column.",
+    ),
+    Parameter::query(
+        "time_zone",
+        Kind::Text,
+        "The zone of times that name none, such as Europe/Paris. Without it, UTC.",
+    ),
+    Parameter::query(
+        "dates",
+        Kind::Choice(&["dmy", "mdy"]),
+        "The order of day and month, where no date proves it.",
+    ),
+    Parameter::query(
+        "decimal",
+        Kind::Choice(&["point", "comma"]),
+        "The decimal mark, where no number proves it.",
+    ),
+    Parameter::query(
+        "columns",
+        Kind::Text,
+        "The file's names of columns that are not guessed, such as `unit=customer,value=total`.",
+    ),
+    Parameter::query(
+        "on_error",
+        Kind::Choice(&["refuse", "skip"]),
+        "A faulty row refuses the whole file (the default), or is left out.",
+    ),
+];
+
+const EXPOSURES: Operation = Operation {
+    method: Method::POST,
+    head: Head::No,
+    id: "experimentsExposures",
+    summary: "Store exposures; a unit counts from its first one",
+    access: Access::Scope(SENDS),
+    effect: Effect::Change,
+    parameters: PARAMETERS,
+    types: None,
+    request: Some(RequestBody {
+        content: Content::Bytes,
+        limit: BodyLimit::Stream("experiments.upload_bytes"),
+        about: "CSV, JSON lines or a JSON array.",
+    }),
+    reply: Reply::json::<Taken>("The rows are stored."),
+    refusals: OF_CHANGES,
+    run: |call| Box::pin(exposures(call)),
+};
+
+const EVENTS: Operation = Operation {
+    method: Method::POST,
+    id: "experimentsEvents",
+    summary: "Store events for the metrics of all experiments; an event that comes again counts once",
+    parameters: PARAMETERS.split_at(1).1,
+    run: |call| Box::pin(events(call)),
+    ..EXPOSURES
+};
+
+const PAGE: Operation = Operation {
+    method: Method::GET,
+    head: Head::AsGet,
+    id: "experimentsReportPage",
+    summary: "Analyse an experiment, for a browser",
+    access: Access::Scope(READS),
+    effect: Effect::Read,
+    parameters: &[],
+    types: None,
+    request: None,
+    reply: Reply::text("text/html", "The report."),
+    refusals: OF_READS,
+    run: |call| Box::pin(results::page(call)),
+};
+
+pub(super) const PATHS: &[Path] = &[
+    Path {
+        template: EXPOSURES_PATH,
+        label: "experiments",
+        parameters: &[],
+        operations: &[EXPOSURES],
+    },
+    Path {
+        template: EVENTS_PATH,
+        label: "experiments",
+        parameters: &[],
+        operations: &[EVENTS],
+    },
+    Path {
+        template: "/v1/experiments/{id}/report.html",
+        label: "experiments",
+        parameters: &[Parameter {
+            name: "id",
+            place: Place::Path,
+            kind: Kind::Text,
+            about: "The experiment.",
+        }],
+        operations: &[PAGE],
+    },
+];
+
+fn options(mut query: Query) -> Result<Options, Problem> {
+    let mut given = Map::new();
+    for name in ["time_zone", "dates", "decimal", "on_error"] {
+        given.extend(query.text(name)?.map(|text| (name.to_owned(), text.into())));
+    }
+    let mut options: Options = serde_json::from_value(Value::Object(given))
+        .map_err(|error| Problem::bad_request(error.to_string()))?;
+    for pair in query
+        .text("columns")?
+        .iter()
+        .flat_map(|list| list.split(','))
+    {
+        let (field, name) = pair.split_once('=').ok_or_else(|| {
+            Problem::bad_request("columns: write FIELD=NAME, such as unit=customer")
+        })?;
+        options
+            .columns
+            .insert(field.trim().to_owned(), name.trim().to_owned());
+    }
+    options.check().map_err(Problem::bad_request)?;
+    query.finish().map(|()| options)
+}
+
+fn refused(fault: Fault) -> Problem {
+    let problem = Problem::bad_request(format!("nothing was stored: {fault}"));
+    match fault.line {
+        Some(line) => problem.with("line", line),
+        None => problem,
+    }
+}
+
+async fn uploaded(call: &mut Call<'_>) -> Result<impl AsRef<[u8]> + Clone + Send + use<>, Problem> {
+    let (lab, backend) = (lab(call.parts), call.backend);
+    lab.store()?;
+    let read = call
+        .body
+        .read(
+            &backend.host,
+            lab.section.upload_bytes as usize,
+            backend.limits.body_timeout,
+        )
+        .await;
+    read.map_err(|mut problem| {
+        if problem.kind == P::TooLarge {
+            problem.detail += " (experiments.upload_bytes): send it in parts";
+        }
+        problem
+    })
+}
+
+async fn keep(
+    lab: &Lab,
+    table: Table,
+    (rows, summary): (Rows, Summary),
+) -> Result<Response<ReplyBody>, Problem> {
+    for (number, piece) in rows.0.into_iter().enumerate() {
+        lab.store()?
+            .append(table, piece.as_bytes())
+            .await
+            .map_err(|problem| match number {
+                0 => problem,
+                _ => Problem::new(
+                    P::OutcomeUnknown,
+                    format!(
+                        "only a part is stored; send all of it again: {}",
+                        problem.detail
+                    ),
+                ),
+            })?;
+    }
+    Ok(json_reply(&Taken {
+        rows: summary.rows,
+        skipped: summary.skipped,
+        notes: summary.notes,
+    }))
+}
+
+async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let (options, lab) = (
+        options(Query::parse(call.head.uri.query())?)?,
+        lab(call.parts),
+    );
+    let (file, mutant) = (uploaded(&mut call).await?, lab.mutant);
+    let read = lab
+        .backend
+        .host
+        .blocking(move |_| intake::of_events(file.as_ref(), &options, mutant));
+    keep(lab, Table::EVENTS, read.await.map_err(refused)?).await
+}
+
+async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let (only, options, lab) = (query.text("experiment")?, options(query)?, lab(call.parts));
+    let (file, host) = (uploaded(&mut call).await?, &lab.backend.host);
+    let ids = match &only {
+        Some(id) => [id.clone()].into(),
+        None => {
+            let (file, options) = (file.clone(), options.clone());
+            host.blocking(move |_| intake::experiments(file.as_ref(), &options))
+                .await
+                .map_err(refused)?
+        }
+    };
+    let mut designs = BTreeMap::new();
+    for id in ids {
+        let design = match Record::get_started(&lab.backend, &id).await {
+            Err(problem)
+                if only.is_none() && matches!(problem.kind, P::NotFound | P::WrongStatus) =>
+            {
+                Err(problem.detail)
+            }
+            record => Ok(record?.design(None)?),
+        };
+        designs.insert(id, design);
+    }
+    let read = host.blocking(move |_| {
+        intake::of_exposures(file.as_ref(), &options, only.as_deref(), &designs)
+    });
+    keep(lab, Table::EXPOSURES, read.await.map_err(refused)?).await
+}

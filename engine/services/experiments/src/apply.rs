@@ -1,0 +1,319 @@
+//! The commands, and their effect on the tables. A command brings its rules ready-made, so that all versions apply it alike.
+
+use crate::record::{Place, Record, unknown, unstarted};
+use holdfast_api::{Problem, ProblemKind as P};
+use holdfast_experiment::{Assignment, Design, Mutant, SLOTS};
+use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use serde::{Deserialize, Serialize};
+
+/// The most experiments that run at once.
+const MAX_RUNNING: usize = 200;
+
+/// A rule to put in front of a flag's own.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FlagRule {
+    /// The flag.
+    pub flag: String,
+    /// The variants that it must have.
+    pub variants: Vec<String>,
+    /// The condition under which the rule decides, as JSON.
+    pub condition: String,
+    /// The rule, as JSON.
+    pub choice: String,
+}
+
+/// A change of an experiment's flags.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FlagChange {
+    /// The set.
+    pub set: String,
+    /// The experiment.
+    pub holder: String,
+    /// The author, for the set's history.
+    pub author: String,
+    /// The note, for the set's history.
+    pub note: String,
+    /// True if it may change a protected set.
+    pub is_approved: bool,
+    /// The rules.
+    pub rules: Vec<FlagRule>,
+}
+
+/// The tables of the flags. A refusal is a sentence.
+pub trait FlagTables: Send + Sync + 'static {
+    /// Puts the rules into force, and keeps them there. Each evaluation is told to [`Lab::witness`](crate::Lab::witness) with `terms`.
+    fn hold(
+        &self,
+        change: &mut Change<'_>,
+        flags: &FlagChange,
+        terms: &str,
+    ) -> Result<(), Fault<String>>;
+    /// Takes the experiment's rules out, and puts these in, for anybody to change.
+    fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>>;
+    /// Returns true if a flag of a set is switched off.
+    fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError>;
+}
+
+/// The table of experiments, and the commands that change it.
+#[derive(Clone, Copy)]
+pub struct Experiments {
+    /// The flags.
+    pub flags: &'static dyn FlagTables,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Command {
+    pub id: String,
+    pub order: Order,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Order {
+    Put {
+        plan: String,
+        author: String,
+    },
+    Delete,
+    /// Starts it, if it still has this plan.
+    Start {
+        plan: String,
+        place: Place,
+        flags: Option<FlagChange>,
+    },
+    /// Stops it. Only a variant that a person ships changes one that is stopped already.
+    Stop {
+        reason: String,
+        shipped: Option<String>,
+        is_automatic: bool,
+        flags: Option<FlagChange>,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Refusal {
+    NotFound(String),
+    Conflict(String),
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        match refusal {
+            Refusal::NotFound(words) => Problem::new(P::NotFound, words),
+            Refusal::Conflict(words) => Problem::new(P::WrongStatus, words),
+        }
+    }
+}
+
+fn conflict(words: String) -> Fault<Refusal> {
+    Fault::Refused(Refusal::Conflict(words))
+}
+
+fn of_flags(fault: Fault<String>) -> Fault<Refusal> {
+    match fault {
+        Fault::Refused(words) => conflict(words),
+        Fault::Sql(error) => Fault::Sql(error),
+    }
+}
+
+impl FlagChange {
+    /// Returns a change without rules, if the design has flags.
+    pub(crate) fn of(design: &Design, author: &str, what: &str) -> Option<FlagChange> {
+        design.has_flags().then(|| FlagChange {
+            set: design.set().to_owned(),
+            holder: design.plan.id.clone(),
+            author: author.to_owned(),
+            note: format!("experiment {} {what}", design.plan.id),
+            is_approved: true,
+            rules: Vec::new(),
+        })
+    }
+}
+
+impl FlagRule {
+    pub(crate) fn of_start(design: &Design, first_slot: u32) -> Vec<FlagRule> {
+        let assignment = Assignment { design, first_slot };
+        let rules = assignment
+            .rules()
+            .map(|(flag, variants, condition, choice)| FlagRule {
+                flag: flag.to_owned(),
+                variants: variants.into_iter().map(str::to_owned).collect(),
+                condition: condition.to_string(),
+                choice: choice.to_string(),
+            });
+        rules.collect()
+    }
+
+    pub(crate) fn of_shipping(design: &Design, variant: &str) -> Result<Vec<FlagRule>, Problem> {
+        let assignment = Assignment {
+            design,
+            first_slot: 0,
+        };
+        let rules = assignment
+            .shipped(variant)
+            .map_err(Problem::bad_request)?
+            .into_iter()
+            .map(|(flag, condition, level)| FlagRule {
+                flag: flag.to_owned(),
+                variants: vec![level.to_owned()],
+                condition: condition.to_string(),
+                choice: serde_json::Value::from(level).to_string(),
+            });
+        Ok(rules.collect())
+    }
+}
+
+fn now(change: &Change<'_>) -> i64 {
+    (change.time().as_nanos() / 1_000).cast_signed()
+}
+
+impl Experiments {
+    fn start(
+        &self,
+        change: &mut Change<'_>,
+        record: &Record,
+        place: &Place,
+        flags: Option<&FlagChange>,
+    ) -> Result<(), Fault<Refusal>> {
+        let running = Record::running(**change)?;
+        if running.len() >= MAX_RUNNING {
+            return Err(conflict(format!(
+                "{MAX_RUNNING} experiments run, and no more can: stop one"
+            )));
+        }
+        if let Some(words) = running.iter().find_map(|other| place.clash(other)) {
+            return Err(conflict(words));
+        }
+        if running.iter().any(|other| place.overlaps(&other.place))
+            && !Mutant::SlotsOverlap.is_in(self.mutant)
+        {
+            let others = running
+                .iter()
+                .filter(|other| other.place.layer == place.layer);
+            let shares: Vec<String> = others
+                .map(|other| {
+                    format!(
+                        "`{}` has {} %",
+                        other.id,
+                        f64::from(other.place.slots * 100) / f64::from(SLOTS)
+                    )
+                })
+                .collect();
+            let layer = place.layer.as_deref().unwrap_or_default();
+            return Err(conflict(format!(
+                "the layer `{layer}` has no room in one piece for this `traffic`: {}",
+                shares.join(", ")
+            )));
+        }
+        if let Some(flags) = flags {
+            // A whole second, since many programs give times without fractions.
+            let terms = format!(
+                "{} {} {}",
+                now(change) / 1_000_000 * 1_000_000,
+                place.first_slot,
+                record.plan
+            );
+            self.flags.hold(change, flags, &terms).map_err(of_flags)?;
+        }
+        let (holdout, share) = place.holdout.clone().unzip();
+        change.execute(
+            "UPDATE experiments SET started_at = ?2, layer = ?3, first_slot = ?4, slots = ?5, drawn_by = ?6, holdout = ?7, holdout_share = ?8
+             WHERE id = ?1",
+            params![record.id, now(change) / 1_000_000 * 1_000_000, place.layer, place.first_slot, place.slots, place.drawn_by, holdout, share],
+        )?;
+        Ok(())
+    }
+}
+
+impl Service for Experiments {
+    type Command = Command;
+    /// The experiment afterwards, or before it was deleted.
+    type Outcome = Record;
+    type Refusal = Refusal;
+
+    const SINCE: u32 = 11;
+    const SCHEMA: Schema = Schema {
+        name: "experiments",
+        migrations: &[Migration {
+            number: 1,
+            name: "experiments",
+            sql: include_str!("schema/001-experiments.sql"),
+        }],
+    };
+
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        Command { id, order }: Command,
+    ) -> Result<Record, Fault<Refusal>> {
+        let found = Record::find(**change, &id)?;
+        let is_started = found
+            .as_ref()
+            .is_some_and(|record| record.started.is_some());
+        match (order, &found) {
+            (Order::Put { plan, .. }, Some(record)) if record.plan == plan => {}
+            (Order::Put { .. } | Order::Delete, _) if is_started => {
+                return Err(conflict(format!(
+                    "the experiment `{id}` was started, so its plan is fixed and kept: give a new plan another `id`"
+                )));
+            }
+            (Order::Put { plan, author }, _) => {
+                change.execute(
+                    "INSERT OR REPLACE INTO experiments (id, plan, author) VALUES (?1, ?2, ?3)",
+                    params![id, plan, author],
+                )?;
+            }
+            (_, None) => return Err(Fault::Refused(Refusal::NotFound(unknown(&id)))),
+            (Order::Delete, _) => {
+                drop(change.execute("DELETE FROM experiments WHERE id = ?1", params![id])?)
+            }
+            (Order::Start { .. }, Some(record)) if record.stopped.is_some() => {
+                return Err(conflict(format!(
+                    "the experiment `{id}` is over: to run it again, give its plan another `id`"
+                )));
+            }
+            (Order::Start { .. }, _) if is_started => {}
+            (Order::Start { plan, .. }, Some(record)) if record.plan != plan => {
+                return Err(conflict(format!(
+                    "the plan of `{id}` has just changed: look at it, and start it again"
+                )));
+            }
+            (Order::Start { place, flags, .. }, Some(record)) => {
+                self.start(change, record, &place, flags.as_ref())?
+            }
+            (Order::Stop { .. }, _) if !is_started => return Err(conflict(unstarted(&id))),
+            (
+                Order::Stop {
+                    shipped,
+                    is_automatic,
+                    ..
+                },
+                Some(record),
+            ) if record.stopped.is_some()
+                && (is_automatic || shipped.is_none() || shipped == record.shipped) => {}
+            (
+                Order::Stop {
+                    reason,
+                    shipped,
+                    flags,
+                    ..
+                },
+                _,
+            ) => {
+                flags
+                    .iter()
+                    .try_for_each(|flags| self.flags.release(change, flags))
+                    .map_err(of_flags)?;
+                change.execute(
+                    "UPDATE experiments SET stopped_at = coalesce(stopped_at, ?2), reason = coalesce(reason, ?3), shipped = ?4 WHERE id = ?1",
+                    params![id, now(change), reason, shipped],
+                )?;
+            }
+        }
+        change.concerns(format!("experiment {id}"));
+        Ok(Record::find(**change, &id)?
+            .or(found)
+            .expect("it is there, or was"))
+    }
+}

@@ -1,0 +1,241 @@
+//! An experiment as the tables have it, and as clients see it.
+
+use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
+use holdfast_experiment::{Design, Mutant, Plan, SLOTS, Sizing, events::format_time};
+use holdfast_tables::{Reader, Row, SqlError, params};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The state of an experiment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "ExperimentState")]
+pub enum State {
+    /// Its plan may still change.
+    Draft,
+    /// Its flags give the variants out.
+    Running,
+    /// Nothing that happens now counts for it.
+    Stopped,
+}
+
+/// An experiment.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Experiment {
+    /// Its name.
+    pub id: String,
+    /// Its state.
+    pub state: State,
+    /// The API key that wrote its plan.
+    pub author: String,
+    /// The time of its start.
+    pub started: Option<String>,
+    /// The time of its stop.
+    pub stopped: Option<String>,
+    /// The reason for the stop.
+    pub reason: Option<String>,
+    /// The variant that was given to everybody at the end.
+    pub shipped: Option<String>,
+    /// The units and days that it needs.
+    pub sizing: Sizing,
+    /// Its plan.
+    pub plan: Plan,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Record {
+    pub id: String,
+    pub plan: String,
+    pub author: String,
+    pub started: Option<i64>,
+    pub stopped: Option<i64>,
+    pub place: Place,
+    pub reason: Option<String>,
+    pub shipped: Option<String>,
+}
+
+/// The things that a running experiment shares with others.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Place {
+    pub layer: Option<String>,
+    pub first_slot: u32,
+    pub slots: u32,
+    pub drawn_by: Option<String>,
+    pub holdout: Option<(String, f64)>,
+}
+
+macro_rules! select {
+    ($rest:literal) => {
+        concat!(
+            "SELECT id, plan, author, started_at, stopped_at, layer, first_slot, slots, drawn_by, holdout, holdout_share, reason, shipped \
+             FROM experiments ",
+            $rest
+        )
+    };
+}
+
+impl Record {
+    fn read(row: &Row<'_>) -> Result<Record, SqlError> {
+        Ok(Record {
+            id: row.get(0)?,
+            plan: row.get(1)?,
+            author: row.get(2)?,
+            started: row.get(3)?,
+            stopped: row.get(4)?,
+            place: Place {
+                layer: row.get(5)?,
+                first_slot: row.get(6)?,
+                slots: row.get(7)?,
+                drawn_by: row.get(8)?,
+                holdout: row.get::<_, Option<String>>(9)?.zip(row.get(10)?),
+            },
+            reason: row.get(11)?,
+            shipped: row.get(12)?,
+        })
+    }
+
+    pub fn find(tables: Reader<'_>, id: &str) -> Result<Option<Record>, SqlError> {
+        tables.first(select!("WHERE id = ?1"), params![id], Record::read)
+    }
+
+    pub fn page(tables: Reader<'_>, after: &str, limit: usize) -> Result<Vec<Record>, SqlError> {
+        tables.all(
+            select!("WHERE id > ?1 ORDER BY id LIMIT ?2"),
+            params![after, limit as i64],
+            Record::read,
+        )
+    }
+
+    pub fn running(tables: Reader<'_>) -> Result<Vec<Record>, SqlError> {
+        tables.all(
+            select!("WHERE started_at IS NOT NULL AND stopped_at IS NULL ORDER BY id"),
+            [],
+            Record::read,
+        )
+    }
+
+    /// Reads an experiment with every change that was acknowledged.
+    pub async fn get(backend: &Backend, id: &str) -> Result<Record, Problem> {
+        let own = id.to_owned();
+        let found = backend.read_tables(Consistency::Linearizable, move |tables| {
+            Record::find(tables, &own)
+        });
+        found
+            .await?
+            .ok_or_else(|| Problem::new(P::NotFound, unknown(id)))
+    }
+
+    /// The same for one that was started.
+    pub async fn get_started(backend: &Backend, id: &str) -> Result<Record, Problem> {
+        let record = Record::get(backend, id).await?;
+        record
+            .started
+            .map(|_| record)
+            .ok_or_else(|| Problem::new(P::WrongStatus, unstarted(id)))
+    }
+
+    /// Returns its design. With flags, exposures count from the start; without them, the experiment may have begun elsewhere.
+    pub fn design(&self, mutant: Option<Mutant>) -> Result<Design, Problem> {
+        let unread = |why| {
+            Problem::new(
+                P::Unavailable,
+                format!(
+                    "this node cannot read the plan of `{}`; is it the oldest one? {why}",
+                    self.id
+                ),
+            )
+        };
+        let mut design = Design::read(&self.plan).map_err(unread)?;
+        design.start = design.start.or(self.started.filter(|_| design.has_flags()));
+        design.mutant = mutant;
+        Ok(design)
+    }
+
+    pub fn view(self) -> Result<Experiment, Problem> {
+        let design = self.design(None)?;
+        Ok(Experiment {
+            state: match (self.started, self.stopped) {
+                (None, _) => State::Draft,
+                (_, None) => State::Running,
+                _ => State::Stopped,
+            },
+            id: self.id,
+            author: self.author,
+            started: self.started.map(format_time),
+            stopped: self.stopped.map(format_time),
+            reason: self.reason,
+            shipped: self.shipped,
+            sizing: Sizing::of(&design).unwrap_or_default(),
+            plan: design.plan,
+        })
+    }
+}
+
+pub(crate) fn unknown(id: &str) -> String {
+    format!("there is no experiment `{id}`: `engine experiments apply PLAN` makes one")
+}
+
+pub(crate) fn unstarted(id: &str) -> String {
+    format!(
+        "the experiment `{id}` is a draft: `engine experiments start {id}` fixes its plan and starts it"
+    )
+}
+
+impl Place {
+    /// Finds the first free slots for a design among the running experiments. If there are none, [`Place::clash`] says so.
+    pub fn among(design: &Design, running: &[Record]) -> Place {
+        let mut place = Place {
+            layer: design.plan.layer.clone(),
+            first_slot: 0,
+            slots: design.slots(),
+            drawn_by: Some(design.drawn_by().to_owned()),
+            holdout: design
+                .plan
+                .holdout
+                .as_ref()
+                .map(|holdout| (holdout.name.clone(), holdout.share.0)),
+        };
+        let mut others: Vec<&Place> = running.iter().map(|other| &other.place).collect();
+        others.sort_by_key(|other| other.first_slot);
+        for other in others {
+            if place.overlaps(other) && !Mutant::SlotsOverlap.is_in(design.mutant) {
+                place.first_slot = (other.first_slot + other.slots).min(SLOTS - place.slots);
+            }
+        }
+        place
+    }
+
+    fn shares_layer(&self, other: &Place) -> bool {
+        self.layer.is_some() && self.layer == other.layer
+    }
+
+    pub fn overlaps(&self, other: &Place) -> bool {
+        self.shares_layer(other)
+            && self.first_slot < other.first_slot + other.slots
+            && other.first_slot < self.first_slot + self.slots
+    }
+
+    /// Says why an experiment with this place cannot run beside another, whatever its slots.
+    pub fn clash(&self, other: &Record) -> Option<String> {
+        let (id, theirs) = (&other.id, &other.place);
+        let same_holdout = self
+            .holdout
+            .as_ref()
+            .zip(theirs.holdout.as_ref())
+            .filter(|(own, theirs)| own.0 == theirs.0);
+        match same_holdout {
+            Some((own, (name, share))) if own.1 != *share => Some(format!(
+                "the holdout `{name}` has a share of {share} in the running experiment `{id}`"
+            )),
+            _ if (same_holdout.is_some() || self.shares_layer(theirs))
+                && self.drawn_by != theirs.drawn_by =>
+            {
+                Some(format!(
+                    "the running experiment `{id}` has the same layer or holdout, and draws by another attribute: `{}`",
+                    theirs.drawn_by.as_deref().unwrap_or_default()
+                ))
+            }
+            _ => None,
+        }
+    }
+}

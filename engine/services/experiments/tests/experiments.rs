@@ -1,0 +1,30 @@
+//! Experiments, used through the binary. The Python scripts beside this file have the cases.
+
+use holdfast_fixtures::{Scripts, public};
+
+const SCRIPTS: Scripts = Scripts {
+    package: env!("CARGO_MANIFEST_DIR"),
+    clients: "HOLDFAST_SQL_CLIENTS",
+};
+
+#[test]
+fn the_given_files_have_the_given_analysis_with_and_without_a_server() {
+    if let Some(data) = public("experiments") {
+        SCRIPTS.run("cases.Given", &[], &[], Some(data));
+    }
+}
+
+#[test]
+fn experiments_go_from_plan_to_shipping() {
+    SCRIPTS.run("cases.Life", &[], &[], None);
+}
+
+#[test]
+fn the_report_is_read_in_a_browser() {
+    SCRIPTS.run(
+        "cases.Browser",
+        &["HOLDFAST_PLAYWRIGHT"],
+        &["chromium", "node"],
+        None,
+    );
+}

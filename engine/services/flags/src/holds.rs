@@ -1,0 +1,292 @@
+//! Lets an experiment put a rule in front of a flag's own rules, and keeps it there.
+//!
+//! The functions run within a command of the experiment, so that it and its flags change in one transaction.
+
+use crate::{
+    drafts::is_protected,
+    service::{New, Refusal, count, definition_of, put},
+};
+use holdfast_flags::{FlagSet, retarget, rules_and_variants};
+use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use std::borrow::Cow;
+
+/// The table of holds. It has no commands of its own.
+#[derive(Clone, Copy, Debug)]
+pub struct Holds;
+
+/// The command and the refusal of [`Holds`].
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Never {}
+
+impl Service for Holds {
+    type Command = Never;
+    type Outcome = ();
+    type Refusal = Never;
+
+    const SINCE: u32 = 11;
+    const SCHEMA: Schema = Schema {
+        name: "flag-holds",
+        migrations: &[Migration {
+            number: 1,
+            name: "holds",
+            sql: include_str!("schema/holds-001.sql"),
+        }],
+    };
+
+    fn apply(&self, _: &mut Change<'_>, command: Never) -> Result<(), Fault<Never>> {
+        match command {}
+    }
+}
+
+/// A rule to put in front of a flag's own.
+#[derive(Clone, Copy, Debug)]
+pub struct Overlay<'a> {
+    /// The flag.
+    pub flag: &'a str,
+    /// The variants that it must have.
+    pub variants: &'a [String],
+    /// The condition under which the rule decides.
+    pub condition: &'a Value,
+    /// The rule.
+    pub choice: &'a Value,
+}
+
+/// A change of a set by an experiment.
+#[derive(Clone, Copy, Debug)]
+pub struct Edit<'a> {
+    /// The set.
+    pub set: &'a str,
+    /// The experiment.
+    pub holder: &'a str,
+    /// The author, for the history.
+    pub author: &'a str,
+    /// The note, for the history.
+    pub note: &'a str,
+    /// True if it may change a protected set.
+    pub is_approved: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Hold {
+    pub flag: String,
+    pub holder: String,
+    pub terms: String,
+    before: Value,
+    rules: Value,
+    variants: Value,
+}
+
+pub(crate) fn of_set(reader: Reader<'_>, set: &str) -> Result<Vec<Hold>, SqlError> {
+    let sql = "SELECT flag, holder, terms, rules_before, rules, variants FROM flag_holds WHERE set_name = ?1 ORDER BY flag";
+    reader.all(sql, params![set], |row| {
+        let json = |at| {
+            Ok::<_, SqlError>(
+                serde_json::from_str(&row.get::<_, String>(at)?).unwrap_or(Value::Null),
+            )
+        };
+        Ok(Hold {
+            flag: row.get(0)?,
+            holder: row.get(1)?,
+            terms: row.get(2)?,
+            before: json(3)?,
+            rules: json(4)?,
+            variants: json(5)?,
+        })
+    })
+}
+
+/// Returns a new file of a set as it comes into force, unless it changes a held flag or has the rule of a hold that is over.
+pub(crate) fn admitted<'d>(
+    reader: Reader<'_>,
+    set: &str,
+    definition: &'d str,
+) -> Result<Cow<'d, str>, Fault<Refusal>> {
+    let holds = of_set(reader, set)?;
+    let definition = kept(&holds, definition).map_err(Fault::Refused)?;
+    let sql = "SELECT flag, holder, rules FROM flag_ended_holds WHERE set_name = ?1 ORDER BY flag, holder";
+    let ended = reader.all(sql, params![set], |row| {
+        Ok((row.get(0)?, row.get(1)?, row.get(2)?))
+    })?;
+    for of_flag in ended.chunk_by(|one: &(String, String, String), other| one.0 == other.0) {
+        let is_free = holds.iter().all(|hold| hold.flag != of_flag[0].0);
+        let own = rules_and_variants(&definition, &of_flag[0].0)
+            .filter(|_| is_free)
+            .map(|(rules, _)| rules);
+        if let Some((flag, holder, _)) = of_flag
+            .iter()
+            .find(|(_, _, rules)| own.is_some() && own == serde_json::from_str(rules).ok())
+        {
+            return Err(Fault::Refused(Refusal::Ended {
+                flag: flag.clone(),
+                holder: holder.clone(),
+            }));
+        }
+    }
+    Ok(definition)
+}
+
+/// Returns a file with the rules of some holds. It may have a held flag as it was before, or as it is.
+pub(crate) fn kept<'d>(holds: &[Hold], definition: &'d str) -> Result<Cow<'d, str>, Refusal> {
+    let mut definition = Cow::Borrowed(definition);
+    for hold in holds {
+        let has_variants = |own: &Value| {
+            hold.variants
+                .as_object()
+                .into_iter()
+                .flatten()
+                .all(|(name, value)| own[name] == *value)
+        };
+        match rules_and_variants(&definition, &hold.flag)
+            .filter(|(_, variants)| has_variants(variants))
+        {
+            Some((rules, _)) if rules == hold.rules => {}
+            Some((rules, _)) if rules == hold.before => {
+                definition = retarget(&definition, &hold.flag, &hold.rules)
+                    .expect("it has the flag")
+                    .into();
+            }
+            _ => {
+                return Err(Refusal::Held {
+                    flag: hold.flag.clone(),
+                    holder: hold.holder.clone(),
+                });
+            }
+        }
+    }
+    Ok(definition)
+}
+
+/// Returns true if a flag is there and switched off.
+///
+/// # Errors
+/// If the tables cannot be read.
+pub fn is_off(reader: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
+    let read = definition_of(reader, set, None)?
+        .and_then(|applied| FlagSet::read(&applied.definition).ok());
+    Ok(read.is_some_and(|(flags, _)| flags.get(flag).is_some_and(|flag| !flag.is_on())))
+}
+
+impl Edit<'_> {
+    fn current(&self, reader: Reader<'_>) -> Result<String, Fault<String>> {
+        let set = self.set;
+        if !self.is_approved && is_protected(reader, set)? {
+            return Err(Fault::Refused(format!(
+                "the flag set `{set}` is protected: this needs a key with the scope `admin`"
+            )));
+        }
+        let found = definition_of(reader, set, None)?.map(|applied| applied.definition);
+        found.ok_or_else(|| {
+            Fault::Refused(format!(
+                "there is no flag set `{set}`: `engine flags apply FILE` makes one"
+            ))
+        })
+    }
+
+    /// Puts a rule into a file. Returns the hold that would keep it.
+    fn overlay(
+        &self,
+        definition: &mut String,
+        overlay: &Overlay<'_>,
+    ) -> Result<Hold, Fault<String>> {
+        let (set, flag) = (self.set, overlay.flag);
+        let (before, own) = rules_and_variants(definition, flag).ok_or_else(|| {
+            Fault::Refused(format!("the set `{set}` has no flag `{flag}`, or is not in flagd's format with flagd's bucketing"))
+        })?;
+        let mut variants = Map::new();
+        for name in overlay.variants {
+            let lacking = || {
+                Fault::Refused(format!(
+                    "the flag `{flag}` has no variant `{name}`; its variants are {own}"
+                ))
+            };
+            variants.insert(name.clone(), own.get(name).ok_or_else(lacking)?.clone());
+        }
+        let otherwise =
+            Some(&before).filter(|rules| **rules != json!({}) && *overlay.condition != true);
+        let rules = json!({"if": [overlay.condition, overlay.choice, otherwise]});
+        *definition = retarget(definition, flag, &rules).expect("it has the flag");
+        Ok(Hold {
+            flag: flag.to_owned(),
+            holder: self.holder.to_owned(),
+            terms: String::new(),
+            before,
+            rules,
+            variants: variants.into(),
+        })
+    }
+
+    fn put(&self, change: &mut Change<'_>, definition: &str) -> Result<(), Fault<String>> {
+        let new = New {
+            set: self.set,
+            definition,
+            note: self.note,
+            author: self.author,
+            expected: None,
+        };
+        match put(change, new) {
+            Ok(_) => Ok(count(change)?),
+            Err(Fault::Refused(refusal)) => Err(Fault::Refused(refusal.to_string())),
+            Err(Fault::Sql(error)) => Err(Fault::Sql(error)),
+        }
+    }
+
+    /// Puts rules in front of those of flags, and holds these. The [witness](crate::LiveFlags::tell) gets `terms`.
+    ///
+    /// # Errors
+    /// A sentence that says why the flags cannot be held.
+    pub fn hold(
+        &self,
+        change: &mut Change<'_>,
+        overlays: &[Overlay<'_>],
+        terms: &str,
+    ) -> Result<(), Fault<String>> {
+        let (mut definition, others) = (self.current(**change)?, of_set(**change, self.set)?);
+        for overlay in overlays {
+            if let Some(Hold { flag, holder, .. }) =
+                others.iter().find(|hold| hold.flag == overlay.flag)
+            {
+                return Err(Fault::Refused(format!(
+                    "the flag `{flag}` belongs to the running experiment `{holder}`"
+                )));
+            }
+            let hold = self.overlay(&mut definition, overlay)?;
+            change.execute(
+                "INSERT INTO flag_holds (set_name, flag, holder, terms, rules_before, rules, variants) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+                params![self.set, hold.flag, hold.holder, terms, hold.before.to_string(), hold.rules.to_string(), hold.variants.to_string()],
+            )?;
+        }
+        self.put(change, &definition)
+    }
+
+    /// Gives the held flags their earlier rules back, and then puts lasting rules in front of these.
+    ///
+    /// # Errors
+    /// A sentence that says why the lasting rules cannot be put.
+    pub fn release(
+        &self,
+        change: &mut Change<'_>,
+        lasting: &[Overlay<'_>],
+    ) -> Result<(), Fault<String>> {
+        let mut definition = self.current(**change)?;
+        for hold in of_set(**change, self.set)?
+            .iter()
+            .filter(|hold| hold.holder == self.holder)
+        {
+            definition = retarget(&definition, &hold.flag, &hold.before).unwrap_or(definition);
+        }
+        change.execute(
+            "INSERT INTO flag_ended_holds SELECT set_name, flag, holder, rules FROM flag_holds WHERE set_name = ?1 AND holder = ?2",
+            params![self.set, self.holder],
+        )?;
+        change.execute(
+            "DELETE FROM flag_holds WHERE set_name = ?1 AND holder = ?2",
+            params![self.set, self.holder],
+        )?;
+        lasting
+            .iter()
+            .try_for_each(|overlay| self.overlay(&mut definition, overlay).map(drop))?;
+        self.put(change, &definition)
+    }
+}

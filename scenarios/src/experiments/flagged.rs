@@ -1,0 +1,193 @@
+//! Two experiments share a layer, and programs ask their flags while the flag file is applied again. A third has a guardrail that breaks.
+
+use super::{Person, SETTLING};
+use holdfast_experiment::{
+    events::{Options, format_time, parse_time},
+    report::Status,
+};
+use http::Method;
+use serde_json::{Value, json};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+const LAYERED: [&str; 2] = ["left", "right"];
+const USERS: u64 = 160;
+/// More than the time that a node keeps exposures before it stores them, and than its flags may be behind.
+const QUIET: Duration = Duration::from_secs(8);
+
+/// The variant that each user got in each experiment.
+type Told = BTreeMap<(String, String), String>;
+
+/// Applies the flag file as its authors keep it, without the rules of the experiments.
+async fn apply(person: &mut Person, edition: u64) -> Option<()> {
+    let flag = json!({"state": "ENABLED", "variants": {"none": 0, "control": 1, "new": 2}, "defaultVariant": "none"});
+    let file = json!({"metadata": {"edition": edition}, "flags": {"left": flag, "right": flag, "risky": flag}});
+    let body = json!({"definition": file.to_string()}).to_string();
+    person
+        .send(None, Method::PUT, "/v1/flags/definition", body)
+        .await
+        .map(drop)
+}
+
+/// Asks a flag for a user. Each user has one node, so that no other makes up for an exposure that this one loses.
+async fn evaluate(person: &mut Person, flag: &str, user: u64) -> Option<String> {
+    let (node, body) = (
+        user as usize % person.clients.len(),
+        json!({"context": {"targetingKey": format!("u{user}")}}),
+    );
+    let answer = person
+        .send(
+            Some(node),
+            Method::POST,
+            &format!("/ofrep/v1/evaluate/flags/{flag}"),
+            body.to_string(),
+        )
+        .await?;
+    let answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
+    Some(answer["variant"].as_str().unwrap_or_default().to_owned())
+}
+
+async fn visit(person: &mut Person, told: &mut Told, user: u64) -> Option<()> {
+    let mut taken = 0;
+    for flag in LAYERED {
+        let variant = evaluate(person, flag, user).await?;
+        taken += u32::from(variant != "none");
+        let before = told
+            .entry((flag.to_owned(), format!("u{user}")))
+            .or_insert(variant.clone());
+        person.check(*before == variant, "same-variant", || {
+            format!("u{user} had {before} in {flag}, and has {variant}")
+        })?;
+    }
+    person.check(taken == 1, "layer", || {
+        format!("u{user} is in {taken} of the two experiments that fill a layer")
+    })
+}
+
+async fn judge_exposures(person: &mut Person, mut told: Told) -> Option<()> {
+    told.retain(|_, variant| variant != "none");
+    for flag in LAYERED {
+        let variants: BTreeSet<&String> = told
+            .iter()
+            .filter(|((own, _), _)| own == flag)
+            .map(|(_, variant)| variant)
+            .collect();
+        person.check(variants.len() == 2, "split", || {
+            format!("all units of {flag} have {variants:?}")
+        })?;
+    }
+    let query = "SELECT DISTINCT experiment, unit, variant FROM experiment_exposures WHERE experiment IN ('left', 'right')";
+    let answer = person
+        .send(
+            None,
+            Method::POST,
+            "/v1/columns/sql",
+            json!({"sql": query}).to_string(),
+        )
+        .await?;
+    let mut answer: Value = serde_json::from_slice(&answer).expect("it is JSON");
+    let stored: BTreeSet<(String, String, String)> =
+        serde_json::from_value(answer["rows"].take()).expect("these are rows");
+    let told: BTreeSet<_> = told
+        .into_iter()
+        .map(|((flag, user), variant)| (flag, user, variant))
+        .collect();
+    let odd = told.symmetric_difference(&stored).next();
+    person.check(odd.is_none(), "exposures", || {
+        format!("{odd:?} was only given out, or only stored")
+    })
+}
+
+/// Starts an experiment in which `new` crashes for most units.
+async fn start_risky(person: &mut Person) -> Option<()> {
+    let crashes = json!({"name": "crashes", "kind": "proportion", "event": "crash", "role": "guardrail", "better": "lower", "stops": true});
+    let plan = json!({"id": "risky", "flag": "risky", "variants": ["control", "new"], "window": "2s", "units": 100, "metrics": [crashes]});
+    let started = person.start(plan).await?;
+    let time = format_time(parse_time(started["started"].as_str()?, &Options::default()).ok()?);
+    let rows = |name: fn(u64) -> Option<&'static str>| {
+        (0..100)
+            .filter_map(|unit| Some(format!("{time},r{unit},{}\n", name(unit)?)))
+            .collect::<String>()
+    };
+    let exposures = rows(|unit| Some(if unit < 50 { "control" } else { "new" }));
+    person
+        .post(
+            "/exposures?experiment=risky",
+            format!("time,unit,variant\n{exposures}"),
+        )
+        .await?;
+    person
+        .post(
+            "/events",
+            format!(
+                "time,unit,event\n{}",
+                rows(|unit| (unit >= 45).then_some("crash"))
+            ),
+        )
+        .await
+        .map(drop)
+}
+
+/// If the guardrail is broken by the clock of every node, the experiment must stop, and its flag must give the control to all.
+async fn judge_risky(person: &mut Person) -> Option<()> {
+    for node in 0..person.clients.len() {
+        if person.report(node, "risky").await?.metrics[0].comparisons[0].status != Status::Broken {
+            return Some(());
+        }
+    }
+    loop {
+        let answer = person
+            .send(None, Method::GET, "/v1/experiments/risky", String::new())
+            .await?;
+        if serde_json::from_slice::<Value>(&answer).expect("it is JSON")["state"] == "stopped" {
+            break;
+        }
+        let is_early = person.world.now() < person.world.horizon() + SETTLING;
+        person.check(is_early, "guardrail", || {
+            "a broken guardrail has not stopped its experiment".to_owned()
+        })?;
+        person.pause(2_000).await;
+    }
+    person.world.mark("guardrail-stopped");
+    person.host.sleep(QUIET).await;
+    for user in 0..20 {
+        let variant = evaluate(person, "risky", user).await?;
+        person.check(variant == "control", "guardrail", || {
+            format!("u{user} gets {variant} after a guardrail has stopped the experiment")
+        })?;
+    }
+    Some(())
+}
+
+pub(super) async fn run(person: &mut Person) -> Option<()> {
+    apply(person, 0).await?;
+    for id in LAYERED {
+        let metrics = json!([{"name": "clicked", "kind": "proportion", "event": "click"}]);
+        person.start(json!({"id": id, "flag": id, "variants": ["control", "new"], "layer": "page", "traffic": "50%", "metrics": metrics})).await?;
+    }
+    person
+        .host
+        .sleep(holdfast_flags_service::FRESH * 3 / 2)
+        .await;
+    let (mut told, mut edition) = (Told::new(), 0);
+    while person.world.now() < person.world.horizon() {
+        let user = person.draws.range(0, USERS);
+        visit(person, &mut told, user).await?;
+        if person.draws.chance(0.03) {
+            edition += 1;
+            apply(person, edition).await?;
+            person.world.mark("flag-file-applied-meanwhile");
+        }
+        person.pause(200).await;
+    }
+    start_risky(person).await?;
+    // A node that has lost exposures in a crash notes them when their units come again.
+    for user in 0..USERS {
+        visit(person, &mut told, user).await?;
+    }
+    person.host.sleep(QUIET).await;
+    judge_exposures(person, told).await?;
+    judge_risky(person).await
+}

@@ -1,0 +1,333 @@
+//! `experiments`: no unit changes its variant, the report is that of the true events, and tests keep their promise of false alarms.
+//!
+//! In the fast lane, each seed is a thousand experiments without an effect for one method, looked at daily. In the full lane, whole nodes
+//! give variants out by [flags](flagged), and get [events](replay) late, twice, and after failures.
+
+mod flagged;
+mod replay;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster::{self, endpoints},
+    info::lane,
+    record::{Stepped, cpu_ns, full_plan, in_fast_lane, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use bytes::Bytes;
+use holdfast_experiment::{Mutant, Report, calibration::CASES};
+use holdfast_host::Host;
+use holdfast_node::{
+    Rig,
+    client::{Call, Client, ClientConfig, Effect},
+    http::{self as api, ProblemKind},
+};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::{
+    check::Violation,
+    draw::{Domain, Draws},
+    full::{Settings, World},
+    plan::FaultPlan,
+    trace::Trace,
+};
+use http::{Method, header::CONTENT_TYPE};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The scenario.
+pub struct Experiments;
+
+const NAME: &str = "experiments";
+const SECOND: u64 = 1_000_000_000;
+/// The experiments of a seed in the fast lane, and the days that each is looked at.
+const TRIALS: u32 = 1_000;
+const DAYS: u64 = 14;
+/// The longest time that one request may take, and the longest after the last fault until all are answered.
+const ATTEMPT: Duration = Duration::from_secs(4);
+const SETTLING: Duration = Duration::from_secs(80);
+/// The entities of [`Domain::Workload`] that draw what people do.
+const SOMEBODY: u64 = 1 << 36;
+
+const FAST_MARKS: &[&str] = &["false-alarm"];
+/// The last four are the world's own.
+const MARKS: &[&str] = &[
+    "flag-file-applied-meanwhile",
+    "guardrail-stopped",
+    "sent-again",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const MUTANTS: [Mutant; 12] = [
+    Mutant::RepeatsCounted,
+    Mutant::ArrivalDecides,
+    Mutant::MixedKept,
+    Mutant::OpenWindowsCounted,
+    Mutant::WindowEndIncluded,
+    Mutant::Peeking,
+    Mutant::EventsAsUnits,
+    Mutant::SaltShared,
+    Mutant::SlotsOverlap,
+    Mutant::ExposuresDropped,
+    Mutant::TwinsMerged,
+    Mutant::FlagLeftOn,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "experiments" Fast {
+        "X1" "peeking" "holdfast-experiment" OfScenario(Mutant::Peeking as u8),
+            "Johari and others, Peeking at A/B Tests (2017)",
+            "a test for one look is read every day, and cries wolf";
+        "X2" "events-as-units" "holdfast-experiment" OfScenario(Mutant::EventsAsUnits as u8),
+            "Deng, Knoblich and Lu, Applying the Delta Method in Metric Analytics (2018)",
+            "the events of one unit pass for independent ones, and intervals are too narrow";
+    }
+    "experiments" Full {
+        "X3" "repeated-events-counted" "holdfast-experiment" OfScenario(Mutant::RepeatsCounted as u8),
+            "a classic of delivery at least once",
+            "an event that is sent again counts again";
+        "X4" "arrival-decides" "holdfast-experiment" OfScenario(Mutant::ArrivalDecides as u8),
+            "a classic of streams: the time of arrival taken for the time of the event",
+            "a unit's window begins with a later exposure that arrived first";
+        "X5" "mixed-units-kept" "holdfast-experiment" OfScenario(Mutant::MixedKept as u8),
+            "a classic of logins: one user in two variants",
+            "a unit that has seen two variants counts for one of them";
+        "X6" "open-windows-counted" "holdfast-experiment" OfScenario(Mutant::OpenWindowsCounted as u8),
+            "a classic of cohorts: retention of users who had no time to return",
+            "a unit counts before its window is over";
+        "X7" "window-end-included" "holdfast-experiment" OfScenario(Mutant::WindowEndIncluded as u8),
+            "a classic of SQL's BETWEEN",
+            "an event at the very end of a window counts";
+        "X8" "twin-events-merged" "holdfast-experiments" OfScenario(Mutant::TwinsMerged as u8),
+            "a classic of deduplication by content",
+            "two equal purchases in one second count as one";
+        "X9" "salt-shared" "holdfast-experiment" OfScenario(Mutant::SaltShared as u8),
+            "a classic of bucketing: one hash for traffic and variant",
+            "all units of an experiment in a layer get the same variant";
+        "X10" "slots-overlap" "holdfast-experiments" OfScenario(Mutant::SlotsOverlap as u8),
+            "a classic of namespaces whose ranges are set by hand",
+            "a unit is in two experiments of one layer";
+        "X11" "exposures-dropped" "holdfast-experiments" OfScenario(Mutant::ExposuresDropped as u8),
+            "a classic of analytics clients: the buffer is cleared before the server has answered",
+            "exposures from flags are lost while the cluster has no leader";
+        "X12" "flag-left-on" "holdfast-experiments" OfScenario(Mutant::FlagLeftOn as u8),
+            "a classic of two systems that are changed one after the other",
+            "a guardrail stops the experiment, and the bad variant is still given out";
+    }
+};
+
+impl Scenario for Experiments {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "experiments: units keep their variants, each event counts once, and false alarms are as rare as promised".to_owned(),
+            finds: ["units that change their variant", "reports that differ from the true events", "tests that cry wolf"].map(str::to_owned).to_vec(),
+            lanes: vec![lane(NAME, Lane::Fast, CASES.len() as u64, FAST_MARKS), lane(NAME, Lane::Full, 30, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
+        if run.lane == Lane::Fast {
+            return count_alarms(run.source.seed(), mutant);
+        }
+        let plan = full_plan(run, |seed| {
+            FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND))
+        });
+        in_full_lane(NAME, run, Settings::new(plan, 2), MARKS, move |world| {
+            simulate(world, mutant)
+        })
+    }
+}
+
+fn count_alarms(seed: u64, mutant: Option<Mutant>) -> Outcome {
+    let (began, case, mut trace) = (
+        cpu_ns(),
+        &CASES[(seed % CASES.len() as u64) as usize],
+        Trace::new(seed),
+    );
+    let alarms = case.false_alarms(seed, TRIALS, mutant);
+    trace.record(0, 0, 0, alarms.into(), 0);
+    // Chance takes a test that keeps its promise beyond six standard deviations less than once in a million seeds.
+    let expected = case.promise * f64::from(TRIALS);
+    let broken = (f64::from(alarms) > expected + 6.0 * expected.sqrt()).then(|| Violation {
+        property: "false-alarms",
+        message: format!("{}: {alarms} of {TRIALS} experiments without an effect raise an alarm, and {expected} may", case.name),
+        node: None,
+        at_ns: None,
+    });
+    let (now, marks) = (
+        DAYS * 86_400 * SECOND,
+        [(FAST_MARKS[0].to_owned(), alarms.into())].into(),
+    );
+    in_fast_lane(
+        NAME,
+        &FaultPlan::quiet(NAME, seed, 1, now),
+        began,
+        Stepped {
+            now,
+            operations: TRIALS.into(),
+            marks,
+            trace,
+            broken,
+        },
+    )
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let rig = Rig {
+        planted: api::Planted::default().with(mutant),
+        ..Rig::default()
+    };
+    // Each node cuts other files, and so reads the rows in another order.
+    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
+        (
+            config.experiments.enabled,
+            config.columns.enabled,
+            config.columns.part_bytes,
+        ) = (true, true, 8192 << node);
+    });
+    let (one, other) = (world.clone(), world.clone());
+    let analyst = world.client("analyst", move |host| async move {
+        let mut person = Person::new(one, host, 0);
+        replay::run(&mut person).await;
+        person.requests
+    });
+    let product = world.client("product", move |host| async move {
+        let mut person = Person::new(other, host, 1);
+        flagged::run(&mut person).await;
+        person.requests
+    });
+    analyst.await.unwrap_or(0) + product.await.unwrap_or(0)
+}
+
+/// Somebody who uses the cluster. A function that returns `None` has failed the run.
+struct Person {
+    world: World,
+    host: Host,
+    draws: Draws,
+    /// One for each node.
+    clients: Vec<Client>,
+    requests: u64,
+}
+
+impl Person {
+    fn new(world: World, host: Host, number: u64) -> Person {
+        let client = |endpoint| {
+            let mut config = ClientConfig::single_attempt(vec![endpoint]);
+            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+            Client::new(&host, config)
+        };
+        let clients = endpoints(world.plan().nodes)
+            .into_iter()
+            .map(client)
+            .collect();
+        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + number);
+        Person {
+            world,
+            host,
+            draws,
+            clients,
+            requests: 0,
+        }
+    }
+
+    fn check(
+        &self,
+        holds: bool,
+        property: &'static str,
+        message: impl FnOnce() -> String,
+    ) -> Option<()> {
+        if !holds {
+            self.world.fail(property, message(), None);
+        }
+        holds.then_some(())
+    }
+
+    async fn pause(&mut self, most_ms: u64) {
+        self.host
+            .sleep(Duration::from_millis(self.draws.range(1, most_ms)))
+            .await;
+    }
+
+    /// Sends a request until it is answered: to this node, or else to any.
+    async fn send(
+        &mut self,
+        node: Option<usize>,
+        method: Method,
+        target: &str,
+        body: String,
+    ) -> Option<Bytes> {
+        self.requests += 1;
+        let effect = if method == Method::GET {
+            Effect::Read
+        } else {
+            Effect::Command
+        };
+        let headers = Vec::from_iter(
+            body.starts_with('{')
+                .then(|| (CONTENT_TYPE, "application/json".to_owned())),
+        );
+        let call = Call {
+            headers,
+            body: Bytes::from(body).into(),
+            ..Call::new(method, target, effect)
+        };
+        loop {
+            let node =
+                node.unwrap_or_else(|| self.draws.range(0, self.clients.len() as u64) as usize);
+            let error = match self.clients[node].send(&call).await {
+                Ok(answer) => return Some(answer.body),
+                Err(error) => error,
+            };
+            // A cluster founds the column store and takes new commands only while it hears of all members.
+            let passes = |kind: ProblemKind| {
+                !kind.status().is_client_error()
+                    || matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
+            };
+            self.check(error.refusal().is_none_or(passes), "refusal", || {
+                format!("{target}: {error}")
+            })?;
+            let is_early = self.world.now() < self.world.horizon() + SETTLING;
+            self.check(is_early, "liveness", || {
+                format!("no answer long after the last fault: {target}: {error}")
+            })?;
+            if !error.is_definite() {
+                self.world.mark("sent-again");
+            }
+            self.pause(400).await;
+        }
+    }
+
+    async fn post(&mut self, path: &str, body: String) -> Option<Value> {
+        let answer = self
+            .send(None, Method::POST, &format!("/v1/experiments{path}"), body)
+            .await?;
+        serde_json::from_slice(&answer).ok()
+    }
+
+    /// Keeps a plan and starts it. Returns the experiment.
+    async fn start(&mut self, plan: Value) -> Option<Value> {
+        self.post("", json!({"plan": plan}).to_string()).await?;
+        self.post(&format!("/{}/start", plan["id"].as_str()?), String::new())
+            .await
+    }
+
+    async fn report(&mut self, node: usize, id: &str) -> Option<Report> {
+        let answer = self
+            .send(
+                Some(node),
+                Method::GET,
+                &format!("/v1/experiments/{id}/report"),
+                String::new(),
+            )
+            .await?;
+        Some(serde_json::from_slice(&answer).expect("it is a report"))
+    }
+}
