@@ -1,7 +1,7 @@
 //! The node's experiments, with the flags and the column store as they see them.
 
 use crate::{api::Api, config::NodeConfig, http::Planted, upkeep::Upkeep};
-use holdfast_experiments::{Experiments, FlagChange, FlagTables, Guard, Lab, Store};
+use holdfast_experiments::{Experiments, FlagChange, FlagTables, Guard, Lab, Refresh, Store};
 use holdfast_flags_service::{
     LiveFlags,
     holds::{Edit, Overlay, is_off},
@@ -32,14 +32,24 @@ pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted, upkeep: &U
         store,
         tables(planted),
     );
-    if let Some(flags) = api.part::<LiveFlags>() {
-        let lab = lab.clone();
-        flags.tell(Box::new(move |id, terms, context| {
-            lab.witness(id, terms, context)
-        }));
-    }
+    let (flags, witness) = (
+        api.part::<LiveFlags>()
+            .expect("every node has flags")
+            .clone(),
+        lab.clone(),
+    );
+    flags.tell(Box::new(move |id, terms, context| {
+        witness.witness(id, terms, context)
+    }));
+    let refresh = Refresh(Box::new(move || {
+        let flags = flags.clone();
+        // A node that cannot ask the cluster says so at the next evaluation.
+        Box::pin(async move { drop(flags.ask().await) })
+    }));
     upkeep.experiments.get_or_init(|| lab.clone());
-    api.with_part(Guard::start(&lab)).with_part(lab)
+    api.with_part(Guard::start(&lab))
+        .with_part(lab)
+        .with_part(refresh)
 }
 
 /// Stores the last exposures from flags.

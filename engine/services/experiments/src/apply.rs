@@ -266,7 +266,7 @@ impl Service for Experiments {
             }
             (_, None) => return Err(Fault::Refused(Refusal::NotFound(unknown(&id)))),
             (Order::Delete, _) => {
-                drop(change.execute("DELETE FROM experiments WHERE id = ?1", params![id])?)
+                change.execute("DELETE FROM experiments WHERE id = ?1", params![id])?;
             }
             (Order::Start { .. }, Some(record)) if record.stopped.is_some() => {
                 return Err(conflict(format!(

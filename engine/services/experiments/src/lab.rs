@@ -121,6 +121,9 @@ pub trait Store: Send + Sync {
     ) -> BoxFuture<'a, Result<Box<Reading>, Problem>>;
 }
 
+/// Has the node's flags take over the newest change.
+pub struct Refresh(pub Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>);
+
 /// The service at one node. Clones are the same.
 #[derive(Clone)]
 pub struct Lab(Arc<Shared>);

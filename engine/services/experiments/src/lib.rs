@@ -18,5 +18,5 @@ mod witness;
 
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
 pub use guard::Guard;
-pub use lab::{ExperimentsSection, Lab, Reading, Store, Table};
+pub use lab::{ExperimentsSection, Lab, Reading, Refresh, Store, Table};
 pub use record::{Experiment, State};

@@ -2,7 +2,7 @@
 
 use super::{OF_CHANGES, OF_READS, READS, WRITES, lab};
 use crate::{
-    Experiment, Experiments, FlagChange, FlagRule, State,
+    Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
     record::{Place, Record},
 };
@@ -107,7 +107,15 @@ fn text(one: &Experiment) -> String {
 }
 
 async fn carry(asked: &Asked<'_>, id: String, order: Order) -> Result<Answer<Experiment>, Problem> {
+    let has_flags = matches!(
+        order,
+        Order::Start { flags: Some(_), .. } | Order::Stop { flags: Some(_), .. }
+    );
     let carried = asked.propose::<Experiments>(&Command { id, order }).await?;
+    // So that the next evaluation at this node has the change.
+    if let Some(Refresh(refresh)) = asked.parts.get().filter(|_| has_flags) {
+        refresh().await;
+    }
     Ok(Answer::from(carried.outcome?.view()?).replayed(carried.replayed))
 }
 
