@@ -113,7 +113,7 @@ pub struct Form {
     /// Also write the report as a page with plots; `-` prints only that
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Print only the queries that give the metrics in Spark, Trino or DuckDB
+    /// Print only the queries that give the metrics in Spark or Trino
     #[arg(long)]
     sql: bool,
 }

@@ -91,6 +91,16 @@ impl<'a> Schemas<'a> {
                 Ok(())
             }
             "additionalProperties" => self.additional(schema, said, value),
+            "minItems" | "maxItems" => {
+                let (count, bound) = (value.as_array().map(|all| all.len() as u64), said.as_u64());
+                let is_within = count.is_none()
+                    || if keyword == "minItems" {
+                        count >= bound
+                    } else {
+                        count <= bound
+                    };
+                expect(is_within, &format!("{value} is beyond {said} items"))
+            }
             "items" => {
                 for item in value.as_array().into_iter().flatten() {
                     self.check(said, item)?;

@@ -107,7 +107,8 @@ fn plot(metric: &MetricResult, one: &Comparison) -> String {
             signed(value * metric.scale().0)
         );
     }
-    svg + &dates(first, last, length) + "</svg>"
+    svg + &dates(first, last, length)
+        + "</svg><p class=\"soft\">The difference at each look, and where it likely is. The dashed line is no difference.</p>"
 }
 
 /// Labels the ends of a plot's axis of time, which is so many microseconds long.
@@ -239,7 +240,7 @@ fn section(metric: &MetricResult) -> String {
         );
     }
     html + &format!(
-        "<details><summary>SQL for Spark, Trino or DuckDB</summary><pre>{}</pre></details></section>",
+        "<details><summary>SQL for Spark or Trino</summary><pre>{}</pre></details></section>",
         escaped(&metric.sql)
     )
 }

@@ -119,7 +119,7 @@ pub struct MetricResult {
     pub variance_reduction: Option<f64>,
     /// The comparisons.
     pub comparisons: Vec<Comparison>,
-    /// A query for Spark, Trino or DuckDB that gives each variant's value and sums from the published tables.
+    /// A query for Spark or Trino that gives each variant's value and sums from the published tables.
     pub sql: String,
 }
 

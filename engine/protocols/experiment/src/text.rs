@@ -275,7 +275,10 @@ impl Report {
                     .map(|one| format!("  {}{doubt}: {}\n", one.name, one.words)),
             );
         }
-        text
+        text + &format!(
+            "\n\"Likely\" is the {} interval.\n",
+            percent(1.0 - self.alpha)
+        )
     }
 
     /// Writes the query of each metric.

@@ -136,7 +136,9 @@ impl<S: StateMachine> Replica<S> {
             self.tell_folder(now, node, 0);
         }
         // An entry that is not applied yet may have the id of the old folder, and would lock the new one out.
-        is_vacant && self.state.applied() >= self.folders_until
+        let is_hasty =
+            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FoldersFromHearsay);
+        is_vacant && (self.state.applied() >= self.folders_until || is_hasty)
     }
 
     /// Proposes a birth mark for data that have none: the random number of this start.
