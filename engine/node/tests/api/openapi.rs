@@ -281,7 +281,7 @@ impl Judge<'_> {
                 self.seen.insert(id.to_owned());
             }
             Some(media_type) => {
-                let value = match media_type.starts_with("text/plain") {
+                let value = match media_type.starts_with("text/") {
                     true => String::from_utf8(answer.body.clone()).expect("text").into(),
                     false if media_type == "application/octet-stream" => {
                         String::from_utf8_lossy(&answer.body).into()
