@@ -13,7 +13,7 @@ enum Room {
     Http,
     Fixtures,
     Fuzz,
-    Money,
+    Values,
     Composite,
     Protocols,
     Storage,
@@ -32,14 +32,15 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 20] = [
+    const FOLDERS: [(&str, Room); 21] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
         ("engine/protocols/invoice/paper", Room::Composite),
         ("engine/protocols/experiment", Room::Composite),
-        ("engine/protocols/money", Room::Money),
+        ("engine/protocols/money", Room::Values),
+        ("engine/protocols/tensor", Room::Values),
         ("engine/protocols", Room::Protocols),
         ("engine/storage", Room::Storage),
         ("engine/replication", Room::Replication),
@@ -66,8 +67,8 @@ impl Room {
     fn below(self) -> &'static [Room] {
         use Room::*;
         match self {
-            Host | Money | Record | Fixtures => &[],
-            Protocols => &[Money],
+            Host | Values | Record | Fixtures => &[],
+            Protocols => &[Values],
             Fuzz | Composite => &[Protocols],
             Http => &[Host, Protocols],
             Storage => &[Host, Protocols, Storage],
@@ -76,7 +77,7 @@ impl Room {
             Services => &[
                 Host,
                 Http,
-                Money,
+                Values,
                 Protocols,
                 Composite,
                 Storage,
@@ -86,18 +87,19 @@ impl Room {
             Node => &[
                 Host,
                 Http,
-                Money,
+                Values,
                 Protocols,
                 Composite,
                 Storage,
                 Replication,
                 Api,
                 Services,
+                Node,
             ],
             Sim => &[
                 Host,
                 Http,
-                Money,
+                Values,
                 Protocols,
                 Storage,
                 Replication,
@@ -108,7 +110,7 @@ impl Room {
             Scenarios => &[
                 Host,
                 Http,
-                Money,
+                Values,
                 Protocols,
                 Composite,
                 Storage,
@@ -123,7 +125,7 @@ impl Room {
             Benches => &[
                 Host,
                 Http,
-                Money,
+                Values,
                 Protocols,
                 Composite,
                 Storage,
@@ -163,7 +165,7 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Money | Composite | Protocols | Storage
+            Host | Http | Fixtures | Fuzz | Values | Composite | Protocols | Storage
             | Replication | Api | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],

@@ -1,0 +1,1 @@
+//! Explains predictions, and measures how inputs and outputs drift.

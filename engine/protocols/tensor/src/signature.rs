@@ -1,0 +1,150 @@
+use crate::{DataType, Tensor};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A tensor with its name.
+pub type Named = (String, Tensor);
+
+/// One input or output of a model.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TensorSpec")]
+pub struct Spec {
+    /// Its name.
+    pub name: String,
+    /// The type of its elements.
+    pub datatype: DataType,
+    /// Its dimensions; -1 stands for any size. Absent if the file does not say how many there are.
+    #[serde(default)]
+    pub shape: Option<Vec<i64>>,
+    /// The classes along the last dimension, of an output that the file gives as maps from class to probability.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub labels: Vec<String>,
+}
+
+/// The inputs and outputs of a model.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelSignature")]
+pub struct Signature {
+    /// What it takes.
+    pub inputs: Vec<Spec>,
+    /// What it gives.
+    pub outputs: Vec<Spec>,
+}
+
+/// Tensors that a model does not take. The text says what it expects.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Mismatch(pub String);
+
+impl fmt::Display for Spec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` {}", self.name, self.datatype)?;
+        match &self.shape {
+            Some(shape) => write!(f, " {shape:?}"),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Spec {
+    /// Whether a tensor may have this shape.
+    pub fn fits(&self, shape: &[usize]) -> bool {
+        self.shape.as_ref().is_none_or(|wanted| {
+            let mut sizes = wanted.iter().zip(shape);
+            wanted.len() == shape.len() && sizes.all(|(&a, &b)| a < 0 || a as usize == b)
+        })
+    }
+
+    /// Whether its first dimension may have any size.
+    pub fn has_rows(&self) -> bool {
+        let first = self.shape.as_ref().and_then(|shape| shape.first());
+        first.is_some_and(|size| *size < 0)
+    }
+
+    fn check(&self, tensor: &Tensor) -> Result<(), Mismatch> {
+        let (name, datatype) = (&self.name, tensor.datatype());
+        if datatype != self.datatype {
+            return Err(Mismatch(format!(
+                "input `{name}` has the type {datatype}, but the model expects {self}"
+            )));
+        }
+        if !self.fits(tensor.shape()) {
+            return Err(Mismatch(format!(
+                "input `{name}` has the shape {:?}, but the model expects {self}",
+                tensor.shape()
+            )));
+        }
+        Ok(())
+    }
+}
+
+fn list(specs: &[Spec]) -> String {
+    let shown: Vec<String> = specs.iter().map(Spec::to_string).collect();
+    shown.join(", ")
+}
+
+impl Signature {
+    /// Checks names, types and shapes, and puts the tensors in the order of the inputs.
+    pub fn arrange(&self, given: Vec<Named>) -> Result<Vec<Tensor>, Mismatch> {
+        let refuse = |what: String| {
+            let expected = list(&self.inputs);
+            Mismatch(format!("{what}; the model expects {expected}"))
+        };
+        let mut places: Vec<Option<Tensor>> = vec![None; self.inputs.len()];
+        for (name, tensor) in given {
+            let Some(at) = self.inputs.iter().position(|spec| spec.name == name) else {
+                return Err(refuse(format!("there is no input `{name}`")));
+            };
+            self.inputs[at].check(&tensor)?;
+            if places[at].replace(tensor).is_some() {
+                return Err(refuse(format!("input `{name}` is given twice")));
+            }
+        }
+        let missing = |spec: &Spec| refuse(format!("input `{}` is missing", spec.name));
+        let places = places.into_iter().zip(&self.inputs);
+        places
+            .map(|(tensor, spec)| tensor.ok_or_else(|| missing(spec)))
+            .collect()
+    }
+
+    /// Returns the place of an output.
+    pub fn output(&self, name: &str) -> Result<usize, Mismatch> {
+        let at = self.outputs.iter().position(|spec| spec.name == name);
+        at.ok_or_else(|| {
+            let given = list(&self.outputs);
+            Mismatch(format!(
+                "there is no output `{name}`; the model gives {given}"
+            ))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Data;
+
+    #[test]
+    fn refusals_say_what_is_expected() {
+        let spec =
+            r#"{"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 2]}], "outputs": []}"#;
+        let signature: Signature = serde_json::from_str(spec).unwrap();
+        let given = |name: &str, shape: &[usize], data: Data| {
+            (name.to_owned(), Tensor::new(shape.to_vec(), data).unwrap())
+        };
+        let right = given("x", &[1, 2], Data::F32(vec![1.0, 2.0]));
+        assert!(signature.arrange(vec![right.clone()]).is_ok());
+        for (inputs, told) in [
+            (vec![], "input `x` is missing"),
+            (vec![right.clone(), right], "given twice"),
+            (vec![given("y", &[], Data::F32(vec![1.0]))], "no input `y`"),
+            (vec![given("x", &[1], Data::F32(vec![1.0]))], "shape [1]"),
+            (vec![given("x", &[1, 2], Data::I64(vec![1, 2]))], "INT64"),
+        ] {
+            let refused = signature.arrange(inputs).unwrap_err().0;
+            assert!(refused.contains(told), "{refused}");
+            assert!(refused.ends_with("expects `x` FP32 [-1, 2]"), "{refused}");
+        }
+    }
+}

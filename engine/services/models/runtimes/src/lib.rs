@@ -1,0 +1,1 @@
+//! Runs neural networks with rten, or with ONNX Runtime where it is installed.

@@ -1,0 +1,1 @@
+//! Serves machine-learning models: versions, batching, and a log of predictions.
