@@ -1,0 +1,174 @@
+//! Measures the change of one feature.
+
+use super::significance::{self, bonferroni, fisher, kolmogorov_smirnov, totals};
+use super::{Both, FeatureDrift};
+use crate::{finite_mean, table};
+use std::cmp::{Ordering, Reverse};
+
+/// The most different whole numbers that count as categories.
+const MOST_CATEGORIES: usize = 32;
+
+/// The smallest share of a bin in the stability index. It keeps a tiny new category from mattering in a huge sample.
+const SMALLEST_SHARE: f64 = 1e-4;
+
+/// The different values of a feature in ascending order, and how often each occurs.
+struct Tally<T> {
+    values: Vec<T>,
+    counts: Vec<Both<usize>>,
+    missing: Both<usize>,
+    rows: Both<usize>,
+}
+
+impl<T: Copy> Tally<T> {
+    fn new(
+        samples: Both<Vec<T>>,
+        is_missing: impl Fn(&T) -> bool,
+        order: impl Fn(&T, &T) -> Ordering,
+    ) -> Self {
+        let rows = samples.each_ref().map(Vec::len);
+        let mut present = Vec::with_capacity(rows[0] + rows[1]);
+        let mut missing = [0; 2];
+        for (side, sample) in samples.into_iter().enumerate() {
+            for value in sample {
+                match is_missing(&value) {
+                    true => missing[side] += 1,
+                    false => present.push((value, side)),
+                }
+            }
+        }
+        present.sort_unstable_by(|a, b| order(&a.0, &b.0));
+        let runs = present
+            .chunk_by(|a, b| order(&a.0, &b.0).is_eq())
+            .map(|run| {
+                let observed: usize = run.iter().map(|(_, side)| side).sum();
+                (run[0].0, [run.len() - observed, observed])
+            });
+        let (values, counts) = runs.unzip();
+        Tally {
+            values,
+            counts,
+            missing,
+            rows,
+        }
+    }
+
+    /// Describes the feature from the bins and the test of the values that are present, and from the missing values.
+    fn describe(&self, mut bins: Vec<Both<usize>>, p_value: Option<f64>) -> FeatureDrift {
+        bins.push(self.missing);
+        let tests = [p_value, fisher(self.missing, self.rows)];
+        FeatureDrift {
+            psi: stability_index(bins),
+            p_value: bonferroni(tests.into_iter().flatten()).unwrap_or(1.0),
+            reference_missing: self.missing[0] as f64 / self.rows[0] as f64,
+            observed_missing: self.missing[1] as f64 / self.rows[1] as f64,
+            ..FeatureDrift::default()
+        }
+    }
+
+    fn describe_categories(&self, show: impl Fn(T) -> String) -> FeatureDrift {
+        let all = self.values.iter().zip(&self.counts);
+        let mut unseen: Vec<_> = all.filter(|(_, count)| count[0] == 0).collect();
+        unseen.sort_by_key(|(_, count)| Reverse(count[1]));
+        let rows: usize = unseen.iter().map(|(_, count)| count[1]).sum();
+        FeatureDrift {
+            unseen: rows as f64 / self.rows[1] as f64,
+            unseen_examples: unseen
+                .iter()
+                .take(5)
+                .map(|(value, _)| show(**value))
+                .collect(),
+            ..self.describe(
+                category_bins(&self.counts),
+                significance::categories(&self.counts),
+            )
+        }
+    }
+}
+
+/// Compares two samples of texts. Neither is empty.
+pub(super) fn of_texts(name: String, samples: Both<Vec<&[u8]>>) -> FeatureDrift {
+    let tally = Tally::new(samples, |text| text.is_empty(), Ord::cmp);
+    let show = |text| table::shorten(&String::from_utf8_lossy(text));
+    FeatureDrift {
+        name,
+        ..tally.describe_categories(show)
+    }
+}
+
+/// Compares two samples of numbers. Neither is empty.
+///
+/// A few whole numbers are categories in any type, because models often take codes and flags as floats.
+pub(super) fn of_numbers(name: String, mut samples: Both<Vec<f64>>) -> FeatureDrift {
+    let [reference_mean, observed_mean] = samples.each_ref().map(|sample| finite_mean(sample));
+    // Adding zero turns -0 into 0.
+    samples.iter_mut().flatten().for_each(|value| *value += 0.0);
+    let tally = Tally::new(samples, |value| value.is_nan(), f64::total_cmp);
+    let few = ((tally.rows[0] + tally.rows[1]) / 10).clamp(2, MOST_CATEGORIES);
+    let is_whole = |value: &f64| value.fract() == 0.0;
+    let described = match tally.values.len() <= few && tally.values.iter().all(is_whole) {
+        true => tally.describe_categories(|value| value.to_string()),
+        false => tally.describe(
+            quantile_bins(&tally.counts),
+            kolmogorov_smirnov(&tally.counts),
+        ),
+    };
+    FeatureDrift {
+        name,
+        reference_mean,
+        observed_mean,
+        ..described
+    }
+}
+
+/// Cuts ascending values at the reference's deciles, or at fewer quantiles if a sample is small.
+///
+/// A value that fills a bin by itself gets its own, so that a move away from it shows in both directions.
+fn quantile_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
+    let [reference, observed] = totals(counts);
+    if reference == 0 {
+        return vec![[reference, observed]];
+    }
+    let parts = (reference.min(observed) / 10).clamp(4, 10);
+    let (mut bins, mut open, mut below) = (Vec::new(), [0; 2], 0);
+    for &count in counts {
+        let is_heavy = count[0] * parts >= reference;
+        if is_heavy {
+            bins.push(std::mem::take(&mut open));
+        }
+        open = totals(&[open, count]);
+        let part = below * parts / reference;
+        below += count[0];
+        if is_heavy || (below < reference && below * parts / reference > part) {
+            bins.push(std::mem::take(&mut open));
+        }
+    }
+    bins.push(open);
+    bins
+}
+
+/// Gives a bin to each category that has five rows and 0.5 % of either sample, and one bin to all others.
+fn category_bins(counts: &[Both<usize>]) -> Vec<Both<usize>> {
+    let rows = totals(counts);
+    let (mut bins, rare): (Vec<_>, Vec<_>) = counts.iter().partition(|count| {
+        let is_large = |side: usize| count[side] >= 5 && count[side] * 200 >= rows[side];
+        is_large(0) || is_large(1)
+    });
+    bins.push(totals(&rare));
+    bins
+}
+
+/// Returns the population stability index, less what two samples of one distribution have on average.
+fn stability_index(mut bins: Vec<Both<usize>>) -> f64 {
+    bins.retain(|bin| *bin != [0, 0]);
+    let rows = totals(&bins).map(|count| count as f64);
+    // Each sample gets half a row per bin, spread like both samples together, so that no bin is empty.
+    let added = 0.5 * bins.len() as f64;
+    let terms = bins.iter().map(|bin| {
+        let pooled = (bin[0] + bin[1]) as f64 / (rows[0] + rows[1]);
+        let share = |side: usize| (bin[side] as f64 + added * pooled) / (rows[side] + added);
+        let [before, after] = [0, 1].map(|side| share(side).max(SMALLEST_SHARE));
+        (after - before) * libm::log(after / before)
+    });
+    let bias = (bins.len() - 1) as f64 * (1.0 / rows[0] + 1.0 / rows[1]);
+    (terms.sum::<f64>() - bias).max(0.0)
+}

@@ -1,0 +1,180 @@
+//! Divides a prediction among the features, by interventional Shapley values.
+
+mod game;
+mod shapley;
+mod target;
+
+use crate::{names::Names, table};
+use game::Game;
+use holdfast_tensor::{Model, Signature, Tensor};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use shapley::Plan;
+use std::fmt;
+use target::Target;
+
+/// The most background rows that an explanation uses.
+const MOST_BACKGROUND: usize = 100;
+
+/// Why a model gave one prediction. The base and all contributions add up to the value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct PredictionExplanation {
+    /// The name of the output feature that is explained.
+    pub target: String,
+    /// What the model gives for the row.
+    pub value: f64,
+    /// What the model gives on average for the background rows that were used.
+    pub base: f64,
+    /// Whether all combinations of features were tried. Otherwise the contributions are estimates.
+    pub is_exact: bool,
+    /// The contribution of each input feature, the largest in absolute size first.
+    pub contributions: Vec<Contribution>,
+}
+
+/// What one feature adds to a prediction.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Contribution {
+    /// The name of the feature.
+    pub name: String,
+    /// The feature's value in the row.
+    pub value: String,
+    /// Its Shapley value: how far it moves the prediction from the base, in the unit of the output.
+    pub contribution: f64,
+    /// The standard error of the contribution, for the background rows that were used. It is 0 if that is exact.
+    pub error: f64,
+}
+
+/// Explains what `model` gives for one `row`, compared with what it gives for the `background`.
+///
+/// `target` names an output feature, a label or an output; the default is the first float output. In an output, it takes
+/// the element that is largest for this row. The model runs on at most `most_rows` rows in all. `columns` names all input
+/// features, if their number fits.
+pub fn explain(
+    model: &dyn Model,
+    columns: &[String],
+    row: &[Tensor],
+    background: &[Tensor],
+    target: Option<&str>,
+    most_rows: usize,
+) -> Result<PredictionExplanation, String> {
+    let signature = model.signature();
+    let available = check(signature, row, background)?;
+    let candidates = spread(available.min(MOST_BACKGROUND), available);
+    let players = game::players(row, background, &candidates);
+    let plan = Plan::new(players.len(), candidates.len(), most_rows)?;
+    let chosen = spread(plan.background, candidates.len());
+    let chosen: Vec<usize> = chosen.into_iter().map(|at| candidates[at]).collect();
+
+    let outputs = model
+        .run(row)
+        .map_err(|failed| format!("the model failed on the row: {failed}"))?;
+    let target = Target::find(&signature.outputs, &outputs, target)?;
+    let game = Game::new(model, &target, row, background, &players);
+    let solution = plan.solve(game, &chosen, target.value)?;
+
+    let mut shares = players.iter().zip(&solution.shares).peekable();
+    let mut contributions = Vec::new();
+    for (input, names) in Names::of(&signature.inputs, row, columns)
+        .iter()
+        .enumerate()
+    {
+        for at in 0..row[input].row_len() {
+            let share = shares.next_if(|(player, _)| **player == (input, at));
+            let (contribution, error) = share.map_or((0.0, 0.0), |(_, share)| *share);
+            if !(contribution.is_finite() && error.is_finite() && solution.base.is_finite()) {
+                return Err(format!(
+                    "the values of `{}` are too large to explain",
+                    target.name
+                ));
+            }
+            let (name, value) = (names.get(at), row[input].data().show(at));
+            contributions.push(Contribution {
+                name,
+                value,
+                contribution,
+                error,
+            });
+        }
+    }
+    contributions.sort_by(|a, b| b.contribution.abs().total_cmp(&a.contribution.abs()));
+    Ok(PredictionExplanation {
+        target: target.name,
+        value: target.value,
+        base: solution.base,
+        is_exact: plan.is_exact(),
+        contributions,
+    })
+}
+
+/// Returns the middles of `count` equal parts of `0..all`.
+fn spread(count: usize, all: usize) -> Vec<usize> {
+    (0..count)
+        .map(|part| (2 * part + 1) * all / (2 * count))
+        .collect()
+}
+
+/// Checks that the row and the background fit the model and each other. Returns the number of background rows.
+fn check(signature: &Signature, row: &[Tensor], background: &[Tensor]) -> Result<usize, String> {
+    let available = background.first().map_or(0, Tensor::rows);
+    if available == 0 {
+        return Err("an explanation needs background rows, but there are none".to_owned());
+    }
+    let wanted = signature.inputs.len();
+    for (whose, given) in [("row", row.len()), ("background", background.len())] {
+        if given != wanted {
+            return Err(format!(
+                "the {whose} has {given} inputs, but the model has {wanted}"
+            ));
+        }
+    }
+    for (spec, (one, many)) in signature.inputs.iter().zip(row.iter().zip(background)) {
+        let (name, datatype, shape) = (&spec.name, one.datatype(), one.shape());
+        if shape.first() != Some(&1) || one.data().is_empty() {
+            return Err(format!(
+                "an explanation needs exactly one row, but input `{name}` has the shape {shape:?}"
+            ));
+        }
+        if datatype != spec.datatype || !spec.fits(shape) {
+            return Err(format!(
+                "input `{name}` is {datatype} {shape:?}, but the model expects {spec}"
+            ));
+        }
+        let shape = [&[available], one.row_shape()].concat();
+        if (many.datatype(), many.shape()) != (datatype, &shape[..]) {
+            return Err(format!(
+                "input `{name}` of the background is {} {:?}, but the row needs {datatype} {shape:?}",
+                many.datatype(),
+                many.shape()
+            ));
+        }
+    }
+    Ok(available)
+}
+
+const HEADER: [&str; 4] = ["feature", "value", "contribution", "error"];
+
+impl Contribution {
+    fn line(&self) -> [String; 4] {
+        let (contribution, error) = (table::number(self.contribution), table::number(self.error));
+        [self.name.clone(), self.value.clone(), contribution, error]
+    }
+}
+
+impl fmt::Display for Contribution {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        table::write(f, HEADER, [self.line()].into_iter())
+    }
+}
+
+impl fmt::Display for PredictionExplanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (value, base) = (table::number(self.value), table::number(self.base));
+        let kind = if self.is_exact { "exact" } else { "estimated" };
+        let target = &self.target;
+        writeln!(
+            f,
+            "{target} is {value}: a base of {base} plus these {kind} contributions\n"
+        )?;
+        table::write(f, HEADER, self.contributions.iter().map(Contribution::line))
+    }
+}

@@ -1,0 +1,115 @@
+//! Chooses the output feature to explain.
+
+use crate::names::Names;
+use holdfast_tensor::{Spec, Tensor};
+
+/// The most names that a refusal lists for one output.
+const MOST_LISTED: usize = 20;
+
+/// One numeric element of a row of one output.
+pub(super) struct Target {
+    pub name: String,
+    /// What the model gives for the row that is explained.
+    pub value: f64,
+    /// The bytes of all outputs for one row.
+    pub row_bytes: usize,
+    output: usize,
+    width: usize,
+    at: usize,
+}
+
+impl Target {
+    /// Finds a target by its name, given the outputs for one row.
+    pub fn find(
+        specs: &[Spec],
+        outputs: &[Tensor],
+        wanted: Option<&str>,
+    ) -> Result<Target, String> {
+        let names = Names::of(specs, outputs, &[]);
+        let usable = (0..names.len()).filter(|&output| {
+            let tensor = &outputs[output];
+            tensor.rows() == 1 && tensor.row_len() > 0 && tensor.datatype().width().is_some()
+        });
+        let usable: Vec<usize> = usable.collect();
+        let Some(&first) = usable.first() else {
+            return Err("the model has no output with numbers for each row".to_owned());
+        };
+        let whole = |&output: &usize| (output, largest(&outputs[output]));
+        let (output, at) = match wanted {
+            None => {
+                let float = usable
+                    .iter()
+                    .find(|output| outputs[**output].datatype().is_float());
+                whole(float.unwrap_or(&first))
+            }
+            Some(wanted) => {
+                let by_output = usable.iter().find(|output| specs[**output].name == wanted);
+                let by_element = |&output: &usize| {
+                    let names = &names[output];
+                    let named = (0..outputs[output].row_len()).find(|at| names.get(*at) == wanted);
+                    Some((output, named.or_else(|| names.labelled(wanted))?))
+                };
+                let found = by_output
+                    .map(whole)
+                    .or_else(|| usable.iter().find_map(by_element));
+                found.ok_or_else(|| {
+                    let all = usable
+                        .iter()
+                        .map(|&at| list(&names[at], outputs[at].row_len()));
+                    let all = all.collect::<Vec<_>>().join(", ");
+                    format!("there is no numeric target `{wanted}`; choose one of {all}")
+                })?
+            }
+        };
+        let name = names[output].get(at);
+        let value = outputs[output].data().number(at).unwrap_or_default();
+        if !value.is_finite() {
+            return Err(format!(
+                "`{name}` is {value} for this row, which cannot be explained"
+            ));
+        }
+        Ok(Target {
+            name,
+            value,
+            row_bytes: outputs.iter().map(|tensor| tensor.data().raw_len()).sum(),
+            output,
+            width: outputs[output].row_len(),
+            at,
+        })
+    }
+
+    /// Returns the target's value in each row of a batch.
+    pub fn read(&self, outputs: &[Tensor], rows: usize) -> Result<Vec<f64>, String> {
+        let name = &self.name;
+        let data = outputs.get(self.output).map(Tensor::data);
+        let Some(data) = data.filter(|data| data.len() == rows * self.width) else {
+            return Err(format!("the model does not give one `{name}` for each row"));
+        };
+        let values = (0..rows).map(|row| data.number(row * self.width + self.at));
+        let finite = values.map(|value| value.filter(|value| value.is_finite()));
+        finite.collect::<Option<_>>().ok_or_else(|| {
+            format!("`{name}` is NaN or infinite for some rows with values from the background")
+        })
+    }
+}
+
+/// Returns the place of the first largest element that is not NaN.
+fn largest(tensor: &Tensor) -> usize {
+    let data = tensor.data();
+    let mut best = (0, f64::NEG_INFINITY);
+    for at in 0..data.len() {
+        if let Some(value) = data.number(at).filter(|value| *value > best.1) {
+            best = (at, value);
+        }
+    }
+    best.0
+}
+
+fn list(names: &Names, width: usize) -> String {
+    let first = (0..width.min(MOST_LISTED)).map(|at| format!("`{}`", names.get(at)));
+    let first = first.collect::<Vec<_>>().join(", ");
+    match width > MOST_LISTED {
+        true => format!("{first}, … `{}`", names.get(width - 1)),
+        false => first,
+    }
+}
