@@ -1,0 +1,54 @@
+//! Triton's classification extension.
+
+use crate::Malformed;
+use holdfast_tensor::{Data, DataType, Tensor};
+use std::cmp::Ordering;
+
+/// Replaces the last dimension by its `count` best classes, each as the text `score:index` or `score:index:label`.
+///
+/// Of equal scores the lower index comes first, and NaN comes last. If there are fewer classes, it returns them all.
+pub fn classify(tensor: &Tensor, count: usize, labels: &[String]) -> Result<Tensor, Malformed> {
+    let (data, datatype) = (tensor.data(), tensor.datatype());
+    if matches!(datatype, DataType::Bytes | DataType::Bool) {
+        return Err(Malformed(format!(
+            "classification needs an output of numbers, but this one is {datatype}"
+        )));
+    }
+    let Some((&classes, outer)) = tensor.shape().split_last() else {
+        return Err(Malformed(
+            "classification needs a dimension of classes, but this output is a scalar".into(),
+        ));
+    };
+    let count = count.min(classes);
+    let (mut texts, mut order) = (Vec::new(), Vec::new());
+    for start in (0..data.len()).step_by(classes.max(1)) {
+        let rank = |a: &usize, b: &usize| compare(data, start + b, start + a).then(a.cmp(b));
+        order.clear();
+        order.extend(0..classes);
+        if count < classes {
+            order.select_nth_unstable_by(count, rank);
+            order.truncate(count);
+        }
+        order.sort_unstable_by(rank);
+        texts.extend(order.iter().map(|&index| {
+            let score = data.show(start + index);
+            match labels.get(index) {
+                Some(label) => format!("{score}:{index}:{label}").into_bytes(),
+                None => format!("{score}:{index}").into_bytes(),
+            }
+        }));
+    }
+    Tensor::new([outer, &[count]].concat(), Data::Bytes(texts)).map_err(|error| Malformed(error.0))
+}
+
+/// Compares two elements. NaN is less than any number.
+fn compare(data: &Data, a: usize, b: usize) -> Ordering {
+    match data {
+        Data::I64(all) => all[a].cmp(&all[b]),
+        Data::U64(all) => all[a].cmp(&all[b]),
+        _ => {
+            let score = |at| data.number(at).filter(|score| !score.is_nan());
+            score(a).partial_cmp(&score(b)).unwrap_or(Ordering::Equal)
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Checks the type and the shape that a message claims for a tensor.
+
+use crate::{Malformed, message::excerpt};
+use holdfast_tensor::{Data, DataType, Tensor};
+
+/// The most dimensions that a tensor may have.
+pub(crate) const MAX_RANK: usize = 32;
+
+/// Finds a type by the protocol's name or numpy's, in any case.
+pub(crate) fn datatype(name: &str) -> Result<DataType, Malformed> {
+    if let Some(found) = DataType::named(name) {
+        return Ok(found);
+    }
+    let capitals = name.to_ascii_uppercase();
+    let spelled = match capitals.as_str() {
+        "FLOAT16" => "FP16",
+        "BFLOAT16" => "BF16",
+        "FLOAT32" => "FP32",
+        "FLOAT64" | "DOUBLE" => "FP64",
+        "BOOL_" => "BOOL",
+        "STR" | "STR_" | "STRING" | "BYTES_" | "OBJECT" => "BYTES",
+        other => other,
+    };
+    DataType::named(spelled).ok_or_else(|| {
+        let known: Vec<&str> = DataType::ALL.iter().map(|one| one.name()).collect();
+        Malformed(format!(
+            "the datatype `{}` is unknown; expected one of {}",
+            excerpt(name),
+            known.join(", ")
+        ))
+    })
+}
+
+/// The error for a tensor of more than [`MAX_RANK`] dimensions.
+pub(crate) fn too_many_dimensions() -> Malformed {
+    Malformed(format!("a tensor may have at most {MAX_RANK} dimensions"))
+}
+
+/// Gives elements their shape. One size may be -1, which stands for what the others leave.
+pub(crate) fn shaped(shape: &[i64], data: Data) -> Result<Tensor, Malformed> {
+    if shape.len() > MAX_RANK {
+        return Err(too_many_dimensions());
+    }
+    let (mut sizes, mut open) = (Vec::with_capacity(shape.len()), None);
+    for (at, &size) in shape.iter().enumerate() {
+        sizes.push(match usize::try_from(size) {
+            Ok(size) => size,
+            Err(_) if size == -1 && open.replace(at).is_none() => 1,
+            Err(_) => {
+                return Err(Malformed(format!(
+                    "the shape {shape:?} is not valid; expected sizes of 0 or more, and at most one -1"
+                )));
+            }
+        });
+    }
+    if let Some(at) = open {
+        let (given, others) = (data.len(), Tensor::count(&sizes));
+        let Some(others) = others.filter(|others| *others > 0 && given.is_multiple_of(*others))
+        else {
+            return Err(Malformed(format!(
+                "no single size for the -1 in the shape {shape:?} fits the {given} elements that are given"
+            )));
+        };
+        sizes[at] = given / others;
+    }
+    Tensor::new(sizes, data).map_err(|error| Malformed(error.0))
+}
+
+/// Reads a tensor from raw bytes.
+pub(crate) fn from_raw(datatype: DataType, shape: &[i64], raw: &[u8]) -> Result<Tensor, Malformed> {
+    let tensor = match (Data::from_raw(datatype, raw), datatype.width()) {
+        (Some(data), _) => shaped(shape, data),
+        (None, Some(width)) => Err(Malformed(format!("expected a multiple of {width} bytes"))),
+        (None, None) => Err(Malformed(
+            "the last element is cut off; expected each after its length, in 4 little-endian bytes"
+                .into(),
+        )),
+    };
+    tensor.map_err(|error| error.within(format_args!("{} raw bytes of {datatype}", raw.len())))
+}

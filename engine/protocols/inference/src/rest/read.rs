@@ -1,0 +1,227 @@
+//! Reads whole bodies.
+
+use super::{
+    cursor::Cursor,
+    tensor::{self, locate, parameters},
+};
+use crate::{
+    Malformed, Output, Reply, Request, Wanted,
+    message::{CLASSIFICATION, excerpt},
+};
+use holdfast_tensor::Named;
+
+/// The form of a request, for errors.
+const REQUEST: &str = r#"a body such as {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]}"#;
+
+/// Reads a request. `header_length` is the value of [`HEADER_LENGTH`](super::HEADER_LENGTH).
+pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request, Malformed> {
+    if header_length == Some(0) {
+        return Err(Malformed(
+            "Inference-Header-Content-Length is 0, but raw binary requests are not supported; \
+             expected JSON that describes the inputs before their bytes, and its length in this header"
+                .into(),
+        ));
+    }
+    let (mut cursor, mut raw) = split(body, header_length)?;
+    let (mut request, mut inputs, mut wanted, mut unknown) =
+        (Request::default(), None, Vec::new(), None);
+    cursor.object(REQUEST, |cursor, member| {
+        match member {
+            "id" => request.id = text_or_number(cursor, "a text or a number as `id`")?,
+            "inputs" if inputs.is_some() => {
+                return Err(Malformed("`inputs` is given twice".into()));
+            }
+            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, named)?),
+            "outputs" => wanted = list(cursor, "an array as `outputs`", "output", read_wanted)?,
+            "parameters" => parameters(cursor, |name, value| {
+                match name {
+                    "binary_data_output" => request.is_binary = value.switch(name)?,
+                    _ => request.parameters.push((name.to_owned(), value)),
+                }
+                Ok(())
+            })?,
+            _ => {
+                if matches!(cursor.peek(), Some(b'[' | b'{')) {
+                    unknown.get_or_insert_with(|| excerpt(member));
+                }
+                cursor.skip()?;
+            }
+        }
+        Ok(())
+    })?;
+    request.inputs = inputs.ok_or_else(|| no_inputs(unknown))?;
+    finish(cursor, raw)?;
+    let settle = |(wanted, is_binary): (Wanted, Option<bool>)| Wanted {
+        is_binary: is_binary.unwrap_or(request.is_binary),
+        ..wanted
+    };
+    request.outputs = wanted.into_iter().map(settle).collect();
+    Ok(request)
+}
+
+/// Reads a reply. `header_length` is the value of [`HEADER_LENGTH`](super::HEADER_LENGTH).
+pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Malformed> {
+    let (mut cursor, mut raw) = split(body, header_length)?;
+    let (mut reply, mut outputs, mut error) = (Reply::default(), None, None);
+    cursor.object("an object with `outputs`", |cursor, member| {
+        match member {
+            "model_name" => reply.model_name = cursor.text("a text as `model_name`")?.into_owned(),
+            "model_version" => {
+                reply.model_version = text_or_number(cursor, "a text as `model_version`")?
+            }
+            "id" => reply.id = text_or_number(cursor, "a text or a number as `id`")?,
+            "outputs" => outputs = Some(tensors(cursor, "output", &mut raw, |output| output)?),
+            "error" if cursor.peek() == Some(b'"') => {
+                error = Some(cursor.text("a text as `error`")?)
+            }
+            "parameters" => parameters(cursor, |name, value| {
+                reply.parameters.push((name.to_owned(), value));
+                Ok(())
+            })?,
+            _ => cursor.skip()?,
+        }
+        Ok(())
+    })?;
+    reply.outputs = outputs.ok_or_else(|| match error {
+        Some(error) => Malformed(format!("the reply is an error: {error}")),
+        None => Malformed("the reply has no `outputs`".into()),
+    })?;
+    finish(cursor, raw)?;
+    Ok(reply)
+}
+
+/// Reads the tensors under `inputs`, and those under `outputs` that a model should give for them, if any.
+///
+/// A tensor may be a `zipmap`: an object for each row, from class to probability. It becomes FP32 `[rows, classes]`, in
+/// the order of the first object's members.
+pub fn read_examples(json: &[u8]) -> Result<(Vec<Named>, Vec<Named>), Malformed> {
+    let (mut cursor, mut raw) = split(json, None)?;
+    let (mut inputs, mut outputs) = (None, Vec::new());
+    cursor.object(REQUEST, |cursor, member| {
+        match member {
+            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, named)?),
+            "outputs" => outputs = tensors(cursor, "output", &mut raw, named)?,
+            _ => cursor.skip()?,
+        }
+        Ok(())
+    })?;
+    finish(cursor, raw)?;
+    Ok((inputs.ok_or_else(|| no_inputs(None))?, outputs))
+}
+
+fn named(output: Output) -> Named {
+    (output.name, output.tensor)
+}
+
+fn no_inputs(unknown: Option<String>) -> Malformed {
+    let instead = unknown.map(|member| format!("`{member}` but "));
+    Malformed(format!(
+        "the body has {}no `inputs`; the Open Inference Protocol expects {REQUEST}",
+        instead.unwrap_or_default()
+    ))
+}
+
+/// Separates the JSON from the raw tensors after it.
+fn split(
+    body: &[u8],
+    header_length: Option<usize>,
+) -> Result<(Cursor<'_>, Option<&[u8]>), Malformed> {
+    let length = header_length.unwrap_or(body.len());
+    let (json, raw) = body.split_at_checked(length).ok_or_else(|| {
+        Malformed(format!(
+            "Inference-Header-Content-Length is {length}, but the body has only {} bytes",
+            body.len()
+        ))
+    })?;
+    let json = str::from_utf8(json).map_err(|error| {
+        Malformed(format!(
+            "byte {} is not UTF-8; expected JSON in UTF-8, and its length in \
+             Inference-Header-Content-Length if raw tensors follow it",
+            error.valid_up_to()
+        ))
+    })?;
+    Ok((Cursor::new(json), header_length.map(|_| raw)))
+}
+
+/// Checks that nothing is left of the JSON or the raw tensors.
+fn finish(mut cursor: Cursor<'_>, raw: Option<&[u8]>) -> Result<(), Malformed> {
+    if cursor.peek().is_some() {
+        return Err(cursor.expected("the end of the JSON"));
+    }
+    match raw.map_or(0, <[u8]>::len) {
+        0 => Ok(()),
+        left => Err(Malformed(format!(
+            "the last {left} bytes of the body belong to no tensor; expected as many as all `binary_data_size` add up to"
+        ))),
+    }
+}
+
+fn text_or_number(cursor: &mut Cursor<'_>, what: &str) -> Result<String, Malformed> {
+    match cursor.peek() {
+        Some(b'-' | b'0'..=b'9') => {
+            let (start, word) = (*cursor, cursor.word());
+            word.parse::<f64>()
+                .map(|_| word.to_owned())
+                .map_err(|_| start.expected(what))
+        }
+        _ => Ok(cursor.text(what)?.into_owned()),
+    }
+}
+
+/// Reads an array of inputs or outputs. An error says which of them is wrong.
+fn list<T>(
+    cursor: &mut Cursor<'_>,
+    what: &str,
+    role: &str,
+    mut item: impl FnMut(&mut Cursor<'_>) -> Result<T, Malformed>,
+) -> Result<Vec<T>, Malformed> {
+    let mut all = Vec::new();
+    cursor.array(what, |cursor, index| {
+        let start = *cursor;
+        all.push(item(cursor).map_err(|error| locate(error, start, role, index))?);
+        Ok(())
+    })?;
+    Ok(all)
+}
+
+fn tensors<T>(
+    cursor: &mut Cursor<'_>,
+    role: &str,
+    raw: &mut Option<&[u8]>,
+    keep: impl Fn(Output) -> T,
+) -> Result<Vec<T>, Malformed> {
+    let what = r#"an array of tensors such as [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]"#;
+    list(cursor, what, role, |cursor| {
+        tensor::read(cursor, raw).map(&keep)
+    })
+}
+
+/// Reads a wanted output, which may be a bare name, and its `binary_data` if it has one.
+fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malformed> {
+    let what = r#"an output such as {"name": "y"}"#;
+    let (mut name, mut is_binary, mut classification) = (None, None, 0);
+    if cursor.peek() == Some(b'"') {
+        name = Some(cursor.text(what)?.into_owned());
+    } else {
+        cursor.object(what, |cursor, member| match member {
+            "name" => cursor
+                .text("a text as `name`")
+                .map(|text| name = Some(text.into_owned())),
+            "parameters" => parameters(cursor, |name, value| {
+                match name {
+                    "binary_data" => is_binary = Some(value.switch(name)?),
+                    CLASSIFICATION => classification = value.count(name)?,
+                    _ => {}
+                }
+                Ok(())
+            }),
+            _ => cursor.skip(),
+        })?;
+    }
+    let wanted = Wanted {
+        name: name.ok_or_else(|| Malformed(format!("`name` is missing; expected {what}")))?,
+        is_binary: false,
+        classification,
+    };
+    Ok((wanted, is_binary))
+}
