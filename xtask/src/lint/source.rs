@@ -57,7 +57,7 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
 
 /// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
-const LIFTED: [(&str, &str); 17] = [
+const LIFTED: [(&str, &str); 18] = [
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
@@ -65,6 +65,8 @@ const LIFTED: [(&str, &str); 17] = [
     ("engine/node/src/production/files.rs", "*"),
     ("engine/node/src/production/service.rs", "*"),
     ("engine/node/src/main.rs", "*"),
+    // Batch prediction works on the user's own files, from the command line; no simulation runs it.
+    ("engine/node/predict/src/files.rs", "*"),
     // Hyper's timer trait speaks of `Instant`: the anchor between its time and the host's.
     ("engine/http/src/rt.rs", "Instant::now"),
     ("engine/http/src/rt.rs", "Instant::now"),

@@ -26,4 +26,6 @@ mod upkeep;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};
 pub use holdfast_columnar as columnar;
 pub use holdfast_columnar::sql;
+pub use input::file;
 pub use machine::{Due, Tables};
+pub use output::FileEncoder;

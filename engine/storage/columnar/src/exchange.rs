@@ -3,8 +3,9 @@
 use crate::{
     arrow::{arrow_type, from_arrow, sql_type, to_arrow, unreadable},
     file::{decode, failed},
+    nested,
 };
-use holdfast_sql::{Array, Batch, Budget, Builder, Field, Reservation, Result, quote};
+use holdfast_sql::{Array, Batch, Budget, Builder, Field, Reservation, Result, Type, quote};
 use polars_arrow::{
     array::Array as Arrow,
     datatypes::{self, ArrowSchema},
@@ -52,8 +53,20 @@ impl Exchange {
     }
 }
 
-fn fields_of(schema: &ArrowSchema) -> Result<Vec<Field>> {
+/// Says what becomes of the lists and structures of a Parquet file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nested {
+    /// The file is refused.
+    Refuse,
+    /// They are read as JSON.
+    AsJson,
+}
+
+fn fields_of(schema: &ArrowSchema, nested: Nested) -> Result<Vec<Field>> {
     let field = |field: &datatypes::Field| {
+        if nested == Nested::AsJson && nested::is_nested(&field.dtype) {
+            return Ok(Field::new(field.name.as_str(), Type::Json));
+        }
         sql_type(&field.dtype)
             .map(|ty| Field::new(field.name.as_str(), ty))
             .map_err(|error| error.at(format!("column {}", quote(&field.name))))
@@ -70,6 +83,10 @@ fn column(field: &Field, arrays: &[Box<dyn Arrow>]) -> Result<Array> {
     Ok(Array::concat(&arrays.map_err(|error| {
         error.at(format!("column {}", quote(&field.name)))
     })?))
+}
+
+fn misfit() -> holdfast_sql::Error {
+    unreadable("its footer does not fit its content")
 }
 
 /// The batches of a file.
@@ -96,10 +113,10 @@ pub fn import<'a>(
         })
     };
     match format {
-        Exchange::Parquet => import_parquet(file, budget),
+        Exchange::Parquet => import_parquet(file, budget, Nested::Refuse),
         Exchange::ArrowFile => {
             let metadata = read::read_file_metadata(&mut file).map_err(unreadable)?;
-            let fields = fields_of(&metadata.schema)?;
+            let fields = fields_of(&metadata.schema, Nested::Refuse)?;
             Ok((
                 fields.clone(),
                 Box::new(
@@ -110,7 +127,7 @@ pub fn import<'a>(
         }
         Exchange::ArrowStream => {
             let metadata = read::read_stream_metadata(&mut file).map_err(unreadable)?;
-            let fields = fields_of(&metadata.schema)?;
+            let fields = fields_of(&metadata.schema, Nested::Refuse)?;
             Ok((
                 fields.clone(),
                 Box::new(
@@ -128,9 +145,11 @@ pub fn import<'a>(
     }
 }
 
-fn import_parquet<'a>(
+/// Opens a Parquet file, as [`import`] does.
+pub fn import_parquet<'a>(
     mut file: impl Read + Seek + 'a,
-    budget: &'a Budget,
+    budget: &Budget,
+    nested: Nested,
 ) -> Result<(Vec<Field>, Batches<'a>)> {
     let (length, metadata) = (
         file.seek(SeekFrom::End(0))?,
@@ -138,10 +157,10 @@ fn import_parquet<'a>(
     );
     let schema = infer_schema(&metadata).map_err(unreadable)?;
     let (fields, mut memory) = (
-        fields_of(&schema)?,
+        fields_of(&schema, nested)?,
         Reservation::new("a row group of the file"),
     );
-    let own = fields.clone();
+    let (own, budget) = (fields.clone(), budget.clone());
     let batches = metadata
         .row_groups
         .into_iter()
@@ -153,21 +172,28 @@ fn import_parquet<'a>(
                 sum.saturating_add(chunk.uncompressed_size() as usize)
             });
             memory.resize(
-                budget,
+                &budget,
                 rows.saturating_mul(12 * chunks.len())
                     .saturating_add(unpacked),
             )?;
-            for ((chunk, written), field) in chunks.iter().zip(schema.iter_values()).zip(&own) {
+            let mut chunks = chunks.iter().map(|chunk| {
                 let range = chunk.byte_range();
-                if range.start > range.end
-                    || range.end > length
-                    || chunk.num_values() as usize != rows
-                {
-                    return Err(unreadable("its footer does not fit its content"));
+                if range.start > range.end || range.end > length {
+                    return Err(misfit());
                 }
                 let mut bytes = vec![0; (range.end - range.start) as usize];
                 file.seek(SeekFrom::Start(range.start))?;
                 file.read_exact(&mut bytes)?;
+                Ok((chunk, bytes))
+            });
+            for (written, field) in schema.iter_values().zip(&own) {
+                if nested::is_nested(&written.dtype) {
+                    columns.push(nested::decode(written, &mut chunks)?);
+                    continue;
+                }
+                let (chunk, bytes) = (chunks.next().transpose()?)
+                    .filter(|(chunk, _)| chunk.num_values() as usize == rows)
+                    .ok_or_else(misfit)?;
                 let mut written = written.clone();
                 // The pages have the values themselves, whatever the writer had in memory.
                 if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {

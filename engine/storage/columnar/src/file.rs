@@ -256,7 +256,7 @@ pub(crate) fn failed(error: impl std::fmt::Display) -> Error {
     ErrorKind::Internal.because(format!("rows could not be encoded: {error}"))
 }
 
-fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor {
+pub(crate) fn pages(bytes: Buffer<u8>, chunk: PageMetaData) -> BasicDecompressor {
     let pages = PageReader::new_with_page_meta(Cursor::new(bytes), chunk, Vec::new(), usize::MAX);
     BasicDecompressor::new(pages, Vec::new())
 }

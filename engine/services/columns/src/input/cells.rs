@@ -27,14 +27,15 @@ pub(super) enum Reading {
     },
 }
 
-pub(super) fn is_blank(text: &str) -> bool {
+/// True for a cell that stands for no value, such as `NA`.
+pub fn is_blank(text: &str) -> bool {
     text.len() <= 7
         && !text.starts_with(|first: char| first.is_ascii_digit())
         && BLANKS.iter().any(|blank| blank.eq_ignore_ascii_case(text))
 }
 
 /// Rewrites a number as SQL has it. It may have a currency, groups of thousands, and parentheses for its minus.
-pub(super) fn number(text: &str, mark: u8) -> Option<Cow<'_, str>> {
+pub fn number(text: &str, mark: u8) -> Option<Cow<'_, str>> {
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let (whole, fraction) = text
         .strip_prefix('-')

@@ -29,18 +29,14 @@ pub(super) fn open<'a>(
     let Some(import) = &input.import else {
         return strict(input, reopen, targets.unwrap_or_default());
     };
-    let first = begin
-        .iter()
-        .find(|byte| !b" \t\r\n[\xef\xbb\xbf".contains(byte));
-    // Objects below a comment are no table with one column.
-    let mut top = begin.split(|byte| *byte == b'\n').take(3);
+    let delimiter = input.options.delimiter;
     let layout = match input.options.format.as_str() {
         "" if begin.contains(&0) => {
             return Err(ErrorKind::Value.because("the file is no CSV, JSON, Parquet or Arrow"));
         }
         "json" | "jsonl" | "ndjson" => Layout::Json,
-        "" if first == Some(&b'{') || top.any(|line| line.starts_with(b"{\"")) => Layout::Json,
-        "" | "csv" | "tsv" => table_layout(input, import, begin, targets.as_ref(), report)?,
+        "" if has_objects(begin) => Layout::Json,
+        "" | "csv" | "tsv" => table_layout(delimiter, import, begin, targets.as_ref(), report)?,
         other => {
             return Err(ErrorKind::Unsupported.because(format!(
                 "there is no format {other}; there are csv, jsonl, parquet and arrow"
@@ -100,6 +96,16 @@ pub(super) fn open<'a>(
         ))
     });
     import.check_types(&converter.fields()).map(|()| converter)
+}
+
+/// True if a text that begins so has objects of JSON.
+pub(super) fn has_objects(begin: &[u8]) -> bool {
+    let first = begin
+        .iter()
+        .find(|byte| !b" \t\r\n[\xef\xbb\xbf".contains(byte));
+    // Objects below a comment are no table with one column.
+    let mut top = begin.split(|byte| *byte == b'\n').take(3);
+    first == Some(&b'{') || top.any(|line| line.starts_with(b"{\""))
 }
 
 fn new_name(written: &str, cell: usize, before: &[Filled]) -> String {
@@ -188,7 +194,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
     })
 }
 
-enum Layout {
+pub(super) enum Layout {
     Json,
     Table {
         syntax: Syntax,
@@ -265,18 +271,15 @@ fn usual_width(rows: &[Record]) -> (usize, usize) {
         .unwrap_or((0, 1))
 }
 
-fn table_layout(
-    input: &Input,
+pub(super) fn table_layout(
+    delimiter: Option<u8>,
     import: &Import,
     begin: &[u8],
     targets: Option<&Targets>,
     report: &mut Report,
 ) -> Result<Layout> {
     // Of equally good ones the last wins, and so for a single column one that texts do not have.
-    let delimiters = input
-        .options
-        .delimiter
-        .map_or(b"|,;\t".to_vec(), |delimiter| vec![delimiter]);
+    let delimiters = delimiter.map_or(b"|,;\t".to_vec(), |delimiter| vec![delimiter]);
     let (mut syntax, mut rows) = delimiters
         .into_iter()
         .map(|delimiter| sample(begin, delimiter))
@@ -284,7 +287,7 @@ fn table_layout(
         .expect("there is a separator");
     // One name above 1,5 and 2,5 is one column.
     let is_number = |row: &Record| number(row.text.trim(), b',').is_some();
-    if input.options.delimiter.is_none()
+    if delimiter.is_none()
         && syntax.delimiter == b','
         && let [name, below @ ..] = &rows[..]
         && name.cells.len() == 1

@@ -1,6 +1,7 @@
 //! Reads the rows that clients send: strictly for `COPY` and ClickHouse's inserts, and as people save them for imports.
 
 mod cells;
+pub mod file;
 mod guess;
 mod json;
 mod layout;

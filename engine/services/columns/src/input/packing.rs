@@ -57,24 +57,40 @@ pub(crate) fn unpacked(job: &Job<'_, '_>, spool: &Spool) -> Result<Option<Spool>
         spool.read(*job.disk.borrow_mut(), 0, 4)?,
         BufReader::with_capacity(READ_BYTES, spool.reader(job.disk, 0)),
     );
-    let plain: Box<dyn Read> = match begin[..] {
+    unpacker(&begin, packed)?
+        .map(|plain| copy(job, plain, <[u8]>::to_vec))
+        .transpose()
+}
+
+/// Returns the content of a stream that begins so. `None`: it is not compressed.
+pub(super) fn unpacker<'a>(
+    begin: &[u8],
+    packed: impl BufRead + 'a,
+) -> Result<Option<Box<dyn Read + 'a>>> {
+    Ok(Some(match begin[..] {
         [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(packed)),
-        [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::Decoder::with_buffer(packed)?),
-        [0x04, 0x22, 0x4d, 0x18] => Box::new(Frames(Some(lz4::Decoder::new(packed)?))),
-        [b'P', b'K', 3, 4] | [0xd0, 0xcf, 0x11, 0xe0] => {
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Box::new(zstd::Decoder::with_buffer(packed)?),
+        [0x04, 0x22, 0x4d, 0x18, ..] => Box::new(Frames(Some(lz4::Decoder::new(packed)?))),
+        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
             return Err(ErrorKind::Unsupported
                 .because("the file is a ZIP archive or a workbook; unpack it, or save it as CSV"));
         }
         _ => return Ok(None),
-    };
-    copy(job, plain, <[u8]>::to_vec).map(Some)
+    }))
 }
 
 /// Rewrites a text so that it is ASCII-compatible and its lines end with line feeds. `None`: it is so already.
 pub(super) fn recoded(job: &Job<'_, '_>, spool: &Spool) -> Result<Option<Spool>> {
     let begin = spool.read(*job.disk.borrow_mut(), 0, READ_BYTES)?;
+    recoder(&begin)
+        .map(|recode| copy(job, spool.reader(job.disk, 0), recode))
+        .transpose()
+}
+
+/// Returns the function that rewrites each piece of a text that begins so, and an empty one at the end.
+pub(super) fn recoder(begin: &[u8]) -> Option<impl FnMut(&[u8]) -> Vec<u8> + use<>> {
     let encoding = match begin[..] {
-        _ if Exchange::of(&begin).is_some() => return Ok(None),
+        _ if Exchange::of(begin).is_some() => return None,
         [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => UTF_16LE,
         [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => UTF_16BE,
         _ => UTF_8,
@@ -82,9 +98,9 @@ pub(super) fn recoded(job: &Job<'_, '_>, spool: &Spool) -> Result<Option<Spool>>
     let has_returns_only = begin.contains(&b'\r') && !begin.contains(&b'\n');
     let mut decoder = (encoding != UTF_8).then(|| encoding.new_decoder());
     if decoder.is_none() && !has_returns_only {
-        return Ok(None);
+        return None;
     }
-    let recode = |piece: &[u8]| {
+    let recode = move |piece: &[u8]| {
         let bytes = decoder.as_mut().map_or_else(
             || piece.to_vec(),
             |decoder| {
@@ -104,5 +120,5 @@ pub(super) fn recoded(job: &Job<'_, '_>, spool: &Spool) -> Result<Option<Spool>>
             })
             .collect()
     };
-    copy(job, spool.reader(job.disk, 0), recode).map(Some)
+    Some(recode)
 }

@@ -30,6 +30,10 @@ pub(super) struct Separated<'a> {
     bytes: Vec<u8>,
     /// A header that may come again, where files were joined.
     pub header: Option<String>,
+    /// True if spaces around a cell are part of it, even in a lenient syntax.
+    pub keeps_spaces: bool,
+    /// True if empty rows are read, even in a lenient syntax.
+    pub keeps_empty_rows: bool,
 }
 
 /// Decodes UTF-8, or else Windows-1252.
@@ -48,6 +52,8 @@ impl<'a> Separated<'a> {
             line: 0,
             bytes: Vec::new(),
             header: None,
+            keeps_spaces: false,
+            keeps_empty_rows: false,
         }
     }
 
@@ -85,7 +91,7 @@ impl<'a> Separated<'a> {
     }
 
     fn plain(&self, text: &str, record: &mut Record) -> Cell {
-        let text = if self.syntax.is_lenient {
+        let text = if self.syntax.is_lenient && !self.keeps_spaces {
             text.trim()
         } else {
             text
@@ -227,7 +233,7 @@ impl Records for Separated<'_> {
                 _ => self.cut_escaped(&line, record),
             }
             if !self.syntax.is_lenient
-                || record.filled().next().is_some()
+                || (self.keeps_empty_rows || record.filled().next().is_some())
                     && self.header.as_ref() != Some(&record.text)
                     && record.text != "\x1a"
             {

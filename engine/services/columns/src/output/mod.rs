@@ -30,6 +30,31 @@ impl Encode for Exporter {
     }
 }
 
+/// Writes a file for other programs, piece by piece.
+pub struct FileEncoder(Box<dyn Encode>);
+
+impl FileEncoder {
+    /// Begins a file in the format `csv`, `tsv`, `jsonl` or `parquet`. TSV has the quotes of CSV, as spreadsheets expect.
+    pub fn new(format: &str, fields: &[Field]) -> Result<FileEncoder> {
+        if format != "tsv" {
+            return Ok(FileEncoder(encoder(format, Dialect::Postgres, fields)?.0));
+        }
+        let mut lines = Separated::csv(fields, Spelling::Usual, 1);
+        lines.delimiter = b'\t';
+        Ok(FileEncoder(Box::new(lines)))
+    }
+
+    /// Adds rows, or ends the file. Returns its next bytes.
+    pub fn write(&mut self, batch: Option<&Batch>) -> Result<Vec<u8>> {
+        let mut out = Vec::new();
+        match batch {
+            Some(batch) => self.0.rows(batch, &mut out)?,
+            None => self.0.end(&mut out)?,
+        }
+        Ok(out)
+    }
+}
+
 /// Computes an answer and sends nothing.
 struct Nothing;
 

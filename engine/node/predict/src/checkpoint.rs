@@ -1,0 +1,186 @@
+//! The log of a job's answers.
+//!
+//! Each entry is its length in 32 bits, its checksum in 64, and its content. The first is the job's [`Identity`]. The
+//! log ends before the first entry that is cut short or damaged, so a crash costs only the answers since the last sync.
+
+use crate::{
+    At, Error, Result,
+    files::{self, File, Stopwatch},
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    io::{BufReader, Read, Write},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The time and the bytes after which answers are synced.
+const SYNC_AFTER: (Duration, usize) = (Duration::from_millis(300), 16 << 20);
+/// The bytes before the content of an entry.
+const HEAD: usize = 12;
+/// Part of every checksum, so that a log in another format counts as empty.
+const FORMAT: u64 = 1 << 56;
+
+/// Everything that a later run must have in common with the first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    pub model: String,
+    pub version: u64,
+    pub sha256: String,
+    /// The hash of the input.
+    pub input: u128,
+    /// The places of the feature columns and of the kept ones.
+    pub features: Vec<usize>,
+    pub kept: Vec<usize>,
+    pub rows: usize,
+    pub skip_bad_rows: bool,
+}
+
+impl Identity {
+    /// Says how a later run differs from this one.
+    pub fn difference(&self, later: &Identity) -> Option<String> {
+        let (model, version) = (&self.model, self.version);
+        Some(if (model, version) != (&later.model, later.version) {
+            format!("used version {version} of the model {model}")
+        } else if self.sha256 != later.sha256 {
+            format!("used another file as version {version} of the model {model}")
+        } else if self.input != later.input {
+            "read another input, or the input has changed".into()
+        } else if self != later {
+            "had other options for the columns, the rows in a call, or bad rows".into()
+        } else {
+            return None;
+        })
+    }
+}
+
+/// The result for some rows that follow each other.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Answer {
+    pub rows: usize,
+    /// The bad rows by their place among these, each with its reason.
+    pub bad: Vec<(usize, String)>,
+    /// For each output, the elements in a row and the raw form of the good rows. Empty if all rows are bad.
+    pub outputs: Vec<(usize, Vec<u8>)>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Entry {
+    Job(Identity),
+    Answer(Answer),
+    /// The output is complete, and may already have its name.
+    Written,
+}
+
+/// Reads the whole entries of a log.
+pub(crate) struct Entries {
+    path: PathBuf,
+    file: BufReader<File>,
+    /// The place after the last entry that was read.
+    pub end: u64,
+}
+
+/// Returns the path of the checkpoint for an output.
+pub(crate) fn path_of(output: &Path) -> PathBuf {
+    files::beside(output, "checkpoint")
+}
+
+impl Entries {
+    pub fn open(output: &Path) -> Result<Entries> {
+        let path = path_of(output);
+        let file = BufReader::new(files::open(&path)?);
+        Ok(Entries { path, file, end: 0 })
+    }
+
+    fn bytes(&mut self, most: u64) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        let mut part = self.file.by_ref().take(most);
+        part.read_to_end(&mut bytes).at(&self.path)?;
+        Ok(bytes)
+    }
+
+    pub fn next(&mut self) -> Result<Option<Entry>> {
+        let head = self.bytes(HEAD as u64)?;
+        let Some((length, checksum)) = head.split_first_chunk() else {
+            return Ok(None);
+        };
+        let content = self.bytes(u32::from_le_bytes(*length).into())?;
+        if checksum != xxh3_64_with_seed(&content, FORMAT + self.end).to_le_bytes() {
+            return Ok(None);
+        }
+        let entry = postcard::from_bytes(&content).ok();
+        if entry.is_some() {
+            self.end += (HEAD + content.len()) as u64;
+        }
+        Ok(entry)
+    }
+}
+
+/// Appends to the log. Its lock keeps other runs away from the output.
+pub(crate) struct Checkpoint {
+    path: PathBuf,
+    file: File,
+    end: u64,
+    unsynced: usize,
+    synced: Stopwatch,
+}
+
+impl Checkpoint {
+    pub fn lock(output: &Path) -> Result<Checkpoint> {
+        let path = path_of(output);
+        let file = files::lock(&path)
+            .map_err(|error| Error::at(output, format!("cannot write in its folder: {error}")))?
+            .ok_or_else(|| {
+                Error::at(
+                    output,
+                    "another run is writing it; wait for that run, or choose another output",
+                )
+            })?;
+        Ok(Checkpoint {
+            path,
+            file,
+            end: 0,
+            unsynced: 0,
+            synced: Stopwatch::start(),
+        })
+    }
+
+    /// Drops everything after `end`, and appends from there on.
+    pub fn cut(&mut self, end: u64) -> Result<()> {
+        self.file.set_len(end).at(&self.path)?;
+        self.end = end;
+        self.sync()?;
+        files::sync_folder(&self.path)
+    }
+
+    pub fn append(&mut self, entry: &Entry) -> Result<()> {
+        let content = postcard::to_stdvec(entry).at(&self.path)?;
+        let length = u32::try_from(content.len()).map_err(|_| {
+            Error::at(
+                &self.path,
+                "an answer is too large; send fewer rows in a call",
+            )
+        })?;
+        let checksum = xxh3_64_with_seed(&content, FORMAT + self.end);
+        let bytes = [&length.to_le_bytes()[..], &checksum.to_le_bytes(), &content].concat();
+        self.file.write_all(&bytes).at(&self.path)?;
+        self.end += bytes.len() as u64;
+        self.unsynced += bytes.len();
+        if self.synced.elapsed() >= SYNC_AFTER.0 || self.unsynced >= SYNC_AFTER.1 {
+            self.sync()?;
+        }
+        Ok(())
+    }
+
+    pub fn sync(&mut self) -> Result<()> {
+        self.file.sync_data().at(&self.path)?;
+        (self.unsynced, self.synced) = (0, Stopwatch::start());
+        Ok(())
+    }
+
+    /// Removes the log, and then gives up the lock.
+    pub fn remove(self) -> Result<()> {
+        files::remove(&self.path)
+    }
+}

@@ -1,0 +1,198 @@
+//! Turns cells into the elements of a tensor. Each error is the reason why a row is bad.
+
+use crate::{Result, source::Cell, survey::Mark};
+use holdfast_columnar::sql::{Type, Value, excerpt};
+use holdfast_columns::file::{is_blank, number};
+use holdfast_tensor::{Data, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32};
+use std::borrow::Cow;
+
+/// The size below which a 64-bit float holds every whole number.
+const EXACT: f64 = (1u64 << 53) as f64;
+
+/// Appends a cell as one element.
+pub(crate) fn push(data: &mut Data, cell: &Cell<'_>, mark: Mark) -> Result<(), String> {
+    if let Data::Bytes(all) = data {
+        all.push(match cell {
+            Cell::Null => Vec::new(),
+            Cell::Text(text) | Cell::Json(text) => text.as_bytes().to_vec(),
+            Cell::Typed(Value::Text(bytes), _) => bytes.clone(),
+            Cell::Typed(value, ty) => ty.show(value).into_bytes(),
+        });
+        return Ok(());
+    }
+    match cell {
+        Cell::Null => push_missing(data),
+        Cell::Text(text) => push_text(data, text.trim(), mark),
+        Cell::Json(text) => push_text(data, text, Mark::Point),
+        Cell::Typed(Value::Float(value), _) => push_float(data, *value),
+        Cell::Typed(Value::Int(value), ty) if ty.is_integer() => push_integer(data, *value),
+        Cell::Typed(value, ty) => push_text(data, &ty.show(value), Mark::Point),
+    }
+}
+
+fn push_missing(data: &mut Data) -> Result<(), String> {
+    match data.datatype() {
+        datatype if datatype.is_float() => push_float(data, f64::NAN),
+        datatype => Err(format!(
+            "it has no value, and the type {datatype} needs one"
+        )),
+    }
+}
+
+fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
+    let is_plain = matches!(mark, Mark::Point | Mark::LikelyPoint) || !text.contains('.');
+    if is_plain && let Some(pushed) = push_plain(data, text) {
+        return pushed;
+    }
+    if is_blank(text) || text == "\\N" {
+        return push_missing(data);
+    }
+    let words = ["false", "true"];
+    if let Some(truth) = words
+        .iter()
+        .position(|word| word.eq_ignore_ascii_case(text))
+    {
+        return push_integer(data, truth as i128);
+    }
+    let plain: Option<Cow<'_, str>> = match (mark, number(text, b'.'), number(text, b',')) {
+        (Mark::Point, plain, _) | (Mark::Comma, _, plain) => plain,
+        (_, Some(one), Some(other)) if one != other => {
+            return Err(format!(
+                "\"{text}\" may mean {one} or {other}, and no other number in the file tells which; save the file with commas between cells, a decimal point and no thousands separators"
+            ));
+        }
+        (_, one, other) => one.or(other),
+    };
+    let pushed = plain.and_then(|plain| push_plain(data, &plain));
+    pushed.unwrap_or_else(|| Err(format!("\"{}\" is not a number", excerpt(text))))
+}
+
+/// Appends a number that is written as programs write it. `None`: it is no such number.
+fn push_plain(data: &mut Data, text: &str) -> Option<Result<(), String>> {
+    // Rounding twice, by way of 64 bits, could change the last bit.
+    if let Data::F32(all) = data
+        && let Ok(value) = text.parse::<f32>()
+        && value.is_finite()
+    {
+        all.push(value);
+        return Some(Ok(()));
+    }
+    if !data.datatype().is_float()
+        && let Ok(value) = text.strip_suffix(".0").unwrap_or(text).parse()
+    {
+        return Some(push_integer(data, value));
+    }
+    Some(push_float(data, text.parse().ok()?))
+}
+
+fn push_float(data: &mut Data, value: f64) -> Result<(), String> {
+    let (datatype, single) = (data.datatype(), value as f32);
+    let check = |kept: f32| match kept.is_infinite() && value.is_finite() {
+        true => Err(format!("{value:e} is out of range for {datatype}")),
+        false => Ok(()),
+    };
+    match data {
+        Data::F64(all) => all.push(value),
+        Data::F32(all) => all.push(check(single).map(|()| single)?),
+        Data::F16(all) => {
+            let bits = f16_from_f32(single);
+            all.push(check(f16_to_f32(bits)).map(|()| bits)?);
+        }
+        Data::BF16(all) => {
+            let bits = bf16_from_f32(single);
+            all.push(check(bf16_to_f32(bits)).map(|()| bits)?);
+        }
+        _ if value.is_nan() => return push_missing(data),
+        _ if value.abs() >= EXACT => return Err(format!("{value:e} is not an exact whole number")),
+        _ if value.fract() == 0.0 => return push_integer(data, value as i128),
+        _ => {
+            return Err(format!(
+                "{} is not a whole number, as the type {datatype} needs",
+                Type::Float64.show(&Value::Float(value))
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn push_integer(data: &mut Data, value: i128) -> Result<(), String> {
+    fn fit<T: TryFrom<i128>>(all: &mut Vec<T>, value: i128) -> Option<()> {
+        T::try_from(value).ok().map(|value| all.push(value))
+    }
+    let pushed = match data {
+        Data::Bool(all) => matches!(value, 0 | 1).then(|| all.push(value == 1)),
+        Data::U8(all) => fit(all, value),
+        Data::U16(all) => fit(all, value),
+        Data::U32(all) => fit(all, value),
+        Data::U64(all) => fit(all, value),
+        Data::I8(all) => fit(all, value),
+        Data::I16(all) => fit(all, value),
+        Data::I32(all) => fit(all, value),
+        Data::I64(all) => fit(all, value),
+        Data::F16(_) | Data::BF16(_) | Data::F32(_) | Data::F64(_) => {
+            return push_float(data, value as f64);
+        }
+        Data::Bytes(_) => None,
+    };
+    pushed.ok_or_else(|| format!("{value} is out of range for {}", data.datatype()))
+}
+
+/// Appends the elements of a list, which may have lists in it, and returns its dimensions.
+///
+/// It takes JSON, and the lists of numbers that Python and NumPy print.
+pub(crate) fn push_list(data: &mut Data, text: &str) -> Result<Vec<usize>, String> {
+    let malformed = || {
+        format!(
+            "\"{}\" is not a list, or its inner lists differ in length",
+            excerpt(text)
+        )
+    };
+    // The items so far in each open list, and the length of the closed lists at each depth.
+    let (mut open, mut sizes): (Vec<usize>, Vec<Option<usize>>) = (Vec::new(), Vec::new());
+    let (mut rest, before) = (text.trim(), data.len());
+    while let Some(first) = rest.bytes().next() {
+        let mut used = 1;
+        match (first, open.last_mut()) {
+            (b'[', count) if count.is_some() || sizes.is_empty() => {
+                count.into_iter().for_each(|count| *count += 1);
+                open.push(0);
+                sizes.resize(sizes.len().max(open.len()), None);
+            }
+            (_, None) => return Err(malformed()),
+            (b']', Some(&mut count)) => {
+                open.pop();
+                if *sizes[open.len()].get_or_insert(count) != count {
+                    return Err(malformed());
+                }
+            }
+            (b',', _) => {}
+            (_, Some(count)) => {
+                *count += 1;
+                used = push_item(data, rest).ok_or_else(malformed)??;
+            }
+        }
+        rest = rest[used..].trim_ascii_start();
+    }
+    let sizes: Option<Vec<usize>> = sizes.into_iter().collect();
+    let fits =
+        |sizes: &Vec<usize>| holdfast_tensor::Tensor::count(sizes) == Some(data.len() - before);
+    sizes
+        .filter(|sizes| !sizes.is_empty() && fits(sizes))
+        .ok_or_else(malformed)
+}
+
+/// Appends the item with which `rest` begins, and returns its length. `None`: it is malformed.
+fn push_item(data: &mut Data, rest: &str) -> Option<Result<usize, String>> {
+    if rest.starts_with('"') {
+        let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+        let text = texts.next()?.ok()?;
+        return Some(push(data, &Cell::Text(&text), Mark::Point).map(|()| texts.byte_offset()));
+    }
+    let end = rest.bytes().position(|byte| b",] \t\r\n".contains(&byte))?;
+    let cell = match &rest[..end] {
+        "null" => Cell::Null,
+        item if item.starts_with(['\'', '{']) => return None,
+        item => Cell::Json(item),
+    };
+    Some(push(data, &cell, Mark::Point).map(|()| end))
+}

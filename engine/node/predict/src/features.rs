@@ -1,0 +1,272 @@
+//! Decides which columns go to which input of a model.
+
+use crate::{
+    At, Result,
+    survey::{Column, Survey},
+};
+use holdfast_columnar::sql::excerpt;
+use holdfast_tensor::{DataType, Signature, Spec};
+
+/// The most names in a message.
+const MAX_SHOWN: usize = 30;
+
+/// An input of the model, and the columns that fill it.
+pub(crate) struct Feed<'a> {
+    pub spec: &'a Spec,
+    pub columns: Vec<&'a Column>,
+    /// True if its one column holds a list for each row.
+    pub has_lists: bool,
+}
+
+/// The dimensions of an input or output after the first. `None` if the model does not tell.
+pub(crate) fn row_shape(spec: &Spec) -> Option<&[i64]> {
+    spec.shape
+        .as_ref()
+        .map(|shape| shape.get(1..).unwrap_or_default())
+}
+
+/// The number of elements in a row. `None` if it may vary.
+pub(crate) fn width(spec: &Spec) -> Option<usize> {
+    let mut sizes = row_shape(spec)?.iter();
+    sizes.try_fold(1usize, |all, size| {
+        all.checked_mul(usize::try_from(*size).ok()?)
+    })
+}
+
+/// The names that may be in the header of a file for this model.
+pub(crate) fn expected(signature: &Signature, chosen: &[String], known: &[String]) -> Vec<String> {
+    let inputs = signature.inputs.iter().map(|spec| &spec.name);
+    inputs.chain(chosen).chain(known).cloned().collect()
+}
+
+fn list<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
+    let more = names.len().saturating_sub(MAX_SHOWN);
+    let mut shown: Vec<String> = names.take(MAX_SHOWN).map(|name| excerpt(name)).collect();
+    shown.extend((more > 0).then(|| format!("and {more} more")));
+    shown.join(", ")
+}
+
+impl Survey {
+    /// Finds a column by its exact name, or else whatever its case and surrounding blanks.
+    fn find(&self, name: &str) -> Result<Option<&Column>, String> {
+        let mut found: Vec<&Column> = self
+            .columns
+            .iter()
+            .filter(|column| column.name == name)
+            .collect();
+        if found.is_empty() {
+            let loose = name.trim().to_lowercase();
+            found.extend(
+                (self.columns.iter()).filter(|column| column.name.trim().to_lowercase() == loose),
+            );
+        }
+        match found[..] {
+            [_, _, ..] => Err(format!(
+                "{} columns are called `{name}`; rename all but one",
+                found.len()
+            )),
+            _ => Ok(found.pop()),
+        }
+    }
+
+    /// Finds the columns that an option names.
+    pub fn find_all(&self, names: &[String], option: &str) -> Result<Vec<&Column>, String> {
+        let absent = |name| {
+            format!(
+                "{option} names `{name}`, but there is no such column; {}",
+                self.found()
+            )
+        };
+        names
+            .iter()
+            .map(|name| self.find(name)?.ok_or_else(|| absent(name)))
+            .collect()
+    }
+
+    fn found(&self) -> String {
+        let names = list(self.columns.iter().map(|column| &column.name));
+        let header = if self.has_names { "" } else { "no header and " };
+        let plural = if self.columns.len() == 1 { "" } else { "s" };
+        format!(
+            "the file has {header}{} column{plural} ({names})",
+            self.columns.len()
+        )
+    }
+
+    /// Gives each input its columns. `chosen` are the user's names, and `known` those of the model's features.
+    pub fn feeds<'a>(
+        &'a self,
+        signature: &'a Signature,
+        chosen: &[String],
+        known: &[String],
+    ) -> Result<Vec<Feed<'a>>> {
+        self.try_feeds(&signature.inputs, chosen, known)
+            .at(&self.path)
+    }
+
+    fn try_feeds<'a>(
+        &'a self,
+        specs: &'a [Spec],
+        chosen: &[String],
+        known: &[String],
+    ) -> Result<Vec<Feed<'a>>, String> {
+        check_inputs(specs)?;
+        let chosen = self.find_all(chosen, "--columns")?;
+        if let Some(feeds) = share(&specs.iter().collect::<Vec<_>>(), &chosen) {
+            return Ok(feeds);
+        }
+        let (mut feeds, mut open) = (Vec::new(), Vec::new());
+        for spec in specs {
+            let feed = self
+                .find(&spec.name)?
+                .and_then(|column| alone(spec, column));
+            open.extend(feed.is_none().then_some(spec));
+            feeds.push(feed);
+        }
+        let rest = match (&chosen[..], &open[..]) {
+            ([], []) => Vec::new(),
+            ([], _) => self.automatic(specs, &open, known)?,
+            _ => share(&open, &chosen).ok_or_else(|| {
+                let all: Vec<&Spec> = specs.iter().collect();
+                format!(
+                    "--columns names {}, but {}; {}",
+                    chosen.len(),
+                    wanted(&all),
+                    self.found()
+                )
+            })?,
+        };
+        let mut rest = rest.into_iter();
+        Ok(feeds
+            .into_iter()
+            .filter_map(|feed| feed.or_else(|| rest.next()))
+            .collect())
+    }
+
+    /// Fills the inputs that have no column of their own name.
+    fn automatic<'a>(
+        &'a self,
+        specs: &[Spec],
+        open: &[&'a Spec],
+        known: &[String],
+    ) -> Result<Vec<Feed<'a>>, String> {
+        let refuse = |why: &str| {
+            let (wanted, found) = (wanted(open), self.found());
+            format!(
+                "{wanted}, and {found}{why}; name the model's features in order with --columns a,b,c"
+            )
+        };
+        let is_taken = |name: &String| {
+            specs
+                .iter()
+                .any(|spec| spec.name.eq_ignore_ascii_case(name.trim()) && !open.contains(&spec))
+        };
+        let (mut present, mut absent) = (Vec::new(), Vec::new());
+        for name in known.iter().filter(|name| !is_taken(name)) {
+            match self.find(name)? {
+                Some(column) => present.push(column),
+                None => absent.push(name),
+            }
+        }
+        if !present.is_empty() && !absent.is_empty() {
+            return Err(refuse(&format!(
+                ", but lacks the features {}",
+                list(absent.into_iter())
+            )));
+        }
+        if !present.is_empty() {
+            return share(open, &present).ok_or_else(|| refuse(""));
+        }
+        let all: Vec<&Column> = self
+            .columns
+            .iter()
+            .filter(|column| !column.is_index)
+            .collect();
+        let [spec] = specs else {
+            return Err(refuse(""));
+        };
+        // Above texts, a header looks like any other row.
+        if spec.datatype == DataType::Bytes && self.is_table && self.has_names {
+            return Err(
+                refuse("") + ", or with --columns column_1,... if the first line is no header"
+            );
+        }
+        let is_certain =
+            |feeds: &Vec<Feed<'_>>| width(spec).is_some() || feeds[0].has_lists || !self.has_names;
+        share(open, &all)
+            .filter(is_certain)
+            .ok_or_else(|| match absent.is_empty() {
+                true => refuse(""),
+                false => refuse(&format!(
+                    ", but lacks the features {}",
+                    list(absent.into_iter())
+                )),
+            })
+    }
+}
+
+fn check_inputs(specs: &[Spec]) -> Result<(), String> {
+    let has_rows = |spec: &&Spec| {
+        spec.has_rows()
+            || spec
+                .shape
+                .as_ref()
+                .is_none_or(|shape| shape.first() == Some(&1))
+    };
+    match specs.iter().find(|spec| !has_rows(spec)) {
+        _ if specs.is_empty() => Err("the model has no inputs, so it cannot take rows".into()),
+        Some(spec) => Err(format!(
+            "the model's input {spec} cannot take rows; export the model with a first dimension of any size, or of 1"
+        )),
+        None => Ok(()),
+    }
+}
+
+fn wanted(specs: &[&Spec]) -> String {
+    let one = |spec: &&Spec| match width(spec) {
+        Some(1) => format!("the input {spec} takes 1 column"),
+        Some(width) => format!("the input {spec} takes {width} columns or one of lists"),
+        None => format!("the input {spec} takes any number of columns or one of lists"),
+    };
+    specs.iter().map(one).collect::<Vec<_>>().join(", ")
+}
+
+/// Fills an input from one column, if that can be enough.
+fn alone<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
+    let is_single = width(spec) == Some(1);
+    // A text may look like a list.
+    let has_lists = match column.has_lists {
+        _ if is_single && spec.datatype == DataType::Bytes => false,
+        Some(has_lists) => has_lists,
+        None => !is_single,
+    };
+    let columns = vec![column];
+    (has_lists || width(spec).is_none_or(|width| width == 1)).then_some(Feed {
+        spec,
+        columns,
+        has_lists,
+    })
+}
+
+/// Hands out all these columns to the inputs, in order. `None` if their number does not fit.
+fn share<'a>(specs: &[&'a Spec], mut columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
+    let mut feeds = Vec::new();
+    for (at, spec) in specs.iter().enumerate() {
+        let (first, is_last) = (columns.first()?, at + 1 == specs.len());
+        let is_alone = first.has_lists == Some(true) || is_last && columns.len() == 1;
+        let feed = match alone(spec, first).filter(|_| is_alone) {
+            Some(feed) => feed,
+            None => {
+                let count = width(spec).or(is_last.then_some(columns.len()))?;
+                Feed {
+                    spec,
+                    columns: columns.get(..count)?.to_vec(),
+                    has_lists: false,
+                }
+            }
+        };
+        columns = &columns[feed.columns.len()..];
+        feeds.push(feed);
+    }
+    columns.is_empty().then_some(feeds)
+}

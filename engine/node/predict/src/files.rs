@@ -1,0 +1,120 @@
+//! The user's files and the clock. The command line calls this crate outside any simulation, so it needs no `Host`.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types)]
+
+use crate::{At, Error, Result};
+use std::{
+    fs::{self, TryLockError},
+    io::{self, Read},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use xxhash_rust::xxh3::Xxh3;
+
+pub(crate) type File = fs::File;
+
+/// Opens a file that can be read more than once.
+pub(crate) fn open(path: &Path) -> Result<File> {
+    match fs::metadata(path).at(path)?.is_file() {
+        true => File::open(path).at(path),
+        false => Err(Error::at(path, "it is a folder or a pipe; name a file")),
+    }
+}
+
+/// Makes a new file in place of any that has the name.
+pub(crate) fn create(path: &Path) -> Result<File> {
+    remove(path)?;
+    File::create_new(path).at(path)
+}
+
+pub(crate) fn exists(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
+}
+
+pub(crate) fn is_folder(path: &Path) -> bool {
+    path.is_dir()
+}
+
+/// True if both paths lead to one file.
+pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
+    let both = (fs::canonicalize(one), fs::canonicalize(other));
+    matches!(both, (Ok(one), Ok(other)) if one == other)
+}
+
+/// Returns the path of a work file that belongs to `path`.
+pub(crate) fn beside(path: &Path, ending: &str) -> PathBuf {
+    path.with_added_extension(ending)
+}
+
+pub(crate) fn remove(path: &Path) -> Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        other => other.at(path),
+    }
+}
+
+/// Renames a file so that a power cut does not undo it.
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
+    fs::rename(from, to).at(to)?;
+    sync_folder(to)
+}
+
+/// Makes the name of a file durable.
+pub(crate) fn sync_folder(file: &Path) -> Result<()> {
+    let folder = file.parent().filter(|path| !path.as_os_str().is_empty());
+    // Some systems cannot open or sync a folder.
+    match File::open(folder.unwrap_or(Path::new("."))).map(|folder| folder.sync_all()) {
+        Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidInput => {
+            Err(Error::at(file, error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Opens or makes a file, and locks it until it is closed. `None`: another run has the lock.
+pub(crate) fn lock(path: &Path) -> io::Result<Option<File>> {
+    loop {
+        let mut options = File::options();
+        let file = options.read(true).append(true).create(true).open(path)?;
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => return Ok(None),
+            Err(TryLockError::Error(error)) => return Err(error),
+            // The run that had the lock may have removed the file in the meantime.
+            Ok(()) if has_name(&file)? => return Ok(Some(file)),
+            Ok(()) => {}
+        }
+    }
+}
+
+#[cfg(unix)]
+fn has_name(file: &File) -> io::Result<bool> {
+    Ok(std::os::unix::fs::MetadataExt::nlink(&file.metadata()?) > 0)
+}
+
+#[cfg(not(unix))]
+fn has_name(_: &File) -> io::Result<bool> {
+    Ok(true)
+}
+
+/// Hashes the content of a file.
+pub(crate) fn hash(path: &Path) -> Result<u128> {
+    let (mut file, mut hasher, mut buffer) = (open(path)?, Xxh3::new(), vec![0; 256 << 10]);
+    loop {
+        match file.read(&mut buffer).at(path)? {
+            0 => return Ok(hasher.digest128()),
+            read => hasher.update(&buffer[..read]),
+        }
+    }
+}
+
+/// Measures the time since it was started.
+pub(crate) struct Stopwatch(Instant);
+
+impl Stopwatch {
+    pub fn start() -> Stopwatch {
+        Stopwatch(Instant::now())
+    }
+
+    pub fn elapsed(&self) -> Duration {
+        self.0.elapsed()
+    }
+}

@@ -1,0 +1,191 @@
+//! Gathers rows into the tensors that a model takes.
+
+use crate::{
+    At, Error, Result,
+    elements::{push, push_list},
+    features::{self, Feed, row_shape},
+    source::{Cell, Source},
+    survey::Survey,
+};
+use holdfast_tensor::{Data, Signature, Spec, Tensor};
+use std::path::Path;
+
+/// The elements of some rows for one input, and the dimensions of each row.
+#[derive(Clone)]
+struct Part {
+    data: Data,
+    shape: Vec<usize>,
+}
+
+/// Rows on their way to the model. A row is read first, and added only if all of it is good.
+pub(crate) struct Gatherer<'a> {
+    feeds: &'a [Feed<'a>],
+    row: Vec<Part>,
+    all: Vec<Part>,
+    /// The number of rows that were added, and the length of their raw form.
+    pub rows: usize,
+    bytes: usize,
+}
+
+/// Finds the dimensions that an input gives to a row, which was written with these.
+fn shape_for(spec: &Spec, written: &[usize], shape: &mut Vec<usize>) -> Result<(), String> {
+    let count: usize = written.iter().product();
+    shape.clear();
+    let Some(wanted) = row_shape(spec) else {
+        shape.extend(written);
+        return Ok(());
+    };
+    let fixed = || wanted.iter().filter_map(|size| usize::try_from(*size).ok());
+    let (known, free) = (
+        fixed().fold(1, usize::saturating_mul),
+        wanted.len() - fixed().count(),
+    );
+    if written.len() == wanted.len() {
+        shape.extend(written);
+    } else if free <= 1 && (written.len() <= 1 || wanted.len() <= 1) {
+        let size = |size: &i64| usize::try_from(*size).unwrap_or(count / known.max(1));
+        shape.extend(wanted.iter().map(size));
+    }
+    let fits = shape.len() == wanted.len()
+        && Tensor::count(shape) == Some(count)
+        && (shape.iter().zip(wanted)).all(|(size, wanted)| *wanted < 0 || *size as i64 == *wanted);
+    match written {
+        _ if fits => Ok(()),
+        [] | [_] => Err(format!("it has {count} values, and the input is {spec}")),
+        _ => Err(format!(
+            "it has the shape {written:?}, and the input is {spec}"
+        )),
+    }
+}
+
+impl Part {
+    fn empty(feed: &Feed<'_>) -> Part {
+        Part {
+            data: Data::zeros(feed.spec.datatype, 0),
+            shape: Vec::new(),
+        }
+    }
+
+    fn read(&mut self, feed: &Feed<'_>, source: &Source) -> Result<(), String> {
+        self.data = Data::zeros(feed.spec.datatype, 0);
+        for column in &feed.columns {
+            let read = match source.cell(column.at) {
+                cell if !feed.has_lists => push(&mut self.data, &cell, column.mark),
+                Cell::Text(text) | Cell::Json(text) => push_list(&mut self.data, text)
+                    .and_then(|written| shape_for(feed.spec, &written, &mut self.shape)),
+                Cell::Null | Cell::Typed(..) => Err("it has no list".into()),
+            };
+            read.map_err(|why| format!("column `{}`: {why}", column.name))?;
+        }
+        match feed.columns.len() {
+            _ if feed.has_lists => Ok(()),
+            1 => shape_for(feed.spec, &[], &mut self.shape),
+            count => shape_for(feed.spec, &[count], &mut self.shape),
+        }
+    }
+}
+
+impl<'a> Gatherer<'a> {
+    pub fn new(feeds: &'a [Feed<'a>]) -> Gatherer<'a> {
+        let row: Vec<Part> = feeds.iter().map(Part::empty).collect();
+        Gatherer {
+            feeds,
+            all: row.clone(),
+            row,
+            rows: 0,
+            bytes: 0,
+        }
+    }
+
+    /// Reads the current row of the source. The error says why it is bad.
+    pub fn read(&mut self, source: &Source) -> Result<(), String> {
+        if let Some(fault) = source.fault() {
+            return Err(fault.to_owned());
+        }
+        (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
+    }
+
+    /// True if the row that was read has the shapes of the others, and all stay within so many bytes.
+    pub fn has_room(&self, most_bytes: usize) -> bool {
+        let is_alike = (self.row.iter().zip(&self.all)).all(|(row, all)| row.shape == all.shape);
+        self.rows == 0 || is_alike && self.bytes + self.row_bytes() <= most_bytes
+    }
+
+    fn row_bytes(&self) -> usize {
+        self.row.iter().map(|part| part.data.raw_len()).sum()
+    }
+
+    /// Adds the row that was read.
+    pub fn add(&mut self) {
+        for (row, all) in self.row.iter().zip(&mut self.all) {
+            all.data.extend_from(&row.data, 0..row.data.len());
+            all.shape.clone_from(&row.shape);
+        }
+        self.bytes += self.row_bytes();
+        self.rows += 1;
+    }
+
+    /// Takes the rows that were added.
+    pub fn take(&mut self) -> Vec<Tensor> {
+        let rows = std::mem::take(&mut self.rows);
+        self.bytes = 0;
+        let parts = std::mem::replace(&mut self.all, self.feeds.iter().map(Part::empty).collect());
+        let tensor = |part: Part| Tensor::new([&[rows], &part.shape[..]].concat(), part.data);
+        let tensors = parts.into_iter().map(tensor);
+        tensors
+            .map(|tensor| tensor.expect("each row has the shape"))
+            .collect()
+    }
+}
+
+/// Names the place of a bad row.
+pub(crate) fn placed(source: &Source, why: &str) -> String {
+    let mark = if why.starts_with("column `") {
+        ','
+    } else {
+        ':'
+    };
+    format!("{}{mark} {why}", source.place())
+}
+
+/// Reads at most `most_rows` rows as a model's inputs. They are spread evenly over the file, and the same each time.
+///
+/// Also returns the names of the feature columns in order; a file without a header gives none. The tensors have all
+/// the rows, even if the model takes one in a call.
+pub fn read_sample(
+    file: &Path,
+    signature: &Signature,
+    columns: &[String],
+    most_rows: usize,
+) -> Result<(Vec<Tensor>, Vec<String>), Error> {
+    let survey = Survey::of(file, features::expected(signature, columns, &[]))?;
+    let feeds = survey.feeds(signature, columns, &[])?;
+    let (rows, count) = (u128::from(survey.rows), survey.rows.min(most_rows as u64));
+    if count == 0 {
+        return Err(Error::at(file, "the sample has no rows"));
+    }
+    let (mut source, mut gatherer) = (survey.source()?, Gatherer::new(&feeds));
+    for at in 0..count {
+        // One row of each stretch. Its place in the stretch varies, since a file may repeat a pattern of labels.
+        let [first, end] =
+            [at, at + 1].map(|at| (u128::from(at) * rows / u128::from(count)) as u64);
+        source.go_to(1 + first + xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes()) % (end - first))?;
+        let read = gatherer
+            .read(&source)
+            .and_then(|()| match gatherer.has_room(usize::MAX) {
+                true => Ok(()),
+                false => Err("its lists differ in length from those before it".into()),
+            });
+        read.map_err(|why| placed(&source, &why) + "; correct or remove the row")
+            .at(file)?;
+        gatherer.add();
+    }
+    let used = feeds
+        .iter()
+        .flat_map(|feed| &feed.columns)
+        .filter(|_| survey.has_names);
+    Ok((
+        gatherer.take(),
+        used.map(|column| column.name.clone()).collect(),
+    ))
+}

@@ -1,0 +1,367 @@
+//! The steps of a job: check, resume, ask the model, write.
+
+use crate::{
+    At, Error, Job, Progress, Result, Served,
+    checkpoint::{self, Answer, Checkpoint, Entries, Entry, Identity},
+    features::{self, Feed},
+    files,
+    gather::{Gatherer, placed},
+    output::{Format, Output, Width},
+    source::changed,
+    survey::Survey,
+};
+use holdfast_tensor::{Spec, Tensor};
+use std::path::{Path, PathBuf};
+
+/// The most bytes of elements in a call. The rest of 4 MiB is for names and shapes.
+const CALL_BYTES: usize = (4 << 20) - (64 << 10);
+/// The most bad rows that wait for the answer of a call.
+const MAX_BAD: usize = 10_000;
+
+type Predict<'a> = &'a mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>;
+
+/// What the answers so far add up to.
+struct Tally {
+    progress: Progress,
+    widths: Vec<Width>,
+}
+
+impl Tally {
+    fn new(model: &Served) -> Tally {
+        let widths = vec![Width::Unseen; model.signature.outputs.len()];
+        Tally {
+            progress: Progress::default(),
+            widths,
+        }
+    }
+
+    fn add(&mut self, answer: &Answer) {
+        self.progress.rows += answer.rows as u64;
+        self.progress.bad_rows += answer.bad.len() as u64;
+        for (seen, (width, _)) in self.widths.iter_mut().zip(&answer.outputs) {
+            seen.see(*width);
+        }
+    }
+}
+
+/// One run of a job, which has the lock.
+struct Run<'a> {
+    job: &'a Job,
+    model: &'a Served,
+    checkpoint: Checkpoint,
+    tally: Tally,
+    /// True while the checkpoint has answers that a later run can use.
+    is_resumable: bool,
+}
+
+impl Job {
+    /// Returns the usual output for an input: `rows.predictions.csv` for `rows.csv` and for `rows.csv.gz`.
+    pub fn default_output(input: &Path) -> PathBuf {
+        let ending = |path: &Path| {
+            path.extension()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .to_lowercase()
+        };
+        let plain = match ending(input).as_str() {
+            "gz" | "zst" | "lz4" => input.with_extension(""),
+            _ => input.to_owned(),
+        };
+        match ending(&plain).as_str() {
+            own if Format::of(&plain).is_some() => {
+                plain.with_extension(format!("predictions.{own}"))
+            }
+            "json" => plain.with_extension("predictions.jsonl"),
+            "pq" | "parq" => plain.with_extension("predictions.parquet"),
+            "txt" => plain.with_extension("predictions.csv"),
+            _ => plain.with_added_extension("predictions.csv"),
+        }
+    }
+
+    /// Returns the model and the version that an interrupted run used. A job that may overwrite is bound to none.
+    pub fn pinned(&self) -> Result<Option<(String, u64)>, Error> {
+        if self.overwrite || !files::exists(&checkpoint::path_of(&self.output)) {
+            return Ok(None);
+        }
+        let mut entries = Entries::open(&self.output)?;
+        Ok(match entries.next()? {
+            Some(Entry::Job(job)) if entries.next()?.is_some() => Some((job.model, job.version)),
+            _ => None,
+        })
+    }
+
+    /// Runs the job, or goes on where an earlier run stopped.
+    ///
+    /// `predict` gets the inputs and returns the outputs, both in the signature's order. `progress` is called after
+    /// each answer.
+    pub fn run(
+        &self,
+        model: &Served,
+        predict: &mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Progress, Error> {
+        let format = self.check()?;
+        let checkpoint = Checkpoint::lock(&self.output)?;
+        let mut entries = Entries::open(&self.output)?;
+        let is_resumable = entries.next()?.is_some() && entries.next()?.is_some();
+        let mut run = Run {
+            job: self,
+            model,
+            checkpoint,
+            tally: Tally::new(model),
+            is_resumable,
+        };
+        let result = run.complete(format, predict, progress);
+        let cleaned = files::remove(&self.partial()).and(match run.is_resumable {
+            true => run.checkpoint.sync(),
+            false => run.checkpoint.remove(),
+        });
+        result.and(cleaned).map(|()| run.tally.progress)
+    }
+
+    /// The file in which the output is written before it gets its name.
+    fn partial(&self) -> PathBuf {
+        files::beside(&self.output, "partial")
+    }
+
+    fn check(&self) -> Result<Format> {
+        files::open(&self.input)?;
+        let written = [
+            self.output.clone(),
+            self.partial(),
+            checkpoint::path_of(&self.output),
+        ];
+        let refusal = match Format::of(&self.output) {
+            _ if written.iter().any(|path| files::is_same(path, &self.input)) => {
+                "writing it would replace the input; choose another output"
+            }
+            _ if files::is_folder(&self.output) => "it is a folder; name a file as the output",
+            _ if self.rows == 0 => "a call needs at least one row",
+            None => "the name of the output must end in .csv, .tsv, .jsonl, .ndjson or .parquet",
+            Some(format) => return Ok(format),
+        };
+        Err(Error::at(&self.output, refusal))
+    }
+
+    fn check_absent(&self) -> Result<()> {
+        match files::exists(&self.output) && !self.overwrite {
+            true => Err(Error::at(
+                &self.output,
+                "it exists; choose another output, or replace it with --overwrite",
+            )),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Run<'_> {
+    fn complete(
+        &mut self,
+        format: Format,
+        predict: Predict<'_>,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<()> {
+        let (job, model) = (self.job, self.model);
+        if !self.is_resumable {
+            job.check_absent()?;
+        }
+        let input = files::hash(&job.input)?;
+        let survey = Survey::of(
+            &job.input,
+            features::expected(&model.signature, &job.columns, &model.columns),
+        )?;
+        let feeds = survey.feeds(&model.signature, &job.columns, &model.columns)?;
+        let kept = match &job.keep {
+            Some(names) => survey.find_all(names, "--keep").at(&job.input)?,
+            None => survey.columns.iter().collect(),
+        };
+        let is_written = self.resume(Identity {
+            model: model.name.clone(),
+            version: model.version,
+            sha256: model.sha256.clone(),
+            input,
+            features: feeds
+                .iter()
+                .flat_map(|feed| &feed.columns)
+                .map(|column| column.at)
+                .collect(),
+            kept: kept.iter().map(|column| column.at).collect(),
+            rows: job.rows,
+            skip_bad_rows: job.skip_bad_rows,
+        })?;
+        // A run that crashed at its very end has left its own output.
+        let check_absent = || {
+            if is_written {
+                Ok(())
+            } else {
+                job.check_absent()
+            }
+        };
+        check_absent()?;
+        self.ask_all(&survey, &feeds, predict, progress)?;
+        self.checkpoint.sync()?;
+        let (survey, kept, widths) = (&survey, &kept[..], &self.tally.widths[..]);
+        Output {
+            job,
+            format,
+            model,
+            survey,
+            kept,
+            widths,
+        }
+        .write(&job.partial())?;
+        if files::hash(&job.input)? != input {
+            self.is_resumable = false;
+            return Err(changed(&job.input));
+        }
+        check_absent()?;
+        self.checkpoint.append(&Entry::Written)?;
+        self.checkpoint.sync()?;
+        files::rename(&job.partial(), &job.output)?;
+        self.is_resumable = false;
+        Ok(())
+    }
+
+    /// Takes over the answers of earlier runs, or begins a new checkpoint. Returns true if they had written the output.
+    fn resume(&mut self, identity: Identity) -> Result<bool> {
+        let mut entries = Entries::open(&self.job.output)?;
+        let difference = match entries.next()? {
+            Some(Entry::Job(earlier)) if self.is_resumable => earlier.difference(&identity),
+            _ => None,
+        };
+        if let Some(difference) = &difference
+            && !self.job.overwrite
+        {
+            let what = format!(
+                "an interrupted run {difference}; repeat that run, or begin anew with --overwrite"
+            );
+            return Err(Error::at(&self.job.output, what));
+        }
+        if difference.is_some() || !self.is_resumable {
+            self.is_resumable = false;
+            self.checkpoint.cut(0)?;
+            return self
+                .checkpoint
+                .append(&Entry::Job(identity))
+                .map(|()| false);
+        }
+        let mut is_written = false;
+        while let Some(entry) = entries.next()? {
+            match entry {
+                Entry::Answer(answer) => self.tally.add(&answer),
+                Entry::Job(_) | Entry::Written => is_written = true,
+            }
+        }
+        self.tally.progress.resumed_rows = self.tally.progress.rows;
+        self.checkpoint.cut(entries.end).map(|()| is_written)
+    }
+
+    /// Sends the rows that have no answer yet. The calls depend only on the rows, so a resumed run makes the same ones.
+    fn ask_all(
+        &mut self,
+        survey: &Survey,
+        feeds: &[Feed<'_>],
+        predict: Predict<'_>,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<()> {
+        let is_fixed = |feed: &Feed<'_>| feed.spec.shape.is_some() && !feed.spec.has_rows();
+        let most_rows = if feeds.iter().any(is_fixed) {
+            1
+        } else {
+            self.job.rows
+        };
+        let (mut source, mut gatherer, mut bad) =
+            (survey.source()?, Gatherer::new(feeds), Vec::new());
+        for number in self.tally.progress.rows + 1..=survey.rows {
+            source.go_to(number)?;
+            match gatherer.read(&source) {
+                Ok(()) => {
+                    if !gatherer.has_room(CALL_BYTES) {
+                        progress(self.ask(&mut gatherer, &mut bad, predict)?);
+                    }
+                    gatherer.add();
+                }
+                Err(why) if self.job.skip_bad_rows => bad.push((gatherer.rows + bad.len(), why)),
+                Err(why) => {
+                    // Both remedies make it another job.
+                    self.is_resumable = false;
+                    let what = placed(&source, &why) + "; correct the row, or pass --skip-bad-rows";
+                    return Err(Error::at(&self.job.input, what));
+                }
+            }
+            if gatherer.rows == most_rows || bad.len() == MAX_BAD || number == survey.rows {
+                progress(self.ask(&mut gatherer, &mut bad, predict)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes one call, and adds its answer to the checkpoint.
+    fn ask(
+        &mut self,
+        gatherer: &mut Gatherer<'_>,
+        bad: &mut Vec<(usize, String)>,
+        predict: Predict<'_>,
+    ) -> Result<&Progress> {
+        let (good, done) = (gatherer.rows, self.tally.progress.rows);
+        let mut answer = Answer {
+            rows: good + bad.len(),
+            bad: std::mem::take(bad),
+            outputs: Vec::new(),
+        };
+        if good > 0 {
+            let place = format!("rows {} to {}", done + 1, done + answer.rows as u64);
+            let advice = if done > 0 {
+                "; the same command goes on from there"
+            } else {
+                ""
+            };
+            let tensors = predict(gatherer.take()).map_err(|why| format!("{place}: {why}{advice}"));
+            answer.outputs = raw_outputs(
+                &self.model.signature.outputs,
+                &tensors.at(&self.job.input)?,
+                good,
+            )
+            .map_err(|why| format!("{place}: {why}"))
+            .at(&self.job.input)?;
+        }
+        self.tally.add(&answer);
+        self.checkpoint.append(&Entry::Answer(answer))?;
+        self.is_resumable = true;
+        Ok(&self.tally.progress)
+    }
+}
+
+/// Checks that the model has answered for each row, and returns the outputs as the checkpoint holds them.
+fn raw_outputs(
+    specs: &[Spec],
+    tensors: &[Tensor],
+    rows: usize,
+) -> Result<Vec<(usize, Vec<u8>)>, String> {
+    if tensors.len() != specs.len() {
+        return Err(format!(
+            "the model gave {} outputs instead of {}",
+            tensors.len(),
+            specs.len()
+        ));
+    }
+    let raw = |(spec, tensor): (&Spec, &Tensor)| {
+        if tensor.datatype() != spec.datatype {
+            return Err(format!(
+                "the model gave {} for its output {spec}",
+                tensor.datatype()
+            ));
+        }
+        if rows > 1 && tensor.rows() != rows {
+            return Err(format!(
+                "the output `{}` has the shape {:?} for {rows} rows; send one row in a call",
+                spec.name,
+                tensor.shape()
+            ));
+        }
+        let mut raw = Vec::new();
+        tensor.data().write_raw(&mut raw);
+        Ok((tensor.data().len() / rows, raw))
+    };
+    specs.iter().zip(tensors).map(raw).collect()
+}

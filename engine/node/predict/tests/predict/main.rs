@@ -1,0 +1,1 @@
+//! Batch prediction, with a closure as the model.

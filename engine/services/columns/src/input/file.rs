@@ -1,0 +1,270 @@
+//! The cells of a CSV or JSON file as they were written, for programs that need no table.
+
+pub use super::cells::{is_blank, number};
+use super::{
+    BoxedRecords, Import, READ_BYTES, Report,
+    guess::Guess,
+    json::Objects,
+    layout::{Layout, has_objects, table_layout},
+    packing::{recoder, unpacker},
+    records::{Cell, Record, Records},
+    separated::Separated,
+};
+use holdfast_columnar::sql::{ErrorKind, Result};
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+
+/// The bytes by which the layout is chosen. A row of a hundred thousand numbers fits.
+const BEGIN_BYTES: u64 = 4 << 20;
+/// A separator that no line of JSON has.
+const NO_SEPARATOR: u8 = 0x1f;
+
+/// A cell as it was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Written<'a> {
+    /// It is empty, null or absent.
+    Null,
+    /// A cell of a table, or a string of JSON.
+    Text(&'a str),
+    /// A number, boolean, array or object of JSON.
+    Json(&'a str),
+}
+
+/// Reads a text file row by row.
+pub struct TextRows {
+    records: BoxedRecords<'static>,
+    record: Record,
+    /// The names of a table's columns.
+    names: Vec<String>,
+    delimiter: Option<u8>,
+    has_names: bool,
+}
+
+/// A text whose pieces are rewritten as they are read.
+struct Recoded<F> {
+    from: Box<dyn Read>,
+    recode: F,
+    piece: Cursor<Vec<u8>>,
+    is_over: bool,
+}
+
+impl<F: FnMut(&[u8]) -> Vec<u8>> Read for Recoded<F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.piece.fill_buf()?.is_empty() && !self.is_over {
+            let mut bytes = vec![0; READ_BYTES];
+            let read = self.from.read(&mut bytes)?;
+            (self.piece, self.is_over) = (Cursor::new((self.recode)(&bytes[..read])), read == 0);
+        }
+        self.piece.read(buffer)
+    }
+}
+
+/// Returns the first bytes of a stream, and the whole stream.
+fn peek(mut from: Box<dyn Read>, most: u64) -> Result<(Vec<u8>, Box<dyn Read>)> {
+    let mut begin = Vec::new();
+    from.by_ref().take(most).read_to_end(&mut begin)?;
+    Ok((begin.clone(), Box::new(Cursor::new(begin).chain(from))))
+}
+
+/// Unpacks and recodes a file. Returns the first bytes of the text, and the whole text.
+fn plain(file: Box<dyn Read>) -> Result<(Vec<u8>, Box<dyn BufRead>)> {
+    let (mark, mut file) = peek(file, 4)?;
+    if unpacker(&mark, io::empty())?.is_some() {
+        let packed = BufReader::with_capacity(READ_BYTES, file);
+        file = unpacker(&mark, packed)?.expect("the mark is the same");
+    }
+    let (mut begin, mut text) = peek(file, BEGIN_BYTES)?;
+    if let Some(recode) = recoder(&begin) {
+        let recoded = Recoded {
+            from: text,
+            recode,
+            piece: Cursor::default(),
+            is_over: false,
+        };
+        (begin, text) = peek(Box::new(recoded), BEGIN_BYTES)?;
+    }
+    Ok((begin, Box::new(BufReader::with_capacity(READ_BYTES, text))))
+}
+
+/// True for a cell that is a value rather than a name.
+fn is_value(text: &str) -> bool {
+    Guess::is_data(text)
+        || is_blank(text)
+        || text.parse::<f64>().is_ok()
+        || ["true", "false", "\\N"]
+            .iter()
+            .any(|word| word.eq_ignore_ascii_case(text))
+        || text.starts_with('[') && serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok()
+}
+
+/// Returns the cells of the first two rows, of which the first may be a header.
+fn top(begin: &[u8], layout: &Layout) -> [Vec<String>; 2] {
+    let Layout::Table {
+        syntax,
+        above,
+        header,
+        ..
+    } = layout
+    else {
+        return Default::default();
+    };
+    let (mut records, mut record) = (
+        Separated::new(Box::new(begin), syntax.clone()),
+        Record::default(),
+    );
+    records.keeps_spaces = true;
+    let has_header = header.is_some() || syntax.width == Some(1);
+    let mut rows = std::iter::from_fn(|| {
+        records.next(&mut record).ok().filter(|is_read| *is_read)?;
+        let cells = (0..record.cells.len()).map(|at| record.get(at).unwrap_or_default().to_owned());
+        Some(cells.collect::<Vec<_>>())
+    })
+    .skip(above.saturating_sub(has_header.into()));
+    [(); 2].map(|()| rows.next().unwrap_or_default())
+}
+
+/// Tells whether the first row is a header. `None`: the usual rules decide.
+fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<bool> {
+    let names = || first.iter().map(|name| name.trim());
+    let is_expected = |name: &str| {
+        expected
+            .iter()
+            .any(|own| own.trim().eq_ignore_ascii_case(name))
+    };
+    // pandas numbers the columns of a frame that has no names, and leaves the name of its index empty.
+    let index = usize::from(names().next() == Some(""));
+    let is_numbered = names()
+        .skip(index)
+        .zip(0..)
+        .all(|(name, at): (_, usize)| name == at.to_string())
+        && match index {
+            0 => {
+                first.len() > 2 && second.len() > 2 && second.iter().all(|cell| cell.contains('.'))
+            }
+            _ => first.len() > 1 && second.first().is_some_and(|cell| !cell.is_empty()),
+        };
+    if is_numbered || names().any(|name| !is_value(name) && is_expected(name)) {
+        return Some(true);
+    }
+    let is_above_value = |(name, below): (&str, &String)| !is_value(name) && is_value(below.trim());
+    let has_values = names().any(|name| !is_blank(name) && is_value(name));
+    let is_row = names().all(is_value)
+        || has_values && !second.is_empty() && !names().zip(second).any(is_above_value);
+    (is_row || is_expected("column_1")).then_some(false)
+}
+
+impl TextRows {
+    /// Finds out how a file is packed, encoded and laid out. A first row with one of the `expected` names is a header.
+    pub fn open(file: Box<dyn Read>, expected: &[String]) -> Result<TextRows> {
+        let (begin, text) = plain(file)?;
+        if begin.contains(&0) {
+            return Err(ErrorKind::Value.because("the file is no CSV, JSON or Parquet"));
+        }
+        let line = begin
+            .split(|byte| *byte == b'\n')
+            .next()
+            .unwrap_or_default();
+        let has_arrays = serde_json::from_slice::<Vec<serde_json::Value>>(line).is_ok();
+        let lay_out = |has_header| {
+            let import = Import {
+                has_header,
+                ..Import::default()
+            };
+            let delimiter = has_arrays.then_some(NO_SEPARATOR);
+            table_layout(delimiter, &import, &begin, None, &mut Report::default())
+        };
+        if has_objects(&begin) {
+            return Ok(TextRows {
+                records: Box::new(Objects::new(text, Vec::new())),
+                record: Record::default(),
+                names: Vec::new(),
+                delimiter: None,
+                has_names: true,
+            });
+        }
+        let top = top(&begin, &lay_out(Some(true))?);
+        let Layout::Table {
+            mut syntax,
+            above,
+            names,
+            header,
+        } = lay_out(is_header(&top, expected))?
+        else {
+            unreachable!("it is a table");
+        };
+        syntax.has_escaped_null = false;
+        let has_names = !names
+            .iter()
+            .zip(1..)
+            .all(|(name, at): (_, usize)| *name == format!("column_{at}"));
+        let (delimiter, mut records) = (Some(syntax.delimiter), Separated::new(text, syntax));
+        for _ in 0..above {
+            records.next(&mut Record::default())?;
+        }
+        // Spaces in the first row show that the file is padded. Otherwise they belong to the cells.
+        records.keeps_spaces = top[0].iter().all(|cell| cell.trim() == cell);
+        (records.header, records.keeps_empty_rows) = (header, true);
+        let (records, record) = (Box::new(records), Record::default());
+        Ok(TextRows {
+            records,
+            record,
+            names,
+            delimiter,
+            has_names,
+        })
+    }
+
+    /// The names of the columns. For JSON, they are those of the rows so far.
+    pub fn names(&self) -> &[String] {
+        match self.delimiter {
+            Some(_) => &self.names,
+            None => self.records.names(),
+        }
+    }
+
+    /// False if the file has no header, so that its columns are called `column_1` and so on.
+    pub fn has_names(&self) -> bool {
+        self.has_names
+    }
+
+    /// The separator of a table. `None` for JSON.
+    pub fn delimiter(&self) -> Option<u8> {
+        self.delimiter
+    }
+
+    /// Goes to the next row. Returns false at the end. A row of empty cells counts if it has one for each column.
+    pub fn advance(&mut self) -> Result<bool> {
+        while self.records.next(&mut self.record)? {
+            if !self.is_empty() || self.record.cells.len() == self.names.len() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// True if the row has nothing but separators and spaces.
+    pub fn is_empty(&self) -> bool {
+        let is_quoted = matches!(&self.record.cells[..], [Cell::Plain(range)] if range.is_empty());
+        self.delimiter.is_some() && self.record.text.trim_start().is_empty() && !is_quoted
+    }
+
+    /// The line in which the row begins.
+    pub fn line(&self) -> u64 {
+        self.record.line
+    }
+
+    /// The reason why the row is malformed, if it is.
+    pub fn fault(&self) -> Option<&str> {
+        self.record.fault.as_deref()
+    }
+
+    /// Returns a cell of the row.
+    pub fn cell(&self, at: usize) -> Written<'_> {
+        match (self.record.get(at), self.record.cells.get(at)) {
+            (None, _) => Written::Null,
+            (Some(text), Some(Cell::Plain(_) | Cell::Nested(_))) if self.delimiter.is_none() => {
+                Written::Json(text)
+            }
+            (Some(text), _) => Written::Text(text),
+        }
+    }
+}
