@@ -105,8 +105,10 @@ impl Entries {
         let Some((length, checksum)) = head.split_first_chunk() else {
             return Ok(None);
         };
-        let content = self.bytes(u32::from_le_bytes(*length).into())?;
-        if checksum != xxh3_64_with_seed(&content, FORMAT + self.end).to_le_bytes() {
+        let length = u64::from(u32::from_le_bytes(*length));
+        let content = self.bytes(length)?;
+        let expected = xxh3_64_with_seed(&content, FORMAT + self.end).to_le_bytes();
+        if content.len() as u64 != length || checksum != expected {
             return Ok(None);
         }
         let entry = postcard::from_bytes(&content).ok();

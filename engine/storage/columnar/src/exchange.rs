@@ -194,22 +194,7 @@ pub fn import_parquet<'a>(
                 let (chunk, bytes) = (chunks.next().transpose()?)
                     .filter(|(chunk, _)| chunk.num_values() as usize == rows)
                     .ok_or_else(misfit)?;
-                let mut written = written.clone();
-                // The pages have the values themselves, whatever the writer had in memory.
-                if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {
-                    (written.dtype, written.metadata) = (
-                        if field.ty.is_string() {
-                            datatypes::ArrowDataType::Utf8View
-                        } else {
-                            arrow_type(field.ty)
-                        },
-                        None,
-                    );
-                }
-                // Parquet has no times in seconds.
-                if let datatypes::ArrowDataType::Time32(unit) = &mut written.dtype {
-                    *unit = datatypes::TimeUnit::Millisecond;
-                }
+                let written = as_stored(written, field);
                 columns.push(column(field, &decode(bytes, chunk.into(), written, None)?)?);
             }
             match columns.len() == own.len() && columns.iter().all(|column| column.len() == rows) {
@@ -218,6 +203,27 @@ pub fn import_parquet<'a>(
             }
         });
     Ok((fields, Box::new(batches)))
+}
+
+/// Returns a column as its pages hold it.
+fn as_stored(written: &datatypes::Field, field: &Field) -> datatypes::Field {
+    let mut written = written.clone();
+    // The pages have the values themselves, whatever the writer had in memory.
+    if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {
+        (written.dtype, written.metadata) = (
+            if field.ty.is_string() {
+                datatypes::ArrowDataType::Utf8View
+            } else {
+                arrow_type(field.ty)
+            },
+            None,
+        );
+    }
+    // Parquet has no times in seconds.
+    if let datatypes::ArrowDataType::Time32(unit) = &mut written.dtype {
+        *unit = datatypes::TimeUnit::Millisecond;
+    }
+    written
 }
 
 /// Bytes that a writer of polars owns, and that are taken from it as they come.
