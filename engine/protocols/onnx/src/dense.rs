@@ -1,0 +1,299 @@
+//! The product of rows of `f32` with a matrix of weights.
+//!
+//! Each output is a chain of exactly rounded multiply-adds, from the first input to the last, and then one addition of
+//! the bias. Vectors run across outputs and tiles across rows, so neither changes a bit.
+
+use crate::{
+    Mutant,
+    budget::{Budget, Fault},
+    kernel::Setting,
+    values,
+};
+use fearless_simd::{Simd, dispatch, f32x16, prelude::*};
+use holdfast_tensor::{Data, Tensor};
+use std::ops::Range;
+
+/// The outputs of one panel.
+const LANES: usize = 16;
+/// The rows that pass all panels before the next rows begin, so that they stay in the cache.
+const BLOCK_ROWS: usize = 64;
+
+/// One value for each output of a panel, on a cache line of its own.
+#[derive(Clone, Copy)]
+#[repr(align(64))]
+struct Line([f32; LANES]);
+
+/// Packed weights, with an optional bias and ReLU.
+pub struct Dense {
+    inputs: usize,
+    outputs: usize,
+    /// Panel after panel, each with a line for each input.
+    weights: Vec<Line>,
+    /// A line for each panel; empty if there is no bias.
+    bias: Vec<Line>,
+    is_rectified: bool,
+    /// The fewest dimensions of the result; a bias may broadcast it to more than the input has.
+    least_rank: usize,
+    /// Whether the input must have two dimensions.
+    pub wants_matrix: bool,
+    setting: Setting,
+}
+
+impl Dense {
+    /// Packs the weights that `weight(input, output)` returns.
+    pub fn new(
+        (inputs, outputs): (usize, usize),
+        weight: &dyn Fn(usize, usize) -> f32,
+        setting: Setting,
+        budget: &Budget,
+    ) -> Result<Dense, Fault> {
+        let panels = outputs.div_ceil(LANES);
+        budget.reserve(&[panels, inputs, LANES])?;
+        let mut weights = vec![Line([0.0; LANES]); panels * inputs];
+        for (at, line) in weights.iter_mut().enumerate() {
+            for (lane, output) in line.0.iter_mut().zip(at / inputs * LANES..outputs) {
+                *lane = weight(at % inputs, output);
+            }
+        }
+        Ok(Dense {
+            inputs,
+            outputs,
+            weights,
+            bias: Vec::new(),
+            is_rectified: false,
+            least_rank: 0,
+            wants_matrix: false,
+            setting,
+        })
+    }
+
+    /// The number of inputs.
+    pub fn inputs(&self) -> usize {
+        self.inputs
+    }
+
+    /// Nanoseconds a row.
+    pub fn cost(&self) -> usize {
+        self.weights.len()
+    }
+
+    /// Sets the bias, which has a value for each output.
+    pub fn set_bias(&mut self, bias: &[f32]) {
+        let line = |part: &[f32]| Line(std::array::from_fn(|at| *part.get(at).unwrap_or(&0.0)));
+        self.bias = bias.chunks(LANES).map(line).collect();
+    }
+
+    /// Takes over the addition of a constant, if that is one row and nothing else follows the product yet.
+    pub fn take_bias(&mut self, bias: &Tensor) -> Option<()> {
+        let is_row = bias.shape().last() == Some(&self.outputs);
+        match bias.data() {
+            Data::F32(row) if is_row && row.len() == self.outputs => {
+                (self.bias.is_empty() && !self.is_rectified).then(|| {
+                    self.set_bias(row);
+                    self.least_rank = bias.shape().len();
+                })
+            }
+            _ => None,
+        }
+    }
+
+    /// Takes over a ReLU.
+    pub fn rectify(&mut self) {
+        self.is_rectified = true;
+    }
+
+    /// Multiplies a tensor whose last dimension holds the inputs.
+    pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
+        let (shape, inputs) = (x.shape(), self.inputs);
+        if shape.last() != Some(&inputs) || self.wants_matrix && shape.len() != 2 {
+            let why = format!("the shape {shape:?} does not fit weights for {inputs} columns");
+            return Err(Fault::Shape(why));
+        }
+        let (mut shape, last) = (shape.to_vec(), shape.len() - 1);
+        let rows = shape[..last].iter().product();
+        shape[last] = self.outputs;
+        while shape.len() < self.least_rank {
+            shape.insert(0, 1);
+        }
+        let y = self.multiply(&values::singles(x.data()), rows, budget)?;
+        values::tensor(shape, Data::F32(y))
+    }
+
+    /// Multiplies `rows` rows of inputs.
+    pub fn multiply(&self, x: &[f32], rows: usize, budget: &Budget) -> Result<Vec<f32>, Fault> {
+        budget.spend(rows, self.cost())?;
+        let mut y = vec![0.0; budget.reserve(&[rows, self.outputs])?];
+        if rows > 1 && Mutant::SumDependsOnBatch.is_in(self.setting.mutant) {
+            self.multiply_backwards(x, &mut y);
+        } else {
+            dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut y, rows));
+        }
+        Ok(y)
+    }
+
+    fn multiply_backwards(&self, x: &[f32], y: &mut [f32]) {
+        for (at, y) in y.iter_mut().enumerate() {
+            let (row, output) = (at / self.outputs, at % self.outputs);
+            let (panel, lane) = (output / LANES, output % LANES);
+            for input in (0..self.inputs).rev() {
+                let weight = self.weights[panel * self.inputs + input].0[lane];
+                *y += x[row * self.inputs + input] * weight;
+            }
+            *y += self.bias.get(panel).map_or(0.0, |bias| bias.0[lane]);
+            if self.is_rectified && *y < 0.0 {
+                *y = 0.0;
+            }
+        }
+    }
+
+    /// Covers the result with the largest tiles whose sums fit into the registers.
+    #[inline(always)]
+    fn blocks<S: Simd>(&self, simd: S, x: &[f32], y: &mut [f32], rows: usize) {
+        let panels = self.outputs.div_ceil(LANES);
+        let fours = panels / 4 * 4;
+        for first in (0..rows).step_by(BLOCK_ROWS) {
+            let block = first..rows.min(first + BLOCK_ROWS);
+            let (left, right) = if S::f32s::LEN == LANES {
+                (
+                    self.tiles::<S, 4, 4>(simd, x, y, block.clone(), 0..fours),
+                    self.tiles::<S, 8, 1>(simd, x, y, block, fours..panels),
+                )
+            } else {
+                let rest = self.tiles::<S, 4, 1>(simd, x, y, block, 0..panels);
+                (rest.clone(), rest)
+            };
+            self.tiles::<S, 1, 4>(simd, x, y, left, 0..fours);
+            self.tiles::<S, 1, 1>(simd, x, y, right, fours..panels);
+        }
+    }
+
+    /// Computes tiles of `R` rows and `P` panels, and returns the rows that are left over.
+    #[inline(always)]
+    fn tiles<S: Simd, const R: usize, const P: usize>(
+        &self,
+        simd: S,
+        x: &[f32],
+        y: &mut [f32],
+        rows: Range<usize>,
+        panels: Range<usize>,
+    ) -> Range<usize> {
+        let end = rows.end - rows.len() % R;
+        for panel in panels.step_by(P) {
+            for row in (rows.start..end).step_by(R) {
+                let sums = self.tile::<S, R, P>(simd, &x[row * self.inputs..], panel);
+                for (r, sums) in sums.into_iter().enumerate() {
+                    let y = &mut y[(row + r) * self.outputs..][..self.outputs];
+                    for (p, sum) in sums.into_iter().enumerate() {
+                        self.finish(simd, sum, panel + p, y);
+                    }
+                }
+            }
+        }
+        end..rows.end
+    }
+
+    #[inline(always)]
+    fn tile<S: Simd, const R: usize, const P: usize>(
+        &self,
+        simd: S,
+        x: &[f32],
+        panel: usize,
+    ) -> [[f32x16<S>; P]; R] {
+        let inputs = self.inputs;
+        let (mut rows, mut panels) = ([&x[..inputs]; R], [&self.weights[..inputs]; P]);
+        for (r, row) in rows.iter_mut().enumerate() {
+            *row = &x[r * inputs..][..inputs];
+        }
+        for (p, lines) in panels.iter_mut().enumerate() {
+            *lines = &self.weights[(panel + p) * inputs..][..inputs];
+        }
+        let mut sums = [[f32x16::splat(simd, 0.0); P]; R];
+        for input in 0..inputs {
+            for p in 0..P {
+                let weights = f32x16::load_array_ref(simd, &panels[p][input].0);
+                for r in 0..R {
+                    let value = f32x16::splat(simd, rows[r][input]);
+                    sums[r][p] = simd.mul_add_precise_f32x16(value, weights, sums[r][p]);
+                }
+            }
+        }
+        sums
+    }
+
+    /// Adds the bias, rectifies, and writes a panel's part of a row.
+    #[inline(always)]
+    fn finish<S: Simd>(&self, simd: S, mut sum: f32x16<S>, panel: usize, row: &mut [f32]) {
+        if let Some(bias) = self.bias.get(panel) {
+            sum += f32x16::load_array_ref(simd, &bias.0);
+        }
+        if self.is_rectified {
+            let zero = f32x16::splat(simd, 0.0);
+            sum = sum.simd_lt(zero).select(zero, sum);
+        }
+        let rest = &mut row[panel * LANES..];
+        match rest.first_chunk_mut() {
+            Some(whole) => sum.store_array(whole),
+            None => rest.copy_from_slice(&sum.to_array()[..rest.len()]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fearless_simd::Level;
+    use rand::{Rng, SeedableRng};
+
+    fn levels() -> Vec<Level> {
+        let best = Level::new();
+        let mut all = vec![best, Level::baseline()];
+        #[cfg(target_arch = "x86_64")]
+        {
+            all.extend(best.as_avx2().map(Level::Avx2));
+            all.extend(best.as_sse4_2().map(Level::Sse4_2));
+        }
+        all.reverse();
+        all
+    }
+
+    #[test]
+    fn every_level_and_tile_gives_the_bits_of_a_chain_of_fused_operations() {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        let budget = Budget::new(1 << 20, 1 << 20);
+        // The smallest scale makes the sums subnormal.
+        for (rows, inputs, outputs, scale) in [
+            (1, 7, 3, 1.0),
+            (13, 33, 85, 1.0),
+            (77, 5, 128, 1e-20),
+            (9, 0, 17, 1.0),
+        ] {
+            let mut draw = |count: usize, scale: f32| -> Vec<f32> {
+                let one = |_| rng.random_range(-1.0..1.0f32) * scale;
+                (0..count).map(one).collect()
+            };
+            let (x, w) = (draw(rows * inputs, scale), draw(inputs * outputs, scale));
+            let bias = draw(outputs, scale * scale);
+            let expected = (0..rows * outputs).map(|at| {
+                let (x, output) = (&x[at / outputs * inputs..], at % outputs);
+                let add = |sum, input: usize| x[input].mul_add(w[input * outputs + output], sum);
+                ((0..inputs).fold(0.0, add) + bias[output]).to_bits()
+            });
+            for level in levels() {
+                let (opset, mutant) = (18, None);
+                let setting = Setting {
+                    opset,
+                    mutant,
+                    level,
+                };
+                let weight = |input: usize, output: usize| w[input * outputs + output];
+                let mut dense = Dense::new((inputs, outputs), &weight, setting, &budget).unwrap();
+                dense.set_bias(&bias);
+                let y = dense.multiply(&x, rows, &budget).unwrap();
+                assert!(
+                    y.iter().map(|y| y.to_bits()).eq(expected.clone()),
+                    "{level:?}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! What a file takes, gives and needs, read without running it.
+
+use crate::{
+    file::{self, File, Graph, ML, Node},
+    ml,
+    wire::Message,
+};
+use holdfast_tensor::{DataType, Signature, Spec, Unfit};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+/// The most dimensions that an input or output may declare.
+const MAX_DECLARED_RANK: usize = 32;
+
+/// What an ONNX file says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Description {
+    /// Its inputs and outputs. Where the operators contradict what the file declares, the operators win.
+    pub signature: Signature,
+    /// The program that wrote it, with its version.
+    pub producer: String,
+    /// Its `metadata_props`.
+    pub metadata: BTreeMap<String, String>,
+    /// The operator and the name of each node, subgraphs included, spelled as in [`Unfit::Operator`].
+    pub operators: Vec<(String, String)>,
+}
+
+/// Describes any ONNX file whose inputs and outputs are tensors, whether or not [`crate::Exact`] can run it.
+pub fn describe(file: &[u8]) -> Result<Description, Unfit> {
+    let file = File::read(file)?;
+    let nodes = file.graph.all_nodes().into_iter();
+    Ok(Description {
+        signature: signature(&file.graph)?,
+        operators: (nodes.map(|node| (node.full_operator(), node.title()))).collect(),
+        producer: file.producer,
+        metadata: file.metadata,
+    })
+}
+
+/// What is known about a value.
+#[derive(Clone, Default)]
+struct Known {
+    datatype: Option<DataType>,
+    shape: Option<Vec<i64>>,
+    labels: Rc<[String]>,
+}
+
+impl Known {
+    fn new(datatype: Option<DataType>, shape: &[i64]) -> Known {
+        Known {
+            datatype,
+            shape: Some(shape.to_vec()),
+            labels: Rc::default(),
+        }
+    }
+
+    fn spec(self, name: &str) -> Result<Spec, Unfit> {
+        let datatype = self.datatype.ok_or_else(|| {
+            Unfit::Unsupported(format!(
+                "`{name}` is not declared as a tensor; sequences and maps are supported only as results of ZipMap"
+            ))
+        })?;
+        Ok(Spec {
+            name: name.to_owned(),
+            datatype,
+            shape: self.shape,
+            labels: self.labels.to_vec(),
+        })
+    }
+}
+
+/// Reads the declaration of an input or output.
+fn declared(value: Message) -> Result<Known, Unfit> {
+    let Some(tensor) = value.message(2)?.unwrap_or_default().message(1)? else {
+        return Ok(Known::default());
+    };
+    let mut known = Known::default();
+    if let Some(code @ 1..) = tensor.int(1) {
+        known.datatype = Some(file::datatype(code)?);
+    }
+    if let Some(shape) = tensor.message(2)? {
+        if shape.all(1).count() > MAX_DECLARED_RANK {
+            let why = format!("an input or output has more than {MAX_DECLARED_RANK} dimensions");
+            return Err(Unfit::Unsupported(why));
+        }
+        // Old converters write 0 for a dimension of any size.
+        let size = |bytes| Ok(Message::new(bytes)?.int(1).filter(|n| *n > 0).unwrap_or(-1));
+        known.shape = Some(shape.all(1).map(size).collect::<Result<_, Unfit>>()?);
+    }
+    Ok(known)
+}
+
+/// Returns what a node's outputs are, for the operators that converters put at the end of a model.
+fn infer(node: &Node, input: Known) -> Result<Vec<Known>, Unfit> {
+    const FLOAT: Option<DataType> = Some(DataType::F32);
+    let rows = match input.shape.as_deref() {
+        Some([_]) => 1,
+        Some([rows, _]) => *rows,
+        _ => -1,
+    };
+    let table = |datatype, columns: Option<i64>| {
+        let columns = columns.filter(|n| *n > 0).unwrap_or(-1);
+        Known::new(datatype, &[rows, columns])
+    };
+    Ok(match (node.domain, node.operator) {
+        ("", "Identity" | "Sigmoid" | "Softmax" | "Exp" | "Relu" | "Tanh" | "Neg" | "Sign") => {
+            vec![input]
+        }
+        ("", "Cast") => {
+            let datatype = node.int("to").and_then(|to| file::datatype(to).ok());
+            vec![Known { datatype, ..input }]
+        }
+        (ML, "Normalizer" | "Scaler") => vec![Known {
+            datatype: FLOAT,
+            ..input
+        }],
+        (ML, "ZipMap") => {
+            let classes = ml::labels(node)?;
+            let labels = (0..classes.len()).map(|at| classes.show(at)).collect();
+            let table = table(FLOAT, Some(classes.len() as i64));
+            vec![Known { labels, ..table }]
+        }
+        (ML, "TreeEnsembleClassifier" | "LinearClassifier" | "SVMClassifier") => {
+            let classes = ml::labels(node)?;
+            let scores = ml::score_count(node, classes.len())?;
+            let label = Known::new(Some(classes.datatype()), &[rows]);
+            vec![label, table(FLOAT, Some(scores as i64))]
+        }
+        (ML, "TreeEnsembleRegressor") => vec![table(FLOAT, node.int("n_targets"))],
+        (ML, "TreeEnsemble") => vec![table(input.datatype, node.int("n_targets"))],
+        (ML, "LinearRegressor") => vec![table(FLOAT, node.int("targets").or(Some(1)))],
+        (ML, "SVMRegressor") => vec![table(FLOAT, Some(1))],
+        _ => Vec::new(),
+    })
+}
+
+fn refuse_twins(values: &[(&str, Message)]) -> Result<(), Unfit> {
+    let mut seen = BTreeSet::new();
+    match values.iter().find(|(name, _)| !seen.insert(name)) {
+        Some((name, _)) => Err(Unfit::Malformed(format!("`{name}` is declared twice"))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the inputs and outputs of a graph.
+pub(crate) fn signature(graph: &Graph) -> Result<Signature, Unfit> {
+    const MAX_LABELS: usize = 1 << 22;
+    refuse_twins(&graph.inputs)?;
+    refuse_twins(&graph.outputs)?;
+    if graph.outputs.is_empty() {
+        return Err(Unfit::Malformed("the model has no outputs".into()));
+    }
+    let (mut signature, mut known) = (Signature::default(), BTreeMap::new());
+    for &(name, value) in &graph.inputs {
+        let input = declared(value)?;
+        signature.inputs.push(input.clone().spec(name)?);
+        known.insert(name, input);
+    }
+    for node in &graph.nodes {
+        let input = node.inputs.first().and_then(|name| known.get(name));
+        let outputs = infer(node, input.cloned().unwrap_or_default()).unwrap_or_default();
+        known.extend(node.outputs.iter().copied().zip(outputs));
+    }
+    let (has_rows, mut label_bytes) = (signature.inputs.iter().any(Spec::has_rows), 0);
+    for &(name, value) in &graph.outputs {
+        let (mut said, found) = (declared(value)?, known.remove(name).unwrap_or_default());
+        // A converter that saw one row may declare one row.
+        if let Some([rows @ 1, rest @ ..]) = said.shape.as_deref_mut()
+            && has_rows
+            && !rest.contains(&-1)
+        {
+            *rows = -1;
+        }
+        label_bytes += found.labels.iter().map(|one| one.len() + 1).sum::<usize>();
+        if label_bytes > MAX_LABELS {
+            let why = format!("the labels of the outputs take more than {MAX_LABELS} bytes");
+            return Err(Unfit::Unsupported(why));
+        }
+        let output = Known {
+            datatype: found.datatype.or(said.datatype),
+            shape: sharpen(found.shape, said.shape),
+            labels: found.labels,
+        };
+        signature.outputs.push(output.spec(name)?);
+    }
+    Ok(signature)
+}
+
+/// Returns the shape that was found, with the declared sizes where it leaves a row's dimensions open.
+fn sharpen(found: Option<Vec<i64>>, said: Option<Vec<i64>>) -> Option<Vec<i64>> {
+    match (found, said) {
+        (Some(mut found), Some(said)) if found.len() == said.len() => {
+            let open = (found.iter_mut().zip(said).skip(1)).filter(|(size, _)| **size < 0);
+            open.for_each(|(size, said)| *size = said);
+            Some(found)
+        }
+        (found, said) => found.or(said),
+    }
+}

@@ -1,0 +1,149 @@
+//! The runtime, and its models.
+
+use crate::{
+    Mutant,
+    budget::{self, Budget, Fault},
+    describe,
+    file::File,
+    kernel::Setting,
+    plan::{self, Plan},
+    values,
+};
+use fearless_simd::Level;
+use holdfast_tensor::{Data, Failed, Model, Runtime, Signature, Spec, Tensor, Unfit};
+
+/// The most elements that the load makes up for the inputs of a trial run.
+const MAX_TRIAL_ELEMENTS: usize = 1 << 20;
+/// The load and each trial run get the budget of a run with this many elements.
+const LOAD_ELEMENTS: usize = 4;
+
+/// The runtime whose results have the same bits on every machine, and in any batch.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Exact {
+    /// A bug to plant in the models that it loads.
+    pub mutant: Option<Mutant>,
+}
+
+impl Runtime for Exact {
+    fn name(&self) -> &'static str {
+        "exact"
+    }
+
+    fn is_exact(&self) -> bool {
+        true
+    }
+
+    fn load(&self, bytes: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+        let file = File::read(bytes)?;
+        plan::check_operators(&file.graph)?;
+        let mut signature = describe::signature(&file.graph)?;
+        let setting = Setting {
+            opset: file.opset,
+            mutant: self.mutant,
+            level: Level::new(),
+        };
+        let types: Vec<_> = signature.inputs.iter().map(|spec| spec.datatype).collect();
+        let budget = Budget::new(bytes.len(), LOAD_ELEMENTS);
+        let plan = Plan::new(&file.graph, &types, setting, &budget)?;
+        for (spec, datatype) in signature.outputs.iter_mut().zip(plan.types()) {
+            spec.datatype = datatype;
+        }
+        let mut model = Loaded {
+            signature,
+            plan,
+            file_bytes: bytes.len(),
+        };
+        model.try_out()?;
+        Ok(Box::new(model))
+    }
+}
+
+struct Loaded {
+    signature: Signature,
+    plan: Plan,
+    file_bytes: usize,
+}
+
+impl Loaded {
+    /// Returns inputs full of zeros, if the signature leaves nothing open but the number of rows.
+    fn zeros(&self, rows: usize) -> Option<Vec<Tensor>> {
+        let mut room = MAX_TRIAL_ELEMENTS;
+        let zeros = |spec: &Spec| {
+            let sizes = spec.shape.as_ref()?.iter().enumerate();
+            let size =
+                |(at, size): (_, &i64)| (usize::try_from(*size).ok()).or((at == 0).then_some(rows));
+            let shape: Vec<usize> = sizes.map(size).collect::<Option<_>>()?;
+            let count = budget::count(&shape).ok()?;
+            room = room.checked_sub(count)?;
+            Tensor::new(shape, Data::zeros(spec.datatype, count)).ok()
+        };
+        self.signature.inputs.iter().map(zeros).collect()
+    }
+
+    /// Runs the model on a few rows of zeros, to refuse shapes that never fit and to correct those of the outputs.
+    fn try_out(&mut self) -> Result<(), Unfit> {
+        let run = |rows| {
+            let budget = Budget::new(self.file_bytes, LOAD_ELEMENTS);
+            Some(self.plan.run(&self.zeros(rows)?, &budget))
+        };
+        // Zeros say nothing about an input that may be a shape or an axis.
+        let is_table = |spec: &Spec| spec.shape.as_ref().is_some_and(|shape| shape.len() > 1);
+        match (run(2), run(3)) {
+            (Some(Ok(two)), Some(Ok(three))) => {
+                let can_tell = self.signature.inputs.iter().all(is_table);
+                for (spec, (two, three)) in self
+                    .signature
+                    .outputs
+                    .iter_mut()
+                    .zip(two.iter().zip(&three))
+                {
+                    let fits = spec.fits(two.shape()) && spec.fits(three.shape());
+                    let lacks_rows = spec.has_rows() && three.rows() == 1;
+                    if can_tell && (!fits || lacks_rows || spec.shape.is_none()) {
+                        spec.shape = common_shape(two.shape(), three.shape());
+                    }
+                }
+            }
+            (Some(Err(Fault::Shape(_))), Some(Err(Fault::Shape(_))))
+                if self.signature.inputs.iter().all(is_table) =>
+            {
+                if let Some(Err(Fault::Shape(why))) = run(1) {
+                    let why = format!("the model fails on inputs of the declared shapes: {why}");
+                    return Err(Unfit::Unsupported(why));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// Returns the narrowest declaration that both shapes fit.
+fn common_shape(a: &[usize], b: &[usize]) -> Option<Vec<i64>> {
+    let size = |(a, b): (&usize, &usize)| if a == b { *a as i64 } else { -1 };
+    (a.len() == b.len()).then(|| a.iter().zip(b).map(size).collect())
+}
+
+impl Model for Loaded {
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+        let planned = self.signature.inputs.iter().map(|spec| spec.datatype);
+        if !planned.eq(inputs.iter().map(Tensor::datatype)) {
+            return Err(Failed("the inputs do not fit the signature".into()));
+        }
+        let run = || -> Result<Vec<Tensor>, Fault> {
+            let sizes = inputs.iter().map(|input| budget::count(input.shape()));
+            let budget = Budget::new(self.file_bytes, sizes.sum::<Result<usize, _>>()? + 1);
+            let outputs = self.plan.run(inputs, &budget)?;
+            outputs.into_iter().map(values::canonical).collect()
+        };
+        run().map_err(|fault| Failed(fault.text()))
+    }
+
+    fn cost(&self) -> Option<u64> {
+        Some(self.plan.cost as u64)
+    }
+}

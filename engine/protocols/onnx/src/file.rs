@@ -1,0 +1,349 @@
+//! The structure of an ONNX file. Weights stay where they are until somebody asks for them.
+//!
+//! The numbers of fields are those of `onnx.proto`.
+
+use crate::{
+    foreign, values,
+    wire::{self, Message, broken},
+};
+use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use std::collections::BTreeMap;
+
+/// The domain of the classical operators.
+pub const ML: &str = "ai.onnx.ml";
+/// How deep graphs may lie within graphs.
+const MAX_NESTING: usize = 32;
+/// How many nodes, names, attributes and tensors a file may have together.
+const MAX_ENTRIES: usize = 1 << 21;
+/// The longest name of a node that messages show in full.
+const MAX_SHOWN_NAME: usize = 200;
+
+/// A model.
+pub struct File<'a> {
+    pub producer: String,
+    pub metadata: BTreeMap<String, String>,
+    /// The version of the default domain's operators.
+    pub opset: i64,
+    pub graph: Graph<'a>,
+}
+
+/// Nodes, and the values that enter and leave them.
+pub struct Graph<'a> {
+    pub nodes: Vec<Node<'a>>,
+    pub initializers: BTreeMap<&'a str, Message<'a>>,
+    pub has_sparse_initializers: bool,
+    /// The declarations of the inputs that are no initializers.
+    pub inputs: Vec<(&'a str, Message<'a>)>,
+    pub outputs: Vec<(&'a str, Message<'a>)>,
+}
+
+/// One use of an operator.
+pub struct Node<'a> {
+    pub operator: &'a str,
+    /// Empty for the default domain.
+    pub domain: &'a str,
+    name: &'a str,
+    place: usize,
+    /// An empty name stands for an input or output that is left out.
+    pub inputs: Vec<&'a str>,
+    pub outputs: Vec<&'a str>,
+    attributes: BTreeMap<&'a str, Message<'a>>,
+    pub subgraphs: Vec<Graph<'a>>,
+}
+
+/// Returns the type with this number in ONNX.
+pub fn datatype(code: i64) -> Result<DataType, Unfit> {
+    use DataType as T;
+    Ok(match code {
+        1 => T::F32,
+        2 => T::U8,
+        3 => T::I8,
+        4 => T::U16,
+        5 => T::I16,
+        6 => T::I32,
+        7 => T::I64,
+        8 => T::Bytes,
+        9 => T::Bool,
+        10 => T::F16,
+        11 => T::F64,
+        12 => T::U32,
+        13 => T::U64,
+        16 => T::BF16,
+        _ => {
+            let why = format!("the element type number {code} of ONNX is not supported");
+            return Err(Unfit::Unsupported(why));
+        }
+    })
+}
+
+/// Copies a tensor out of the file.
+pub fn tensor(stored: Message) -> Result<Tensor, Unfit> {
+    let datatype = datatype(stored.int(2).unwrap_or(0))?;
+    let data = match (datatype, stored.bytes(9)) {
+        (DataType::Bytes, _) => Some(Data::Bytes(stored.all(6).map(<[u8]>::to_vec).collect())),
+        (_, Some(raw)) => Data::from_raw(datatype, raw),
+        (DataType::F32, _) => Data::from_raw(datatype, &stored.joined(4)),
+        (DataType::F64, _) => Data::from_raw(datatype, &stored.joined(10)),
+        (DataType::I64, _) => Some(Data::I64(stored.ints(7)?)),
+        (DataType::U32 | DataType::U64, _) => Some(values::from_ints(datatype, stored.ints(11)?)),
+        (DataType::F16 | DataType::BF16, _) => {
+            let bits = stored.ints(5)?.into_iter().map(|bits| bits as u16);
+            let raw: Vec<u8> = bits.flat_map(u16::to_le_bytes).collect();
+            Data::from_raw(datatype, &raw)
+        }
+        _ => Some(values::from_ints(datatype, stored.ints(5)?)),
+    };
+    let shape = stored.ints(1)?.into_iter().map(|size| size as usize);
+    let name = stored.text(8)?;
+    Tensor::new(shape.collect(), data.ok_or_else(broken)?)
+        .map_err(|why| Unfit::Malformed(format!("the tensor `{name}` is damaged: {why}")))
+}
+
+/// Reads graphs, and counts what they hold.
+struct Reader {
+    entries: usize,
+}
+
+impl Reader {
+    fn count(&mut self) -> Result<(), Unfit> {
+        self.entries += 1;
+        if self.entries > MAX_ENTRIES {
+            let why = format!("the model has more than {MAX_ENTRIES} nodes, names and tensors");
+            return Err(Unfit::Unsupported(why));
+        }
+        Ok(())
+    }
+
+    /// Reads a repeated field of messages, each with the name in its field `name`.
+    fn named<'a>(
+        &mut self,
+        parent: Message<'a>,
+        number: u64,
+        name: u64,
+    ) -> Result<Vec<(&'a str, Message<'a>)>, Unfit> {
+        let mut all = Vec::new();
+        for bytes in parent.all(number) {
+            self.count()?;
+            let message = Message::new(bytes)?;
+            all.push((message.text(name)?, message));
+        }
+        Ok(all)
+    }
+
+    fn names<'a>(&mut self, node: Message<'a>, number: u64) -> Result<Vec<&'a str>, Unfit> {
+        let read = |bytes| self.count().and_then(|()| wire::text(bytes));
+        node.all(number).map(read).collect()
+    }
+
+    fn graph<'a>(&mut self, graph: Message<'a>, depth: usize) -> Result<Graph<'a>, Unfit> {
+        if depth > MAX_NESTING {
+            let why = format!("the model nests graphs more than {MAX_NESTING} deep");
+            return Err(Unfit::Unsupported(why));
+        }
+        let mut initializers = BTreeMap::new();
+        for (name, stored) in self.named(graph, 5, 8)? {
+            refuse_external(stored)?;
+            initializers.insert(name, stored);
+        }
+        let mut nodes = Vec::new();
+        for (place, bytes) in graph.all(1).enumerate() {
+            nodes.push(self.node(Message::new(bytes)?, place, depth)?);
+        }
+        let mut inputs = self.named(graph, 11, 1)?;
+        inputs.retain(|(name, _)| !initializers.contains_key(name));
+        Ok(Graph {
+            nodes,
+            initializers,
+            has_sparse_initializers: graph.bytes(15).is_some(),
+            inputs,
+            outputs: self.named(graph, 12, 1)?,
+        })
+    }
+
+    fn node<'a>(
+        &mut self,
+        node: Message<'a>,
+        place: usize,
+        depth: usize,
+    ) -> Result<Node<'a>, Unfit> {
+        self.count()?;
+        let (mut attributes, mut subgraphs) = (BTreeMap::new(), Vec::new());
+        for (name, attribute) in self.named(node, 5, 1)? {
+            refuse_external(attribute.message(5)?.unwrap_or_default())?;
+            for bytes in attribute.all(6).chain(attribute.all(11)) {
+                self.count()?;
+                subgraphs.push(self.graph(Message::new(bytes)?, depth + 1)?);
+            }
+            attributes.insert(name, attribute);
+        }
+        let domain = node.text(7)?;
+        Ok(Node {
+            operator: node.text(4)?,
+            domain: if domain == "ai.onnx" { "" } else { domain },
+            name: node.text(3)?,
+            place,
+            inputs: self.names(node, 1)?,
+            outputs: self.names(node, 2)?,
+            attributes,
+            subgraphs,
+        })
+    }
+}
+
+fn refuse_external(stored: Message) -> Result<(), Unfit> {
+    if stored.int(14) != Some(1) {
+        return Ok(());
+    }
+    Err(Unfit::Unsupported(format!(
+        "the tensor `{}` is external data, kept in another file; save the model in one file with \
+         `onnx.save(onnx.load(path), new_path)`, or export it from PyTorch with `external_data=False`",
+        stored.text(8)?
+    )))
+}
+
+impl<'a> File<'a> {
+    /// Reads the structure of a model, or says what else the bytes seem to be.
+    pub fn read(bytes: &'a [u8]) -> Result<File<'a>, Unfit> {
+        File::parse(bytes).map_err(|unfit| match unfit {
+            Unfit::Malformed(_) => foreign::explain(bytes),
+            other => other,
+        })
+    }
+
+    fn parse(bytes: &'a [u8]) -> Result<File<'a>, Unfit> {
+        let (model, mut reader) = (Message::new(bytes)?, Reader { entries: 0 });
+        let graph = model.message(7)?.ok_or_else(broken)?;
+        let opsets = reader.named(model, 8, 1)?;
+        // Only the first two versions of the format name no operator set.
+        if opsets.is_empty() && !matches!(model.int(1), Some(1 | 2)) {
+            return Err(broken());
+        }
+        let default = opsets.iter().filter(|set| matches!(set.0, "" | "ai.onnx"));
+        let lossy = |message: Message, number| {
+            String::from_utf8_lossy(message.bytes(number).unwrap_or_default()).into_owned()
+        };
+        let mut metadata = BTreeMap::new();
+        for (key, entry) in reader.named(model, 14, 1)? {
+            metadata.insert(key.to_owned(), lossy(entry, 2));
+        }
+        let producer = format!("{} {}", lossy(model, 2), lossy(model, 3));
+        Ok(File {
+            producer: producer.trim().to_owned(),
+            metadata,
+            opset: default.filter_map(|set| set.1.int(2)).max().unwrap_or(1),
+            graph: reader.graph(graph, 0)?,
+        })
+    }
+}
+
+impl<'a> Graph<'a> {
+    /// Returns all nodes, each followed by those of its subgraphs.
+    pub fn all_nodes(&self) -> Vec<&Node<'a>> {
+        let mut all = Vec::new();
+        for node in &self.nodes {
+            all.push(node);
+            all.extend(node.subgraphs.iter().flat_map(Graph::all_nodes));
+        }
+        all
+    }
+}
+
+impl<'a> Node<'a> {
+    /// The operator's name, with its domain unless that is the default one.
+    pub fn full_operator(&self) -> String {
+        match self.domain {
+            "" => self.operator.to_owned(),
+            domain => format!("{domain}.{}", self.operator),
+        }
+    }
+
+    /// The node's name in backticks, or its place in its graph, counted from 0.
+    pub fn title(&self) -> String {
+        match self.name {
+            "" => self.place.to_string(),
+            name => format!("`{}`", &name[..name.floor_char_boundary(MAX_SHOWN_NAME)]),
+        }
+    }
+
+    /// Whether the node has this attribute.
+    pub fn has(&self, name: &str) -> bool {
+        self.attributes.contains_key(name)
+    }
+
+    fn attribute(&self, name: &str) -> Message<'a> {
+        self.attributes.get(name).copied().unwrap_or_default()
+    }
+
+    /// Returns an attribute that is an integer. Some writers leave out a value of zero.
+    pub fn int(&self, name: &str) -> Option<i64> {
+        Some(self.attributes.get(name)?.int(3).unwrap_or(0))
+    }
+
+    /// Returns an attribute that is 0 or 1; false if it is absent.
+    pub fn flag(&self, name: &str) -> bool {
+        self.int(name).is_some_and(|value| value != 0)
+    }
+
+    /// Returns an attribute that is a float.
+    pub fn float(&self, name: &str, default: f32) -> f64 {
+        let read = |attribute: &Message| {
+            let bytes = attribute.bytes(2).and_then(<[u8]>::first_chunk);
+            bytes.map_or(0.0, |bytes| f32::from_le_bytes(*bytes))
+        };
+        self.attributes.get(name).map_or(default, read).into()
+    }
+
+    /// Returns an attribute that is a text.
+    pub fn text(&self, name: &str) -> Option<&'a [u8]> {
+        Some(self.attributes.get(name)?.bytes(4).unwrap_or_default())
+    }
+
+    /// Returns an attribute that is a list of texts.
+    pub fn texts(&self, name: &str) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        self.attribute(name).all(9)
+    }
+
+    /// Returns an attribute that is a tensor.
+    pub fn tensor(&self, name: &str) -> Result<Option<Tensor>, Unfit> {
+        self.attribute(name).message(5)?.map(tensor).transpose()
+    }
+
+    /// Returns the elements of an attribute that is a list or a tensor; none if it is absent.
+    pub fn list(&self, name: &str) -> Result<Data, Unfit> {
+        let attribute = self.attribute(name);
+        Ok(if let Some(tensor) = self.tensor(name)? {
+            tensor.into_parts().1
+        } else if attribute.bytes(7).is_some() {
+            Data::from_raw(DataType::F32, &attribute.joined(7)).ok_or_else(broken)?
+        } else if attribute.bytes(9).is_some() {
+            Data::Bytes(attribute.all(9).map(<[u8]>::to_vec).collect())
+        } else {
+            Data::I64(attribute.ints(8)?)
+        })
+    }
+
+    /// Returns the first of these lists that has elements.
+    pub fn first_list(&self, names: &[&str]) -> Result<Data, Unfit> {
+        for name in names {
+            let list = self.list(name)?;
+            if !list.is_empty() {
+                return Ok(list);
+            }
+        }
+        Err(Unfit::Malformed(format!("it needs one of {names:?}")))
+    }
+
+    /// Returns a list as integers.
+    pub fn ints(&self, name: &str) -> Result<Vec<i64>, Unfit> {
+        Ok(values::ints(&self.list(name)?).into_owned())
+    }
+
+    /// Returns a list as floats, or its twin `NAME_as_tensor`.
+    pub fn floats(&self, name: &str) -> Result<Vec<f64>, Unfit> {
+        let mut list = self.list(name)?;
+        if list.is_empty() {
+            list = self.list(&format!("{name}_as_tensor"))?;
+        }
+        Ok(values::floats(&list).into_owned())
+    }
+}

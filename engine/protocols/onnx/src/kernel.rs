@@ -1,0 +1,252 @@
+//! The contract between a plan and its operators: a [`Site`] at load becomes a [`Kernel`], which gets [`Call`]s.
+
+use crate::{
+    Mutant,
+    budget::{Budget, Fault},
+    dense::Dense,
+    file::Node,
+    values,
+};
+use fearless_simd::Level;
+use holdfast_tensor::{DataType, Tensor, Unfit};
+use std::borrow::Cow;
+
+/// What holds for all nodes of a model.
+#[derive(Clone, Copy)]
+pub struct Setting {
+    pub opset: i64,
+    pub mutant: Option<Mutant>,
+    /// The vector instructions to use.
+    pub level: Level,
+}
+
+/// Where a run finds a value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    Input(usize),
+    Constant(usize),
+    Computed(usize),
+}
+
+/// A value as the load knows it.
+#[derive(Clone, Copy)]
+pub struct Value {
+    pub source: Source,
+    pub datatype: DataType,
+}
+
+/// A set of types that an operator takes.
+#[derive(Clone, Copy)]
+pub enum Types {
+    Any,
+    /// Floats and integers, except those that `i64` cannot hold.
+    Numbers,
+    Floats,
+    Indexes,
+    Only(DataType),
+}
+
+impl Types {
+    fn contains(self, datatype: DataType) -> bool {
+        use DataType as T;
+        match self {
+            Types::Any => true,
+            Types::Numbers => !matches!(datatype, T::Bool | T::Bytes | T::U64),
+            Types::Floats => datatype.is_float(),
+            Types::Indexes => matches!(datatype, T::I32 | T::I64),
+            Types::Only(only) => datatype == only,
+        }
+    }
+}
+
+/// Refuses a node that contradicts itself.
+pub fn malformed<T>(why: impl Into<String>) -> Result<T, Unfit> {
+    Err(Unfit::Malformed(why.into()))
+}
+
+/// Refuses a form of an operator that another runtime may take.
+pub fn unsupported<T>(what: &str) -> Result<T, Unfit> {
+    Err(Unfit::Unsupported(format!("{what} is not supported")))
+}
+
+/// A node, with what the load knows about its inputs.
+pub struct Site<'a> {
+    pub node: &'a Node<'a>,
+    pub setting: Setting,
+    pub inputs: &'a [Option<Value>],
+    pub constants: &'a [Tensor],
+    /// Pays for what the load computes and keeps.
+    pub budget: &'a Budget,
+}
+
+impl Site<'_> {
+    /// Returns the type of an input that may be left out.
+    pub fn optional(&self, at: usize, types: Types) -> Result<Option<DataType>, Unfit> {
+        match self.inputs.get(at).copied().flatten() {
+            Some(Value { datatype, .. }) if !types.contains(datatype) => {
+                unsupported(&format!("the type {datatype} of input {at}"))
+            }
+            value => Ok(value.map(|value| value.datatype)),
+        }
+    }
+
+    /// Returns the type of an input.
+    pub fn input(&self, at: usize, types: Types) -> Result<DataType, Unfit> {
+        let missing = || malformed(format!("input {at} is missing"));
+        self.optional(at, types)?.map_or_else(missing, Ok)
+    }
+
+    /// Returns the type that all inputs share. There must be at least `least` of them.
+    pub fn alike(&self, least: usize, types: Types) -> Result<DataType, Unfit> {
+        let first = self.input(0, types)?;
+        for at in 1..self.inputs.len().max(least) {
+            self.input(at, Types::Only(first))?;
+        }
+        Ok(first)
+    }
+
+    /// Returns an input that is the same in every run.
+    pub fn constant(&self, at: usize) -> Option<&Tensor> {
+        match self.inputs.get(at).copied()??.source {
+            Source::Constant(place) => self.constants.get(place),
+            _ => None,
+        }
+    }
+
+    /// Prepares a list of integers that old operator sets give as an attribute, and new ones as an input.
+    pub fn list(&self, attribute: &str, input: usize) -> Result<List, Unfit> {
+        Ok(match self.optional(input, Types::Indexes)? {
+            Some(_) => List::Input(input),
+            None => List::Fixed(self.node.ints(attribute)?),
+        })
+    }
+}
+
+/// A list of integers that steers an operator. It is empty if the node lacks it.
+pub enum List {
+    Fixed(Vec<i64>),
+    Input(usize),
+}
+
+impl List {
+    /// Returns the list for one run.
+    pub fn get<'a>(&'a self, call: &'a Call) -> Result<Cow<'a, [i64]>, Fault> {
+        match self {
+            List::Fixed(list) => call.budget.spend(list.len(), 1).map(|()| list.into()),
+            List::Input(at) => call.ints(*at),
+        }
+    }
+}
+
+/// The values of a run.
+#[derive(Clone, Copy)]
+pub struct Store<'a> {
+    pub inputs: &'a [Tensor],
+    pub constants: &'a [Tensor],
+    pub computed: &'a [Option<Tensor>],
+}
+
+impl<'a> Store<'a> {
+    /// Returns a value, unless it is not computed yet or no longer kept.
+    pub fn get(self, source: Source) -> Option<&'a Tensor> {
+        match source {
+            Source::Input(at) => self.inputs.get(at),
+            Source::Constant(at) => self.constants.get(at),
+            Source::Computed(at) => self.computed.get(at)?.as_ref(),
+        }
+    }
+}
+
+/// One run of a node. Its inputs have the types that the [`Site`] knew, and shapes within the limits.
+pub struct Call<'a> {
+    pub store: Store<'a>,
+    pub inputs: &'a [Option<Value>],
+    pub budget: &'a Budget,
+}
+
+impl<'a> Call<'a> {
+    /// Returns an input that may be left out.
+    pub fn optional(&self, at: usize) -> Option<&'a Tensor> {
+        self.store.get(self.inputs.get(at).copied()??.source)
+    }
+
+    /// Returns an input.
+    pub fn input(&self, at: usize) -> Result<&'a Tensor, Fault> {
+        (self.optional(at)).ok_or_else(|| Fault::Shape(format!("input {at} is missing")))
+    }
+
+    /// Returns all inputs.
+    pub fn all(&self) -> Result<Vec<&'a Tensor>, Fault> {
+        (0..self.inputs.len()).map(|at| self.input(at)).collect()
+    }
+
+    /// Returns an input's elements as integers.
+    pub fn ints(&self, at: usize) -> Result<Cow<'a, [i64]>, Fault> {
+        Ok(values::ints(self.input(at)?.data()))
+    }
+
+    /// Returns the only element of an input as an integer.
+    pub fn int(&self, at: usize) -> Result<i64, Fault> {
+        match *self.ints(at)? {
+            [only] => Ok(only),
+            _ => Err(Fault::Shape(format!("input {at} must be one number"))),
+        }
+    }
+}
+
+type Function<T> = Box<dyn Fn(&Call) -> Result<T, Fault> + Send + Sync>;
+
+/// How a kernel computes.
+pub enum Work {
+    One(Function<Tensor>),
+    Many(Function<Vec<Tensor>>),
+    /// A product with constant weights, which can take in the nodes after it.
+    Dense(Dense),
+    /// The output is the first input, so nothing runs.
+    Same,
+}
+
+/// A node that is ready to run.
+pub struct Kernel {
+    /// The types of its outputs.
+    pub types: Vec<DataType>,
+    pub work: Work,
+    /// Nanoseconds a row, where the operator can tell.
+    pub cost: Option<usize>,
+}
+
+/// What the load of a node gives.
+pub type Built = Result<Kernel, Unfit>;
+
+/// Loads the nodes of one operator.
+pub type Builder = fn(&Site) -> Built;
+
+impl Kernel {
+    /// Makes a kernel.
+    pub fn new(types: Vec<DataType>, work: Work) -> Kernel {
+        let cost = None;
+        Kernel { types, work, cost }
+    }
+
+    /// Makes a kernel with one output.
+    pub fn one(
+        datatype: DataType,
+        run: impl Fn(&Call) -> Result<Tensor, Fault> + Send + Sync + 'static,
+    ) -> Kernel {
+        Kernel::new(vec![datatype], Work::One(Box::new(run)))
+    }
+
+    /// Makes a kernel with several outputs.
+    pub fn many(
+        types: Vec<DataType>,
+        run: impl Fn(&Call) -> Result<Vec<Tensor>, Fault> + Send + Sync + 'static,
+    ) -> Kernel {
+        Kernel::new(types, Work::Many(Box::new(run)))
+    }
+
+    /// Sets the nanoseconds a row.
+    pub fn costing(self, cost: usize) -> Kernel {
+        let cost = Some(cost);
+        Kernel { cost, ..self }
+    }
+}

@@ -1,0 +1,191 @@
+//! Moves elements without looking at them: picking, broadcasting, transposing and joining.
+
+use crate::{
+    budget::{self, Budget, Fault, MAX_ELEMENTS, TEXT_OVERHEAD},
+    values::tensor,
+};
+use holdfast_tensor::{Data, Tensor};
+use std::borrow::Cow;
+
+/// Returns the place of an axis that may count from the end.
+pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
+    let refuse = |_| Fault::Shape(format!("there is no axis {axis} among {rank}"));
+    index(axis, rank).map_err(refuse)
+}
+
+/// Returns the place of an element that may count from the end.
+pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
+    let place = if index < 0 {
+        index + size as i64
+    } else {
+        index
+    };
+    (usize::try_from(place).ok().filter(|place| *place < size))
+        .ok_or_else(|| Fault::Value(format!("the index {index} is out of range for size {size}")))
+}
+
+/// Returns for each axis whether it is among `axes`.
+pub fn marked(axes: &[i64], rank: usize) -> Result<Vec<bool>, Fault> {
+    let mut marks = vec![false; rank];
+    for one in axes {
+        marks[axis(*one, rank)?] = true;
+    }
+    Ok(marks)
+}
+
+/// Returns the number of elements before, along and after an axis.
+pub fn around(shape: &[usize], axis: usize) -> (usize, usize, usize) {
+    let (before, after) = (&shape[..axis], &shape[axis + 1..]);
+    (before.iter().product(), shape[axis], after.iter().product())
+}
+
+/// Returns the distance between neighbours along each axis.
+pub fn strides(shape: &[usize]) -> Vec<isize> {
+    let stride = |axis| around(shape, axis).2 as isize;
+    (0..shape.len()).map(stride).collect()
+}
+
+/// Returns the place of each element of a view with this shape, these strides and this first element.
+pub fn places(shape: &[usize], strides: &[isize], first: usize) -> Vec<u32> {
+    if shape.contains(&0) {
+        return Vec::new();
+    }
+    let mut all = Vec::with_capacity(shape.iter().product());
+    all.push(first as u32);
+    for (&size, &stride) in shape.iter().zip(strides).rev() {
+        let inner = all.len();
+        for step in 1..size {
+            all.extend_from_within(..inner);
+            let shift = (stride * step as isize) as i32;
+            for place in &mut all[step * inner..] {
+                *place = place.wrapping_add_signed(shift);
+            }
+        }
+    }
+    all
+}
+
+/// Copies the elements at these places, which must exist.
+pub fn pick(data: &Data, places: &[u32], budget: &Budget) -> Result<Data, Fault> {
+    fn copy<T: Clone>(all: &[T], places: &[u32]) -> Vec<T> {
+        places.iter().map(|at| all[*at as usize].clone()).collect()
+    }
+    if let Data::Bytes(all) = data {
+        let lengths = places.iter().map(|at| all[*at as usize].len());
+        let bytes = lengths.fold(places.len() * TEXT_OVERHEAD, usize::saturating_add);
+        pay_for_texts(bytes, budget)?;
+    }
+    macro_rules! each {
+        ($($variant:ident)+) => {
+            match data { $(Data::$variant(all) => Data::$variant(copy(all, places)),)+ }
+        };
+    }
+    Ok(each!(Bool U8 U16 U32 U64 I8 I16 I32 I64 F16 BF16 F32 F64 Bytes))
+}
+
+/// Pays for a tensor of texts before it is made.
+pub fn pay_for_texts(bytes: usize, budget: &Budget) -> Result<(), Fault> {
+    if bytes > MAX_ELEMENTS {
+        let why = format!("a tensor's texts take more than {MAX_ELEMENTS} bytes");
+        return Err(Fault::Value(why));
+    }
+    budget.spend(bytes, 1)
+}
+
+/// Returns the shape to which both shapes broadcast.
+pub fn broadcast(a: &[usize], b: &[usize]) -> Result<Vec<usize>, Fault> {
+    let (long, short) = if a.len() < b.len() { (b, a) } else { (a, b) };
+    let mut shape = long.to_vec();
+    for (size, &other) in shape.iter_mut().rev().zip(short.iter().rev()) {
+        if *size == 1 {
+            *size = other;
+        } else if other != 1 && other != *size {
+            let why = format!("the shapes {a:?} and {b:?} do not broadcast");
+            return Err(Fault::Shape(why));
+        }
+    }
+    Ok(shape)
+}
+
+/// Returns for each element of the shape `to` the place in `from` that broadcasts to it.
+pub fn spread(from: &[usize], to: &[usize], budget: &Budget) -> Result<Vec<u32>, Fault> {
+    if broadcast(from, to)? != to {
+        let why = format!("the shape {from:?} does not broadcast to {to:?}");
+        return Err(Fault::Shape(why));
+    }
+    budget.reserve(to)?;
+    let mut steps = vec![0; to.len() - from.len()];
+    let own = strides(from).into_iter().zip(from);
+    steps.extend(own.map(|(stride, size)| if *size == 1 { 0 } else { stride }));
+    Ok(places(to, &steps, 0))
+}
+
+/// Returns a tensor's elements, broadcast to a shape.
+pub fn expand<'a>(x: &'a Tensor, to: &[usize], budget: &Budget) -> Result<Cow<'a, Data>, Fault> {
+    if x.shape() == to {
+        return Ok(Cow::Borrowed(x.data()));
+    }
+    pick(x.data(), &spread(x.shape(), to, budget)?, budget).map(Cow::Owned)
+}
+
+/// Puts the axes of a tensor in another order, which names each once.
+pub fn transpose<'a>(
+    x: &'a Tensor,
+    order: &[usize],
+    budget: &Budget,
+) -> Result<Cow<'a, Tensor>, Fault> {
+    if order.is_sorted() {
+        return Ok(Cow::Borrowed(x));
+    }
+    let old = strides(x.shape());
+    let shape: Vec<usize> = order.iter().map(|axis| x.shape()[*axis]).collect();
+    let steps: Vec<isize> = order.iter().map(|axis| old[*axis]).collect();
+    budget.reserve(&shape)?;
+    let data = pick(x.data(), &places(&shape, &steps, 0), budget)?;
+    tensor(shape, data).map(Cow::Owned)
+}
+
+/// Exchanges an axis with the last one. Doing it twice gives the tensor back.
+pub fn swap_last<'a>(
+    x: Cow<'a, Tensor>,
+    axis: usize,
+    budget: &Budget,
+) -> Result<Cow<'a, Tensor>, Fault> {
+    let last = x.shape().len() - 1;
+    if axis == last {
+        return Ok(x);
+    }
+    let mut order: Vec<usize> = (0..=last).collect();
+    order.swap(axis, last);
+    Ok(Cow::Owned(transpose(&x, &order, budget)?.into_owned()))
+}
+
+/// Joins one or more tensors of one type along an axis.
+pub fn concat(parts: &[&Tensor], along: i64, budget: &Budget) -> Result<Tensor, Fault> {
+    let first = parts[0].shape();
+    let along = axis(along, first.len())?;
+    let mut shape = first.to_vec();
+    shape[along] = 0;
+    for other in parts.iter().map(|part| part.shape()) {
+        let fits = |at| at == along || first[at] == other[at];
+        if other.len() != first.len() || !(0..first.len()).all(fits) {
+            let why = format!("the shapes {first:?} and {other:?} differ beside axis {along}");
+            return Err(Fault::Shape(why));
+        }
+        shape[along] += other[along];
+    }
+    budget.reserve(&shape)?;
+    if parts[0].datatype().width().is_none() {
+        pay_for_texts(parts.iter().map(|part| budget::weight(part)).sum(), budget)?;
+    }
+    let (outer, _, inner) = around(&shape, along);
+    budget.spend(outer, parts.len())?;
+    let mut data = Data::zeros(parts[0].datatype(), 0);
+    for at in 0..outer {
+        for part in parts {
+            let width = part.shape()[along] * inner;
+            data.extend_from(part.data(), at * width..(at + 1) * width);
+        }
+    }
+    tensor(shape, data)
+}

@@ -1,0 +1,308 @@
+//! Operators that prepare features, and map labels.
+
+use crate::{
+    budget::Fault,
+    file::Node,
+    kernel::{Built, Kernel, Site, Types, malformed, unsupported},
+    layout,
+    values::{self, floats, from_floats, ints, orders, singles, tensor},
+};
+use holdfast_tensor::{Data, DataType, Tensor, Unfit};
+use std::collections::BTreeMap;
+
+/// Checks that an attribute has one value for all columns, or one for each.
+fn check_columns(x: &Tensor, values: usize) -> Result<(), Fault> {
+    match x.shape().last() {
+        _ if values == 1 => Ok(()),
+        Some(columns) if *columns == values => Ok(()),
+        _ => Err(Fault::Shape(format!(
+            "the shape {:?} lacks {values} columns",
+            x.shape()
+        ))),
+    }
+}
+
+pub fn scaler(site: &Site) -> Built {
+    let is_double = site.input(0, Types::Numbers)? == DataType::F64;
+    let (mut offsets, mut scales) = (site.node.floats("offset")?, site.node.floats("scale")?);
+    let width = offsets.len().max(scales.len()).max(1);
+    for (list, default) in [(&mut offsets, 0.0), (&mut scales, 1.0)] {
+        match list[..] {
+            [] | [_] => list.resize(width, list.first().copied().unwrap_or(default)),
+            _ if list.len() == width => {}
+            _ => return malformed("`offset` and `scale` differ in length"),
+        }
+    }
+    let kernel = Kernel::one(DataType::F32, move |call| {
+        let x = call.input(0)?;
+        check_columns(x, width)?;
+        let mut all = floats(x.data()).into_owned();
+        for row in all.chunks_mut(width) {
+            for ((x, offset), scale) in row.iter_mut().zip(&offsets).zip(&scales) {
+                // Rounding as `f32` arithmetic does keeps a value on its side of a tree's split.
+                let moved = *x - offset;
+                *x = scale
+                    * if is_double {
+                        moved
+                    } else {
+                        f64::from(moved as f32)
+                    };
+            }
+        }
+        tensor(x.shape().to_vec(), from_floats(DataType::F32, all))
+    });
+    Ok(kernel.costing(width))
+}
+
+pub fn normalizer(site: &Site) -> Built {
+    site.input(0, Types::Numbers)?;
+    let norm: fn(&[f64]) -> f64 = match site.node.text("norm") {
+        None | Some(b"MAX") => |row| row[super::scores::winner(row) as usize],
+        Some(b"L1") => |row| row.iter().map(|x| x.abs()).sum(),
+        Some(b"L2") => |row| row.iter().map(|x| x * x).sum::<f64>().sqrt(),
+        Some(_) => return malformed("its `norm` is unknown"),
+    };
+    Ok(Kernel::one(DataType::F32, move |call| {
+        let x = call.input(0)?;
+        let mut all = floats(x.data()).into_owned();
+        for row in all.chunks_mut(super::table(x)?.1.max(1)) {
+            let norm = norm(row);
+            if norm != 0.0 {
+                row.iter_mut().for_each(|x| *x /= norm);
+            }
+        }
+        tensor(x.shape().to_vec(), from_floats(DataType::F32, all))
+    }))
+}
+
+pub fn imputer(site: &Site) -> Built {
+    let (node, datatype) = (site.node, site.input(0, Types::Numbers)?);
+    let (name, missing) = match datatype.is_float() {
+        true => (
+            "imputed_value_floats",
+            values::order(node.float("replaced_value_float", 0.0)),
+        ),
+        false => (
+            "imputed_value_int64s",
+            node.int("replaced_value_int64").unwrap_or(0),
+        ),
+    };
+    let fills = node.first_list(&[name])?;
+    let fills = values::cast(&fills, datatype).or_else(|fault| malformed(fault.text()))?;
+    Ok(Kernel::one(datatype, move |call| {
+        let (x, width) = (call.input(0)?, fills.len());
+        check_columns(x, width)?;
+        let mut both = fills.clone();
+        both.extend_from(x.data(), 0..x.data().len());
+        let place = |(at, key)| {
+            (if key == &missing {
+                at % width
+            } else {
+                width + at
+            }) as u32
+        };
+        let places: Vec<u32> = orders(x.data()).iter().enumerate().map(place).collect();
+        tensor(
+            x.shape().to_vec(),
+            layout::pick(&both, &places, call.budget)?,
+        )
+    }))
+}
+
+pub fn binarizer(site: &Site) -> Built {
+    let (datatype, threshold) = (
+        site.input(0, Types::Numbers)?,
+        site.node.float("threshold", 0.0),
+    );
+    Ok(Kernel::one(datatype, move |call| {
+        let x = call.input(0)?;
+        let all = floats(x.data())
+            .iter()
+            .map(|x| f64::from(*x > threshold))
+            .collect();
+        tensor(x.shape().to_vec(), from_floats(datatype, all))
+    }))
+}
+
+/// Finds the places of keys in a list. Of equal keys the first counts, and NaN finds NaN.
+struct Places {
+    texts: BTreeMap<Vec<u8>, u32>,
+    numbers: BTreeMap<i64, u32>,
+    count: u32,
+}
+
+impl Places {
+    fn new(keys: &Data) -> Places {
+        let (mut texts, mut numbers) = (BTreeMap::new(), BTreeMap::new());
+        let count = keys.len() as u32;
+        match keys {
+            Data::Bytes(all) => texts.extend(all.iter().cloned().zip(0..count).rev()),
+            _ => numbers.extend(orders(keys).iter().copied().zip(0..count).rev()),
+        }
+        Places {
+            texts,
+            numbers,
+            count,
+        }
+    }
+
+    /// Returns the place of each element, or the length of the list if it is absent.
+    fn find(&self, data: &Data) -> Vec<u32> {
+        let or_end = |place: Option<&u32>| place.copied().unwrap_or(self.count);
+        match data {
+            Data::Bytes(all) => all.iter().map(|key| or_end(self.texts.get(key))).collect(),
+            _ => (orders(data).iter().map(|key| or_end(self.numbers.get(key)))).collect(),
+        }
+    }
+}
+
+pub fn one_hot(site: &Site) -> Built {
+    let datatype = site.input(0, Types::Any)?;
+    let places = Places::new(&match datatype {
+        DataType::Bytes => site.node.first_list(&["cats_strings"])?,
+        _ => site.node.first_list(&["cats_int64s"])?,
+    });
+    let (width, allows_unknown) = (places.count as usize, site.node.int("zeros") != Some(0));
+    let kernel = Kernel::one(DataType::F32, move |call| {
+        let x = call.input(0)?;
+        let shape = [x.shape(), &[width]].concat();
+        let mut all = vec![0.0; call.budget.reserve(&shape)?];
+        let found = match datatype.is_float() {
+            true => {
+                let whole = |x: &f64| if x.is_nan() { i64::MIN } else { *x as i64 };
+                places.find(&Data::I64(floats(x.data()).iter().map(whole).collect()))
+            }
+            false => places.find(x.data()),
+        };
+        for (at, (row, place)) in all.chunks_mut(width).zip(found).enumerate() {
+            match row.get_mut(place as usize) {
+                Some(hot) => *hot = 1.0,
+                None if allows_unknown => {}
+                None => {
+                    let why = format!("the category `{:.100}` is unknown", x.data().show(at));
+                    return Err(Fault::Value(why));
+                }
+            }
+        }
+        tensor(shape, Data::F32(all))
+    });
+    Ok(kernel.costing(20 + width / 4))
+}
+
+/// Returns the keys and values of a `LabelEncoder` of any version, or of a `CategoryMapper`.
+fn mapping(node: &Node, from: DataType) -> Result<(Data, Data), Unfit> {
+    let (texts, numbers) = if node.operator == "CategoryMapper" {
+        (node.list("cats_strings")?, node.list("cats_int64s")?)
+    } else if node.has("classes_strings") {
+        let texts = node.list("classes_strings")?;
+        let numbers = Data::I64((0..texts.len() as i64).collect());
+        (texts, numbers)
+    } else {
+        return Ok((
+            node.first_list(&["keys_tensor", "keys_strings", "keys_int64s", "keys_floats"])?,
+            node.first_list(&[
+                "values_tensor",
+                "values_strings",
+                "values_int64s",
+                "values_floats",
+            ])?,
+        ));
+    };
+    Ok(match from {
+        DataType::Bytes => (texts, numbers),
+        _ => (numbers, texts),
+    })
+}
+
+pub fn mapper(site: &Site) -> Built {
+    let (node, from) = (site.node, site.input(0, Types::Any)?);
+    let (keys, mut results) = mapping(node, from)?;
+    let kind = |datatype: DataType| (datatype.is_float(), datatype == DataType::Bytes);
+    if kind(from) != kind(keys.datatype()) {
+        return unsupported(&format!(
+            "an input of {from} for keys of {}",
+            keys.datatype()
+        ));
+    }
+    let to = results.datatype();
+    let default = match node.tensor("default_tensor")? {
+        Some(default) => default.into_parts().1,
+        None if to.is_float() => from_floats(to, vec![node.float("default_float", -0.0)]),
+        None if to == DataType::Bytes => Data::Bytes(vec![
+            node.text("default_string").unwrap_or(b"_Unused").to_vec(),
+        ]),
+        None => values::from_ints(to, vec![node.int("default_int64").unwrap_or(-1)]),
+    };
+    if keys.len() != results.len() || (default.datatype(), default.len()) != (to, 1) {
+        return malformed("its keys, values and default do not fit each other");
+    }
+    results.extend_from(&default, 0..1);
+    let places = Places::new(&keys);
+    Ok(Kernel::one(to, move |call| {
+        let x = call.input(0)?;
+        let data = layout::pick(&results, &places.find(x.data()), call.budget)?;
+        tensor(x.shape().to_vec(), data)
+    }))
+}
+
+pub fn extractor(site: &Site) -> Built {
+    site.input(1, Types::Indexes)?;
+    let kernel = Kernel::one(site.input(0, Types::Any)?, |call| {
+        let (x, indexes) = (call.input(0)?, ints(call.input(1)?.data()));
+        let (shape, width) = match x.shape() {
+            [] => return Err(Fault::Shape("a scalar has no columns".into())),
+            [width] => (vec![1, indexes.len()], *width),
+            [rows @ .., width] => ([rows, &[indexes.len()]].concat(), *width),
+        };
+        let mut places = Vec::with_capacity(call.budget.reserve(&shape)?);
+        if let Some(index) = indexes.iter().find(|at| !(0..width as i64).contains(at)) {
+            let why = format!("the index {index} is out of range for size {width}");
+            return Err(Fault::Value(why));
+        }
+        for first in (0..x.data().len() as u32).step_by(width.max(1)) {
+            places.extend(indexes.iter().map(|index| first + *index as u32));
+        }
+        tensor(shape, layout::pick(x.data(), &places, call.budget)?)
+    });
+    Ok(kernel.costing(site.constant(1).map_or(0, |indexes| indexes.data().len())))
+}
+
+pub fn vectorizer(site: &Site) -> Built {
+    for at in 0..site.inputs.len().max(1) {
+        site.input(at, Types::Numbers)?;
+    }
+    let widths = site.node.ints("inputdimensions")?;
+    if widths.len() != site.inputs.len() || widths.iter().any(|width| *width < 0) {
+        return malformed("it needs a width for each input");
+    }
+    Ok(Kernel::one(DataType::F32, move |call| {
+        let mut parts = Vec::new();
+        for (x, width) in call.all()?.into_iter().zip(&widths) {
+            let (shape, given) = match x.shape() {
+                [] | [_] => (vec![1, *width as usize], x.data().len()),
+                _ => (vec![x.rows(), *width as usize], x.row_len()),
+            };
+            // An input that is too narrow is padded with zeros, and one that is too wide is cut.
+            let (mut all, kept) = (vec![0.0; call.budget.reserve(&shape)?], given.min(shape[1]));
+            let rows = all.chunks_mut(shape[1].max(1));
+            for (row, x) in rows.zip(singles(x.data()).chunks(given.max(1))) {
+                row[..kept].copy_from_slice(&x[..kept]);
+            }
+            parts.push(tensor(shape, Data::F32(all))?);
+            call.budget.hold(&parts[parts.len() - 1])?;
+        }
+        parts.iter().for_each(|part| call.budget.release(part));
+        layout::concat(&parts.iter().collect::<Vec<_>>(), 1, call.budget)
+    }))
+}
+
+/// Gives the scores as a table. The signature has the labels.
+pub fn zip_map(site: &Site) -> Built {
+    site.input(0, Types::Floats)?;
+    let classes = super::labels(site.node)?.len();
+    Ok(Kernel::one(DataType::F32, move |call| {
+        let x = call.input(0)?;
+        let shape = vec![super::rows(x, classes)?, classes];
+        tensor(shape, Data::F32(singles(x.data()).into_owned()))
+    }))
+}

@@ -1,0 +1,446 @@
+//! Walks ensembles of trees without branches.
+//!
+//! Each feature becomes a key: an integer that sorts as the feature does, with the greatest key for a missing value. Keys
+//! form a circle, so every test, with its rule for missing values, asks whether a key lies on an arc. Several trees are
+//! walked in step, since one walk mostly waits for memory. Votes are added in the order of the trees.
+
+use crate::{
+    Mutant,
+    budget::{Budget, Fault},
+    kernel::{Site, Types, malformed},
+    values,
+};
+use holdfast_tensor::{DataType, Tensor, Unfit};
+
+/// The trees that are walked in step.
+const GROUP: usize = 8;
+/// The rows that pass one group before the next group begins, so that its nodes stay in the cache.
+const BLOCK_ROWS: usize = 128;
+/// The levels that a group descends before it first looks whether all its walks have ended.
+const FIRST_LEVELS: usize = 8;
+/// The levels between two later looks.
+const LATER_LEVELS: usize = 3;
+/// The key of a missing value. No value has the key 0.
+const MISSING: u32 = u32::MAX;
+
+/// How a branch compares a feature with its value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Test {
+    AtMost,
+    Below,
+    AtLeast,
+    Above,
+    Equal,
+    Unequal,
+}
+
+/// A place in the branches or leaves of a [`Draft`].
+#[derive(Clone, Copy)]
+pub enum Child {
+    Branch(u32),
+    Leaf(u32),
+}
+
+/// A decision.
+#[derive(Clone, Copy)]
+pub struct Branch {
+    pub feature: u32,
+    pub test: Test,
+    pub value: f64,
+    /// Whether a missing value passes the test.
+    pub takes_missing: bool,
+    pub yes: Child,
+    pub no: Child,
+}
+
+/// What a leaf adds to one score.
+#[derive(Clone, Copy)]
+pub struct Vote {
+    pub target: u32,
+    pub weight: f64,
+}
+
+/// How the votes for a target become its score.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Aggregate {
+    Sum,
+    Average,
+    Min,
+    Max,
+}
+
+/// Trees as a file gives them. All places exist; branches may share children, and may still form cycles.
+#[derive(Default)]
+pub struct Draft {
+    pub branches: Vec<Branch>,
+    pub leaves: usize,
+    /// Each vote, after its leaf.
+    pub votes: Vec<(u32, Vote)>,
+    pub roots: Vec<Child>,
+    /// What is added to each score; missing values count as zero.
+    pub base: Vec<f64>,
+}
+
+impl Draft {
+    /// Gives missing values a branch of their own where they pass a test for equality, since that is two arcs.
+    fn separate_missing(&mut self) {
+        for at in 0..self.branches.len() {
+            let branch = self.branches[at];
+            if branch.test == Test::Equal && branch.takes_missing {
+                self.branches[at].no = Child::Branch(self.branches.len() as u32);
+                self.branches[at].takes_missing = false;
+                let value = f64::NAN;
+                self.branches.push(Branch { value, ..branch });
+            }
+        }
+    }
+
+    /// Returns the longest walk from each branch, or refuses a cycle.
+    fn depths(&self) -> Result<Vec<usize>, Unfit> {
+        let children = |at: usize| {
+            let Branch { yes, no, .. } = self.branches[at];
+            [yes, no].into_iter().filter_map(|child| match child {
+                Child::Branch(at) => Some(at as usize),
+                Child::Leaf(_) => None,
+            })
+        };
+        let count = self.branches.len();
+        let mut parents = vec![0usize; count];
+        (0..count)
+            .flat_map(children)
+            .for_each(|at| parents[at] += 1);
+        let mut order: Vec<usize> = (0..count).filter(|at| parents[*at] == 0).collect();
+        for next in 0..count {
+            let Some(&at) = order.get(next) else {
+                return malformed("a tree has a cycle");
+            };
+            for child in children(at) {
+                parents[child] -= 1;
+                order.extend((parents[child] == 0).then_some(child));
+            }
+        }
+        let mut depths = vec![0; count];
+        for at in order.into_iter().rev() {
+            depths[at] = 1 + children(at).map(|child| depths[child]).max().unwrap_or(0);
+        }
+        Ok(depths)
+    }
+}
+
+/// How values become keys.
+enum Keys {
+    /// By the bits of an `f32`.
+    Bits,
+    /// By their place among these sorted values, which are all that the branches compare with.
+    Ranks(Vec<f64>),
+}
+
+fn bits_key(value: f32) -> u32 {
+    let bits = (value + 0.0).to_bits();
+    let key = bits ^ ((bits as i32 >> 31) as u32 | 1 << 31);
+    if value.is_nan() { MISSING } else { key }
+}
+
+impl Keys {
+    fn new(branches: &[Branch], input: DataType) -> Keys {
+        let values = branches
+            .iter()
+            .map(|one| one.value)
+            .filter(|value| !value.is_nan());
+        if input != DataType::F64 && values.clone().all(|value| f64::from(value as f32) == value) {
+            return Keys::Bits;
+        }
+        let mut values: Vec<f64> = values.collect();
+        values.sort_unstable_by(f64::total_cmp);
+        values.dedup();
+        Keys::Ranks(values)
+    }
+
+    fn of(&self, value: f64) -> u32 {
+        match self {
+            Keys::Bits => bits_key(value as f32),
+            Keys::Ranks(_) if value.is_nan() => MISSING,
+            Keys::Ranks(all) => {
+                let below = all.partition_point(|one| *one < value);
+                2 * below as u32 + 1 + u32::from(all.get(below) == Some(&value))
+            }
+        }
+    }
+
+    /// Returns the first and last key of the arc that passes a test; for `Unequal`, of the arc that fails it.
+    fn arc(&self, branch: &Branch) -> (u32, u32) {
+        let (key, has_missing) = (self.of(branch.value), branch.takes_missing);
+        let (least, most) = if has_missing {
+            (MISSING, MISSING)
+        } else {
+            (0, MISSING - 1)
+        };
+        match branch.test {
+            Test::Unequal if key == MISSING => (0, 0),
+            _ if key == MISSING => (least, 0),
+            Test::AtMost => (least, key),
+            Test::Below => (least, key - 1),
+            Test::AtLeast => (key, most),
+            Test::Above => (key + 1, most),
+            Test::Equal | Test::Unequal => (key, key),
+        }
+    }
+}
+
+/// A branch or a leaf. A leaf's arc is the whole circle and leads to the leaf itself.
+#[derive(Clone, Copy, Default)]
+#[repr(align(16))]
+struct Node {
+    /// The place of its feature among the keys of a row.
+    column: u32,
+    /// The first key of the arc. A leaf holds its number here, or its weight if the forest is plain.
+    first: u32,
+    /// The last key of the arc, counted from the first.
+    span: u32,
+    /// The next node for keys on the arc. That for other keys lies after it.
+    next: u32,
+}
+
+/// Trees that are walked in step. The last group repeats a root to fill its places.
+struct Group {
+    roots: [u32; GROUP],
+    trees: usize,
+    depth: usize,
+}
+
+/// Trees that are ready to be walked.
+pub struct Forest {
+    nodes: Vec<Node>,
+    groups: Vec<Group>,
+    /// The features that the branches read, in ascending order.
+    features: Vec<u32>,
+    keys: Keys,
+    votes: Vec<Vote>,
+    /// Where each leaf's votes begin, and where the last end.
+    starts: Vec<u32>,
+    /// A value for each target.
+    base: Vec<f64>,
+    aggregate: Aggregate,
+    /// Whether sums are kept in `f64`, as they are for inputs of that type.
+    is_double: bool,
+    /// Whether there is one sum of `f32`, and each leaf has one vote.
+    is_plain: bool,
+    /// The most steps that a row takes.
+    steps: usize,
+    mutant: Option<Mutant>,
+}
+
+impl Forest {
+    /// Lays out trees that vote for `targets` scores.
+    pub fn new(
+        mut draft: Draft,
+        targets: usize,
+        aggregate: Aggregate,
+        site: &Site,
+    ) -> Result<Forest, Unfit> {
+        let input = site.input(0, Types::Numbers)?;
+        if draft.base.len() > targets {
+            return malformed("it has more base values than scores");
+        }
+        let paid = site.budget.reserve(&[targets]);
+        paid.map_err(|fault| Unfit::Unsupported(fault.text()))?;
+        draft.base.resize(targets, 0.0);
+        draft.separate_missing();
+        draft.votes.sort_by_key(|(leaf, _)| *leaf);
+        let start = |leaf| draft.votes.partition_point(|one| one.0 < leaf) as u32;
+        let starts: Vec<u32> = (0..=draft.leaves as u32).map(start).collect();
+        let counts = starts.windows(2).map(|pair| (pair[1] - pair[0]) as usize);
+        let mut features: Vec<u32> = draft.branches.iter().map(|one| one.feature).collect();
+        features.sort_unstable();
+        features.dedup();
+        let (groups, is_double) = (groups(&draft)?, input == DataType::F64);
+        let most_votes = counts.clone().max().unwrap_or(0);
+        let steps = groups
+            .iter()
+            .map(|one| (one.depth + most_votes + 1) * GROUP);
+        let mut forest = Forest {
+            nodes: Vec::new(),
+            steps: steps.sum::<usize>() + features.len() + targets,
+            groups,
+            features,
+            keys: Keys::new(&draft.branches, input),
+            votes: draft.votes.iter().map(|(_, vote)| *vote).collect(),
+            is_plain: targets == 1
+                && !is_double
+                && matches!(aggregate, Aggregate::Sum | Aggregate::Average)
+                && counts.into_iter().all(|count| count == 1),
+            starts,
+            base: std::mem::take(&mut draft.base),
+            aggregate,
+            is_double,
+            mutant: site.setting.mutant,
+        };
+        forest.lay_out(&draft);
+        Ok(forest)
+    }
+
+    /// Writes the roots, and then the two children of each branch side by side. A shared child is written for each parent.
+    fn lay_out(&mut self, draft: &Draft) {
+        let pairs = draft.branches.iter().flat_map(|one| match one.test {
+            Test::Unequal => [one.no, one.yes],
+            _ => [one.yes, one.no],
+        });
+        let node = |(child, place): (Child, u32)| match child {
+            Child::Leaf(leaf) => Node {
+                column: 0,
+                first: match self.is_plain {
+                    true => (self.votes[leaf as usize].weight as f32).to_bits(),
+                    false => leaf,
+                },
+                span: u32::MAX,
+                next: place,
+            },
+            Child::Branch(at) => {
+                let mut branch = draft.branches[at as usize];
+                if branch.test == Test::AtMost && Mutant::StrictSplit.is_in(self.mutant) {
+                    branch.test = Test::Below;
+                }
+                let (first, last) = self.keys.arc(&branch);
+                Node {
+                    column: self.features.partition_point(|one| *one < branch.feature) as u32,
+                    first,
+                    span: last.wrapping_sub(first),
+                    next: draft.roots.len() as u32 + 2 * at,
+                }
+            }
+        };
+        let children = draft.roots.iter().copied().chain(pairs);
+        self.nodes = children.zip(0..).map(node).collect();
+    }
+
+    /// Nanoseconds a row.
+    pub fn cost(&self) -> usize {
+        self.steps / 2
+    }
+
+    /// Returns the scores of each row.
+    pub fn scores(&self, x: &Tensor, budget: &Budget) -> Result<Vec<f64>, Fault> {
+        let ((rows, columns), targets) = (super::table(x)?, self.base.len());
+        if let Some(last) = self
+            .features
+            .last()
+            .filter(|last| **last as usize >= columns)
+        {
+            let why = format!("it reads feature {last}, but a row has only {columns}");
+            return Err(Fault::Shape(why));
+        }
+        budget.spend(rows, self.steps)?;
+        let is_sum = matches!(self.aggregate, Aggregate::Sum | Aggregate::Average);
+        let start = if is_sum { 0.0 } else { f64::NAN };
+        let mut scores = vec![start; budget.reserve(&[rows, targets])?];
+        let (keys, width) = (self.keys(x, rows, columns), self.features.len().max(1));
+        let is_backwards = rows > 1 && Mutant::SumDependsOnBatch.is_in(self.mutant);
+        let blocks = scores.chunks_mut(BLOCK_ROWS * targets);
+        for (scores, keys) in blocks.zip(keys.chunks(BLOCK_ROWS * width)) {
+            for at in 0..self.groups.len() {
+                let group = &self.groups[if is_backwards {
+                    self.groups.len() - 1 - at
+                } else {
+                    at
+                }];
+                for (scores, keys) in scores.chunks_mut(targets).zip(keys.chunks(width)) {
+                    self.count(&self.walk(group, keys)[..group.trees], scores);
+                }
+            }
+        }
+        let trees = self.groups.iter().map(|group| group.trees).sum::<usize>();
+        for (score, base) in scores.iter_mut().zip(self.base.iter().cycle()) {
+            let own = match self.aggregate {
+                Aggregate::Sum => *score,
+                Aggregate::Average => self.round(*score / trees.max(1) as f64),
+                _ if score.is_nan() => 0.0,
+                _ => *score,
+            };
+            *score = self.round(own + base);
+        }
+        Ok(scores)
+    }
+
+    fn round(&self, sum: f64) -> f64 {
+        if self.is_double {
+            sum
+        } else {
+            f64::from(sum as f32)
+        }
+    }
+
+    /// Returns the keys of the features that the branches read, and at least one for each row.
+    fn keys(&self, x: &Tensor, rows: usize, columns: usize) -> Vec<u32> {
+        if self.features.is_empty() {
+            return vec![0; rows];
+        }
+        let mut keys = Vec::with_capacity(rows * self.features.len());
+        let features = self.features.iter().map(|feature| *feature as usize);
+        if let Keys::Bits = self.keys {
+            for row in values::singles(x.data()).chunks(columns) {
+                keys.extend(features.clone().map(|at| bits_key(row[at])));
+            }
+        } else {
+            for row in values::floats(x.data()).chunks(columns) {
+                keys.extend(features.clone().map(|at| self.keys.of(row[at])));
+            }
+        }
+        keys
+    }
+
+    /// Returns what the leaves hold at which a row arrives.
+    #[inline(always)]
+    fn walk(&self, group: &Group, keys: &[u32]) -> [u32; GROUP] {
+        let (nodes, mut places) = (&self.nodes[..], group.roots);
+        let (mut left, mut levels) = (group.depth, FIRST_LEVELS);
+        loop {
+            for _ in 0..levels.min(left) {
+                for place in &mut places {
+                    let node = &nodes[*place as usize];
+                    let is_off = keys[node.column as usize].wrapping_sub(node.first) > node.span;
+                    *place = node.next.wrapping_add(u32::from(is_off));
+                }
+            }
+            (left, levels) = (left.saturating_sub(levels), LATER_LEVELS);
+            let has_ended = |all, place: &u32| all & (nodes[*place as usize].next == *place);
+            if left == 0 || places.iter().fold(true, has_ended) {
+                return places.map(|place| nodes[place as usize].first);
+            }
+        }
+    }
+
+    /// Adds the votes of some leaves to the scores of a row.
+    #[inline(always)]
+    fn count(&self, leaves: &[u32], scores: &mut [f64]) {
+        if self.is_plain {
+            let add = |sum, bits: &u32| sum + f32::from_bits(*bits);
+            scores[0] = leaves.iter().fold(scores[0] as f32, add).into();
+            return;
+        }
+        for leaf in leaves.iter().map(|leaf| *leaf as usize) {
+            for vote in &self.votes[self.starts[leaf] as usize..self.starts[leaf + 1] as usize] {
+                let score = &mut scores[vote.target as usize];
+                *score = match self.aggregate {
+                    Aggregate::Sum | Aggregate::Average => self.round(*score + vote.weight),
+                    Aggregate::Min if *score <= vote.weight => *score,
+                    Aggregate::Max if *score >= vote.weight => *score,
+                    _ => vote.weight,
+                };
+            }
+        }
+    }
+}
+
+fn groups(draft: &Draft) -> Result<Vec<Group>, Unfit> {
+    let depths = draft.depths()?;
+    let depth = |root: &Child| match root {
+        Child::Branch(at) => depths[*at as usize],
+        Child::Leaf(_) => 0,
+    };
+    let group = |(at, roots): (usize, &[Child])| Group {
+        roots: std::array::from_fn(|tree| (at * GROUP + tree.min(roots.len() - 1)) as u32),
+        trees: roots.len(),
+        depth: roots.iter().map(depth).max().unwrap_or(0),
+    };
+    Ok(draft.roots.chunks(GROUP).enumerate().map(group).collect())
+}

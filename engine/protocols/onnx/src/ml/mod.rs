@@ -1,0 +1,78 @@
+//! The operators of `ai.onnx.ml`.
+
+mod features;
+mod forest;
+mod linear;
+mod scores;
+mod svm;
+mod trees;
+
+pub use scores::logistic;
+
+use crate::{budget::Fault, file::Node, kernel::Builder};
+use holdfast_tensor::{Data, Tensor, Unfit};
+
+/// Returns the function that loads an operator.
+pub fn find(operator: &str) -> Option<Builder> {
+    Some(match operator {
+        "TreeEnsembleClassifier" => trees::classifier,
+        "TreeEnsembleRegressor" => trees::regressor,
+        "TreeEnsemble" => trees::ensemble,
+        "LinearClassifier" => linear::classifier,
+        "LinearRegressor" => linear::regressor,
+        "SVMClassifier" => svm::classifier,
+        "SVMRegressor" => svm::regressor,
+        "Scaler" => features::scaler,
+        "Normalizer" => features::normalizer,
+        "Imputer" => features::imputer,
+        "Binarizer" => features::binarizer,
+        "OneHotEncoder" => features::one_hot,
+        "LabelEncoder" | "CategoryMapper" => features::mapper,
+        "ArrayFeatureExtractor" => features::extractor,
+        "FeatureVectorizer" => features::vectorizer,
+        "ZipMap" => features::zip_map,
+        _ => return None,
+    })
+}
+
+/// Returns the classes of a classifier or a `ZipMap`. There is at least one.
+pub fn labels(node: &Node) -> Result<Data, Unfit> {
+    node.first_list(&[
+        "classlabels_strings",
+        "classlabels_int64s",
+        "classlabels_ints",
+    ])
+}
+
+/// Returns how many scores a classifier gives for a row. Support vectors without probabilities give one for each pair.
+pub fn score_count(node: &Node, classes: usize) -> Result<usize, Unfit> {
+    let has_vectors = node.ints("vectors_per_class")?.iter().any(|n| *n > 0);
+    Ok(
+        match classes > 2 && has_vectors && node.list("prob_a")?.is_empty() {
+            true => classes * (classes - 1) / 2,
+            false => classes,
+        },
+    )
+}
+
+/// Returns the rows and columns of a table of features. A vector is one row.
+fn table(x: &Tensor) -> Result<(usize, usize), Fault> {
+    match *x.shape() {
+        [columns] => Ok((1, columns)),
+        [rows, columns] => Ok((rows, columns)),
+        _ => Err(Fault::Shape(format!(
+            "the shape {:?} is no table",
+            x.shape()
+        ))),
+    }
+}
+
+/// Returns the rows of a table that must have this many columns.
+fn rows(x: &Tensor, wanted: usize) -> Result<usize, Fault> {
+    match table(x)? {
+        (rows, columns) if columns == wanted => Ok(rows),
+        (_, columns) => Err(Fault::Shape(format!(
+            "it needs {wanted} columns, not {columns}"
+        ))),
+    }
+}

@@ -1,0 +1,259 @@
+//! Support vector machines, computed in doubles.
+
+use super::scores::{Classes, Transform, both_sides, logistic, winner};
+use crate::{
+    budget::Fault,
+    file::Node,
+    kernel::{Built, Call, Kernel, Site, Types, malformed},
+    values::floats,
+};
+use holdfast_tensor::{DataType, Tensor, Unfit};
+
+/// The most rounds of the search for probabilities.
+const MAX_ROUNDS: usize = 100;
+
+#[derive(Clone, Copy)]
+enum Form {
+    Linear,
+    Polynomial,
+    Radial,
+    Sigmoid,
+}
+
+/// Vectors, and the kernel function that compares a row with them.
+struct Vectors {
+    all: Vec<f64>,
+    features: usize,
+    form: Form,
+    /// Gamma, the constant term, and the degree.
+    parameters: [f64; 3],
+}
+
+impl Vectors {
+    /// Reads `count` support vectors; with none, the coefficients are `planes` vectors of a linear model.
+    fn of(site: &Site, count: usize, planes: usize) -> Result<Vectors, Unfit> {
+        site.input(0, Types::Numbers)?;
+        let node = site.node;
+        let form = match node.text("kernel_type").filter(|_| count > 0) {
+            None | Some(b"LINEAR") => Form::Linear,
+            Some(b"POLY") => Form::Polynomial,
+            Some(b"RBF") => Form::Radial,
+            Some(b"SIGMOID") => Form::Sigmoid,
+            Some(_) => return malformed("its `kernel_type` is unknown"),
+        };
+        let (all, count) = match count {
+            0 => (node.floats("coefficients")?, planes),
+            _ => (node.floats("support_vectors")?, count),
+        };
+        if all.is_empty() || !all.len().is_multiple_of(count) {
+            return malformed(format!("{} numbers are not {count} vectors", all.len()));
+        }
+        let parameters = node.floats("kernel_params")?.first_chunk().copied();
+        Ok(Vectors {
+            features: all.len() / count,
+            all,
+            form,
+            parameters: parameters.unwrap_or_default(),
+        })
+    }
+
+    /// Nanoseconds a row.
+    fn cost(&self) -> usize {
+        self.all.len() + 10 * (self.all.len() / self.features)
+    }
+
+    fn compare(&self, row: &[f64], vector: &[f64]) -> f64 {
+        let ([gamma, constant, degree], pairs) = (self.parameters, row.iter().zip(vector));
+        let dot = || pairs.clone().map(|(a, b)| a * b).sum::<f64>();
+        let distance = || pairs.clone().map(|(a, b)| (a - b) * (a - b)).sum::<f64>();
+        match self.form {
+            Form::Linear => dot(),
+            Form::Polynomial => libm::pow(gamma * dot() + constant, degree),
+            Form::Radial => libm::exp(-gamma * distance()),
+            Form::Sigmoid => libm::tanh(gamma * dot() + constant),
+        }
+    }
+
+    /// Hands each row's kernel values to `visit`, which takes `steps` for each and adds `width` scores.
+    fn each_row(
+        &self,
+        call: &Call,
+        (steps, width): (usize, usize),
+        visit: &mut dyn FnMut(&[f64]),
+    ) -> Result<(), Fault> {
+        let x = call.input(0)?;
+        let rows = super::rows(x, self.features)?;
+        call.budget.reserve(&[rows, width])?;
+        call.budget.spend(rows, self.cost().saturating_add(steps))?;
+        let mut values = Vec::new();
+        for row in floats(x.data()).chunks(self.features) {
+            values.clear();
+            values.extend((self.all.chunks(self.features)).map(|one| self.compare(row, one)));
+            visit(&values);
+        }
+        Ok(())
+    }
+}
+
+fn dot(a: &[f64], b: &[f64]) -> f64 {
+    a.iter().zip(b).fold(0.0, |sum, (a, b)| sum + a * b)
+}
+
+fn first_rho(node: &Node) -> Result<f64, Unfit> {
+    let rho = node.floats("rho")?;
+    rho.first()
+        .copied()
+        .map_or_else(|| malformed("`rho` is missing"), Ok)
+}
+
+pub fn regressor(site: &Site) -> Built {
+    let node = site.node;
+    let count = node.int("n_supports").unwrap_or(0) as usize;
+    let (vectors, rho) = (Vectors::of(site, count, 1)?, first_rho(node)?);
+    let weights = if count > 0 {
+        node.floats("coefficients")?
+    } else {
+        vec![1.0]
+    };
+    if weights.len() != count.max(1) {
+        return malformed("it needs a coefficient for each support vector");
+    }
+    let (transform, is_one_class) = (Transform::of(node)?, node.flag("one_class"));
+    let cost = vectors.cost();
+    let kernel = Kernel::one(DataType::F32, move |call| {
+        let mut scores = Vec::new();
+        vectors.each_row(call, (count, 1), &mut |values| {
+            let score = dot(values, &weights) + rho;
+            let side = if score > 0.0 { 1.0 } else { -1.0 };
+            scores.push(if is_one_class { side } else { score });
+        })?;
+        transform.apply(scores, 1, DataType::F32)
+    });
+    Ok(kernel.costing(cost))
+}
+
+/// A classifier in which each pair of classes votes.
+struct Pairwise {
+    classes: Classes,
+    vectors: Vectors,
+    /// Where the vectors of each class begin, and where the last end.
+    starts: Vec<usize>,
+    /// A row for each class but one, with a weight for each vector.
+    weights: Vec<f64>,
+    rho: Vec<f64>,
+    /// The slope and offset of Platt's scaling for each pair; empty without probabilities.
+    scaling: Vec<(f64, f64)>,
+}
+
+impl Pairwise {
+    fn pairs(&self) -> impl Iterator<Item = (usize, usize)> + use<> {
+        let count = self.classes.labels.len();
+        (0..count).flat_map(move |a| (a + 1..count).map(move |b| (a, b)))
+    }
+
+    /// Returns the decision between two classes. A positive one votes for the first.
+    fn decide(&self, values: &[f64], (a, b): (usize, usize), rho: f64) -> f64 {
+        let part = |class: usize, row: usize| {
+            let own = self.starts[class]..self.starts[class + 1];
+            dot(
+                &values[own.clone()],
+                &self.weights[row * values.len()..][own],
+            )
+        };
+        part(a, b - 1) + part(b, a) + rho
+    }
+
+    /// Couples the pairs' probabilities into one for each class, by the second method of Wu, Lin and Weng (2004).
+    ///
+    /// It stops as early as LIBSVM does, so that the results are those of the trained model.
+    fn couple(&self, decisions: &[f64]) -> Vec<f64> {
+        let count = self.classes.labels.len();
+        let mut q = vec![0.0; count * count];
+        for ((a, b), (decision, scale)) in self.pairs().zip(decisions.iter().zip(&self.scaling)) {
+            let wins = logistic(-(decision * scale.0 + scale.1)).clamp(1e-7, 1.0 - 1e-7);
+            let loses = 1.0 - wins;
+            q[a * count + a] += loses * loses;
+            q[b * count + b] += wins * wins;
+            (q[a * count + b], q[b * count + a]) = (-wins * loses, -wins * loses);
+        }
+        let mut p = vec![1.0 / count as f64; count];
+        let times_q = |p: &[f64]| -> Vec<f64> { q.chunks(count).map(|row| dot(row, p)).collect() };
+        for _ in 0..MAX_ROUNDS {
+            let mut qp = times_q(&p);
+            let level = dot(&p, &qp);
+            if qp
+                .iter()
+                .all(|one| (one - level).abs() < 0.005 / count as f64)
+            {
+                break;
+            }
+            for (class, row) in q.chunks(count).enumerate() {
+                let step = (dot(&p, &qp) - qp[class]) / row[class];
+                p[class] += step;
+                p.iter_mut().for_each(|p| *p /= 1.0 + step);
+                (qp.iter_mut().zip(row)).for_each(|(qp, q)| *qp = (*qp + step * q) / (1.0 + step));
+            }
+        }
+        p
+    }
+
+    fn run(&self, call: &Call, width: usize) -> Result<Vec<Tensor>, Fault> {
+        let (count, mut winners, mut scores) = (self.classes.labels.len(), Vec::new(), Vec::new());
+        let steps = self.weights.len() + 10 * self.rho.len() + MAX_ROUNDS * self.scaling.len();
+        self.vectors.each_row(call, (steps, width), &mut |values| {
+            let (mut votes, mut decisions) = (vec![0.0; count], Vec::new());
+            for (pair, rho) in self.pairs().zip(&self.rho) {
+                let decision = self.decide(values, pair, *rho);
+                votes[if decision > 0.0 { pair.0 } else { pair.1 }] += 1.0;
+                decisions.push(decision);
+            }
+            winners.push(winner(&votes));
+            scores.extend(match (self.scaling.is_empty(), count) {
+                (false, _) => self.couple(&decisions),
+                (true, 2) => both_sides(&decisions, 0.0),
+                (true, _) => decisions,
+            });
+        })?;
+        self.classes.outputs(&winners, (scores, width), call.budget)
+    }
+}
+
+pub fn classifier(site: &Site) -> Built {
+    let (node, classes) = (site.node, Classes::of(site.node)?);
+    let (types, count) = (classes.types(), classes.labels.len());
+    let (mut starts, mut total) = (vec![0], 0usize);
+    for size in node.ints("vectors_per_class")? {
+        total = total.saturating_add(size as usize);
+        starts.push(total);
+    }
+    let vectors = Vectors::of(site, total, count)?;
+    let cost = vectors.cost();
+    if total == 0 {
+        let rho = first_rho(node)?;
+        let kernel = Kernel::many(types, move |call| {
+            let mut scores = Vec::new();
+            let visit = &mut |values: &[f64]| scores.extend(values.iter().map(|one| one + rho));
+            vectors.each_row(call, (count, count), visit)?;
+            classes.best(scores, call.budget)
+        });
+        return Ok(kernel.costing(cost));
+    }
+    let (slopes, offsets) = (node.floats("prob_a")?, node.floats("prob_b")?);
+    let (weights, rho) = (node.floats("coefficients")?, node.floats("rho")?);
+    let pairs = count * (count - 1) / 2;
+    if (starts.len(), weights.len(), rho.len()) != (count + 1, (count - 1) * total, pairs.max(1))
+        || ![(0, 0), (pairs, pairs)].contains(&(slopes.len(), offsets.len()))
+    {
+        return malformed(format!("its attributes do not fit {count} classes"));
+    }
+    let width = super::score_count(node, count)?;
+    let model = Pairwise {
+        classes,
+        vectors,
+        starts,
+        weights,
+        rho,
+        scaling: slopes.into_iter().zip(offsets).collect(),
+    };
+    Ok(Kernel::many(types, move |call| model.run(call, width)).costing(cost))
+}

@@ -1,0 +1,282 @@
+//! Reads the three operators for ensembles of trees.
+
+use super::{
+    forest::{Aggregate, Branch, Child, Draft, Forest, Test, Vote},
+    scores::{Classes, Transform, both_sides},
+};
+use crate::{
+    Mutant,
+    file::Node,
+    kernel::{Built, Kernel, Site, Types, malformed},
+};
+use holdfast_tensor::{DataType, Unfit};
+use std::collections::BTreeSet;
+
+/// The most scores of a row.
+const MAX_TARGETS: i64 = 1 << 20;
+
+/// The tests in the order of their numbers in `TreeEnsemble`, with their names in the older operators.
+const TESTS: [(&[u8], Test); 6] = [
+    (b"BRANCH_LEQ", Test::AtMost),
+    (b"BRANCH_LT", Test::Below),
+    (b"BRANCH_GTE", Test::AtLeast),
+    (b"BRANCH_GT", Test::Above),
+    (b"BRANCH_EQ", Test::Equal),
+    (b"BRANCH_NEQ", Test::Unequal),
+];
+/// The number of `BRANCH_MEMBER`.
+const MEMBER: i64 = 6;
+
+fn sized<T>(name: &str, list: Vec<T>, count: usize) -> Result<Vec<T>, Unfit> {
+    match list.len() {
+        found if found == count => Ok(list),
+        found => malformed(format!("`{name}` has {found} elements instead of {count}")),
+    }
+}
+
+fn ints(node: &Node, name: &str, count: usize) -> Result<Vec<i64>, Unfit> {
+    sized(name, node.ints(name)?, count)
+}
+
+fn floats(node: &Node, name: &str, count: usize) -> Result<Vec<f64>, Unfit> {
+    sized(name, node.floats(name)?, count)
+}
+
+/// Returns for each node whether a missing value takes its true branch.
+fn takes_missing(node: &Node, count: usize) -> Result<Vec<bool>, Unfit> {
+    let mut all = node.ints("nodes_missing_value_tracks_true")?;
+    all.resize(count, 0);
+    Ok(all.into_iter().map(|one| one != 0).collect())
+}
+
+fn below(value: i64, end: usize, what: &str) -> Result<u32, Unfit> {
+    match u32::try_from(value) {
+        Ok(value) if (value as usize) < end => Ok(value),
+        _ => malformed(format!("there is no {what} {value}")),
+    }
+}
+
+/// Finds nodes by the ids of their tree and of themselves.
+struct Ids(Vec<((i64, i64), usize)>);
+
+impl Ids {
+    fn new(trees: &[i64], ids: Vec<i64>) -> Result<Ids, Unfit> {
+        let mut all: Vec<_> = trees.iter().copied().zip(ids).zip(0..).collect();
+        all.sort_unstable();
+        match all.windows(2).find(|pair| pair[0].0 == pair[1].0) {
+            Some([((tree, id), _), _]) => malformed(format!("tree {tree} has node {id} twice")),
+            _ => Ok(Ids(all)),
+        }
+    }
+
+    fn find(&self, tree: i64, id: i64) -> Result<usize, Unfit> {
+        match self.0.binary_search_by_key(&(tree, id), |one| one.0) {
+            Ok(at) => Ok(self.0[at].1),
+            Err(_) => malformed(format!("tree {tree} has no node {id}")),
+        }
+    }
+}
+
+/// Reads the trees of the older operators, whose lists hold branches and leaves alike. `prefix` names the votes.
+fn read_nodes(node: &Node, prefix: &str, targets: usize) -> Result<Draft, Unfit> {
+    let trees = node.ints("nodes_treeids")?;
+    let count = trees.len();
+    let ids = Ids::new(&trees, ints(node, "nodes_nodeids", count)?)?;
+    let modes = sized("nodes_modes", node.texts("nodes_modes").collect(), count)?;
+    let (mut draft, mut children, mut branches) = (Draft::default(), Vec::new(), 0);
+    for mode in &modes {
+        children.push(match *mode {
+            b"LEAF" => Child::Leaf(children.len() as u32 - branches),
+            _ => Child::Branch(branches),
+        });
+        branches += u32::from(*mode != b"LEAF");
+    }
+    draft.leaves = count - branches as usize;
+    let (features, values) = (
+        ints(node, "nodes_featureids", count)?,
+        floats(node, "nodes_values", count)?,
+    );
+    let (yes, no) = (
+        ints(node, "nodes_truenodeids", count)?,
+        ints(node, "nodes_falsenodeids", count)?,
+    );
+    let (missing, mut has_parent) = (takes_missing(node, count)?, vec![false; count]);
+    for at in (0..count).filter(|at| modes[*at] != b"LEAF") {
+        let Some((_, test)) = TESTS.iter().find(|(name, _)| *name == modes[at]) else {
+            return malformed("a node has an unknown mode");
+        };
+        let (yes, no) = (ids.find(trees[at], yes[at])?, ids.find(trees[at], no[at])?);
+        (has_parent[yes], has_parent[no]) = (true, true);
+        draft.branches.push(Branch {
+            feature: below(features[at], usize::MAX, "feature")?,
+            test: *test,
+            value: values[at],
+            takes_missing: missing[at],
+            yes: children[yes],
+            no: children[no],
+        });
+    }
+    let mut seen = BTreeSet::new();
+    let roots = (0..count).filter(|at| !has_parent[*at] && seen.insert(trees[*at]));
+    draft.roots = roots.map(|at| children[at]).collect();
+
+    let name = |rest| format!("{prefix}_{rest}");
+    let trees = node.ints(&name("treeids"))?;
+    let count = trees.len();
+    let (leaves, aims) = (
+        ints(node, &name("nodeids"), count)?,
+        ints(node, &name("ids"), count)?,
+    );
+    for (at, weight) in floats(node, &name("weights"), count)?
+        .into_iter()
+        .enumerate()
+    {
+        if let Child::Leaf(leaf) = children[ids.find(trees[at], leaves[at])?] {
+            let target = below(aims[at], targets, prefix)?;
+            draft.votes.push((leaf, Vote { target, weight }));
+        }
+    }
+    draft.base = node.floats("base_values")?;
+    Ok(draft)
+}
+
+/// Reads the trees of `TreeEnsemble`, which lists branches and leaves apart.
+fn read_branches(node: &Node, targets: usize) -> Result<Draft, Unfit> {
+    let (mut draft, weights) = (Draft::default(), node.floats("leaf_weights")?);
+    draft.leaves = weights.len();
+    let aims = ints(node, "leaf_targetids", draft.leaves)?;
+    for (leaf, (aim, weight)) in (0..).zip(aims.into_iter().zip(weights)) {
+        let target = below(aim, targets, "target")?;
+        draft.votes.push((leaf, Vote { target, weight }));
+    }
+    let modes = node.ints("nodes_modes")?;
+    let count = modes.len();
+    let side = |side: &str| -> Result<Vec<Child>, Unfit> {
+        let ids = ints(node, &format!("nodes_{side}nodeids"), count)?;
+        let child = |(id, is_leaf)| match is_leaf {
+            0 => below(id, count, "node").map(Child::Branch),
+            _ => below(id, draft.leaves, "leaf").map(Child::Leaf),
+        };
+        let are_leaves = ints(node, &format!("nodes_{side}leafs"), count)?;
+        ids.into_iter().zip(are_leaves).map(child).collect()
+    };
+    let (yes, no, missing) = (side("true")?, side("false")?, takes_missing(node, count)?);
+    let (features, values) = (
+        ints(node, "nodes_featureids", count)?,
+        floats(node, "nodes_splits", count)?,
+    );
+    let members = node.floats("membership_values")?;
+    let (mut sets, mut chains) = (members.split(|value| value.is_nan()), Vec::new());
+    for at in 0..count {
+        let mut branch = Branch {
+            feature: below(features[at], usize::MAX, "feature")?,
+            test: Test::Equal,
+            value: values[at],
+            takes_missing: missing[at],
+            yes: yes[at],
+            no: no[at],
+        };
+        if modes[at] == MEMBER {
+            let Some(set) = sets.next() else {
+                return malformed("`membership_values` has too few sets");
+            };
+            // A set becomes a chain of tests for equality.
+            branch.value = set.first().copied().unwrap_or(f64::NAN);
+            for &value in set.iter().skip(1) {
+                let next = Child::Branch((count + chains.len()) as u32);
+                chains.push(Branch {
+                    value,
+                    takes_missing: false,
+                    ..branch
+                });
+                branch.no = next;
+            }
+        } else {
+            branch.test = TESTS[below(modes[at], TESTS.len(), "mode")? as usize].1;
+        }
+        draft.branches.push(branch);
+    }
+    draft.branches.extend(chains);
+    for root in node.ints("tree_roots")? {
+        draft.roots.push(Child::Branch(below(root, count, "node")?));
+    }
+    Ok(draft)
+}
+
+fn aggregate(node: &Node) -> Result<Aggregate, Unfit> {
+    let name = node.text("aggregate_function").unwrap_or_default();
+    Ok(match (name, node.int("aggregate_function").unwrap_or(1)) {
+        (b"AVERAGE", _) | (b"", 0) => Aggregate::Average,
+        (b"SUM", _) | (b"", 1) => Aggregate::Sum,
+        (b"MIN", _) | (b"", 2) => Aggregate::Min,
+        (b"MAX", _) | (b"", 3) => Aggregate::Max,
+        _ => return malformed("its `aggregate_function` is unknown"),
+    })
+}
+
+fn targets(node: &Node) -> Result<usize, Unfit> {
+    match node.int("n_targets").unwrap_or(1) {
+        count @ 1..=MAX_TARGETS => Ok(count as usize),
+        count => malformed(format!("it cannot have {count} targets")),
+    }
+}
+
+fn scoring(site: &Site, draft: Draft, to: DataType) -> Built {
+    let (targets, transform) = (targets(site.node)?, Transform::of(site.node)?);
+    let forest = Forest::new(draft, targets, aggregate(site.node)?, site)?;
+    let cost = forest.cost();
+    let kernel = Kernel::one(to, move |call| {
+        transform.apply(forest.scores(call.input(0)?, call.budget)?, targets, to)
+    });
+    Ok(kernel.costing(cost))
+}
+
+pub fn regressor(site: &Site) -> Built {
+    let draft = read_nodes(site.node, "target", targets(site.node)?)?;
+    scoring(site, draft, DataType::F32)
+}
+
+pub fn ensemble(site: &Site) -> Built {
+    let draft = read_branches(site.node, targets(site.node)?)?;
+    scoring(site, draft, site.input(0, Types::Floats)?)
+}
+
+pub fn classifier(site: &Site) -> Built {
+    let classes = Classes::of(site.node)?;
+    let (types, count) = (classes.types(), classes.labels.len());
+    let mut draft = read_nodes(site.node, "class", count)?;
+    let mut aims = draft.votes.iter().map(|(_, vote)| vote.target);
+    let first = aims.next();
+    if count != 2 || aims.any(|aim| Some(aim) != first) {
+        let forest = Forest::new(draft, count, Aggregate::Sum, site)?;
+        let cost = forest.cost() + 10 * count;
+        let kernel = Kernel::many(types, move |call| {
+            classes.best(forest.scores(call.input(0)?, call.budget)?, call.budget)
+        });
+        return Ok(kernel.costing(cost));
+    }
+    // Two classes share one score. It speaks for the second class, although converters file it under the first.
+    draft.votes.iter_mut().for_each(|(_, vote)| vote.target = 0);
+    draft.base = draft.base.pop().into_iter().collect();
+    // A forest's score is a probability, and that of boosted trees a margin around zero.
+    let is_probability = match classes.transform {
+        Transform::None => draft.votes.iter().all(|(_, vote)| vote.weight >= 0.0),
+        other => other == Transform::Probit,
+    };
+    let sum = f64::from(is_probability);
+    let border = match Mutant::BinaryForestLabelledZero.is_in(site.setting.mutant) {
+        true => f64::INFINITY,
+        false => sum / 2.0,
+    };
+    let forest = Forest::new(draft, 1, Aggregate::Sum, site)?;
+    let cost = forest.cost();
+    let kernel = Kernel::many(types, move |call| {
+        let scores = forest.scores(call.input(0)?, call.budget)?;
+        let winners: Vec<u32> = scores
+            .iter()
+            .map(|score| u32::from(*score > border))
+            .collect();
+        classes.outputs(&winners, (both_sides(&scores, sum), 2), call.budget)
+    });
+    Ok(kernel.costing(cost))
+}

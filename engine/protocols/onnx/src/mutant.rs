@@ -1,0 +1,17 @@
+/// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mutant {
+    /// A forest with two classes and one score gives every row the first label.
+    BinaryForestLabelledZero,
+    /// A tree tests `<` where the file says `<=`.
+    StrictSplit,
+    /// Forests and matrix products add in another order when a batch has several rows.
+    SumDependsOnBatch,
+}
+
+impl Mutant {
+    /// Returns true if this bug is the planted one.
+    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
+        cfg!(debug_assertions) && planted == Some(self)
+    }
+}

@@ -1,0 +1,114 @@
+//! Softmax and the normalizations.
+
+use super::{
+    axes::{greatest, log_sum_exp},
+    elementwise::{ADD, MULTIPLY},
+};
+use crate::{
+    budget::Fault,
+    kernel::{Built, Kernel, Site, Types, unsupported},
+    layout::{self, around, swap_last},
+    values::{floats, from_floats, tensor},
+};
+use std::borrow::Cow;
+
+/// Turns scores into probabilities.
+pub fn softmax(lane: &mut [f64]) {
+    let top = greatest(lane);
+    lane.iter_mut().for_each(|x| *x = libm::exp(*x - top));
+    let sum: f64 = lane.iter().sum();
+    lane.iter_mut().for_each(|x| *x /= sum);
+}
+
+fn log_softmax(lane: &mut [f64]) {
+    let total = log_sum_exp(lane);
+    lane.iter_mut().for_each(|x| *x -= total);
+}
+
+fn divide(lane: &mut [f64], norm: f64) {
+    if norm != 0.0 {
+        lane.iter_mut().for_each(|x| *x /= norm);
+    }
+}
+
+pub fn along_axis(site: &Site) -> Built {
+    let (node, datatype) = (site.node, site.input(0, Types::Floats)?);
+    let run: fn(&mut [f64]) = match (node.operator, node.int("p").unwrap_or(2)) {
+        ("Softmax", _) => softmax,
+        ("LogSoftmax", _) => log_softmax,
+        (_, 1) => |lane| divide(lane, lane.iter().map(|x| x.abs()).sum()),
+        (_, 2) => |lane| divide(lane, lane.iter().map(|x| x * x).sum::<f64>().sqrt()),
+        (_, p) => return unsupported(&format!("the norm {p}")),
+    };
+    // Before operator set 13, a softmax spans its axis and all axes after it.
+    let spans_rest = site.setting.opset < 13 && node.operator != "LpNormalization";
+    let axis = node.int("axis").unwrap_or(if spans_rest { 1 } else { -1 });
+    Ok(Kernel::one(datatype, move |call| {
+        let x = call.input(0)?;
+        let mut axis = layout::axis(axis, x.shape().len())?;
+        let (_, mut width, inner) = around(x.shape(), axis);
+        if spans_rest {
+            (width, axis) = (width * inner, x.shape().len() - 1);
+        }
+        call.budget.spend(x.data().len(), 8)?;
+        let x = swap_last(Cow::Borrowed(x), axis, call.budget)?;
+        let mut all = floats(x.data()).into_owned();
+        all.chunks_mut(width.max(1)).for_each(run);
+        let y = tensor(x.shape().to_vec(), from_floats(datatype, all))?;
+        Ok(swap_last(Cow::Owned(y), axis, call.budget)?.into_owned())
+    }))
+}
+
+pub fn batch(site: &Site) -> Built {
+    for at in 1..5 {
+        site.input(at, Types::Floats)?;
+    }
+    if site.node.flag("training_mode") || site.node.int("spatial") == Some(0) {
+        return unsupported("training mode, or statistics for each element,");
+    }
+    let (datatype, epsilon) = (
+        site.input(0, Types::Floats)?,
+        site.node.float("epsilon", 1e-5),
+    );
+    Ok(Kernel::one(datatype, move |call| {
+        let x = call.input(0)?;
+        let (_, channels, inner) = around(x.shape(), layout::axis(1, x.shape().len())?);
+        let read = |at| match floats(call.input(at)?.data()) {
+            all if all.len() == channels => Ok(all),
+            _ => Err(Fault::Shape(format!("input {at} needs {channels} values"))),
+        };
+        let (scale, bias, mean, variance) = (read(1)?, read(2)?, read(3)?, read(4)?);
+        let factor = |at: usize| scale[at] / (variance[at] + epsilon).sqrt();
+        let factors: Vec<f64> = (0..channels).map(factor).collect();
+        let mut all = floats(x.data()).into_owned();
+        for (part, at) in all.chunks_mut(inner.max(1)).zip((0..channels).cycle()) {
+            (part.iter_mut()).for_each(|x| *x = (*x - mean[at]) * factors[at] + bias[at]);
+        }
+        tensor(x.shape().to_vec(), from_floats(datatype, all))
+    }))
+}
+
+pub fn layer(site: &Site) -> Built {
+    let (node, datatype) = (site.node, site.input(0, Types::Floats)?);
+    site.input(1, Types::Floats)?;
+    site.optional(2, Types::Floats)?;
+    let (axis, epsilon) = (node.int("axis").unwrap_or(-1), node.float("epsilon", 1e-5));
+    Ok(Kernel::one(datatype, move |call| {
+        let x = call.input(0)?;
+        let (_, size, inner) = around(x.shape(), layout::axis(axis, x.shape().len())?);
+        let mut all = floats(x.data()).into_owned();
+        for lane in all.chunks_mut((size * inner).max(1)) {
+            let mean = lane.iter().sum::<f64>() / lane.len() as f64;
+            lane.iter_mut().for_each(|x| *x -= mean);
+            let variance = lane.iter().map(|x| x * x).sum::<f64>() / lane.len() as f64;
+            let factor = 1.0 / (variance + epsilon).sqrt();
+            lane.iter_mut().for_each(|x| *x *= factor);
+        }
+        let y = tensor(x.shape().to_vec(), from_floats(datatype, all))?;
+        let y = MULTIPLY.apply(&y, call.input(1)?, call.budget)?;
+        match call.optional(2) {
+            Some(bias) => ADD.apply(&y, bias, call.budget),
+            None => Ok(y),
+        }
+    }))
+}

@@ -1,0 +1,82 @@
+//! `Scan`, forwards along the first axis. Converters use it for the distances of nearest neighbours.
+
+use crate::{
+    budget::Fault,
+    kernel::{Built, Call, Kernel, Site, Types, malformed, unsupported},
+    plan::Plan,
+    values::tensor,
+};
+use holdfast_tensor::{Data, Tensor};
+
+pub fn scan(site: &Site) -> Built {
+    let node = site.node;
+    for form in [
+        "input_axes",
+        "input_directions",
+        "output_axes",
+        "output_directions",
+    ] {
+        if node
+            .ints(&format!("scan_{form}"))?
+            .iter()
+            .any(|one| *one != 0)
+        {
+            return unsupported(&format!("`scan_{form}`"));
+        }
+    }
+    if site.setting.opset < 9 {
+        return unsupported("the form of operator set 8");
+    }
+    let inputs = (0..site.inputs.len()).map(|at| site.input(at, Types::Any));
+    let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
+    let scanned = node.int("num_scan_inputs").filter(|count| *count > 0);
+    let states = scanned.and_then(|count| inputs.len().checked_sub(count as usize));
+    let (Some(states), [body]) = (states, &node.subgraphs[..]) else {
+        return malformed("it needs a body and something to scan");
+    };
+    let plan = Plan::new(body, &inputs, site.setting, site.budget)?;
+    let types = plan.types();
+    if body.inputs.len() != inputs.len() || !types.starts_with(&inputs[..states]) {
+        return malformed("its body does not fit its inputs");
+    }
+    let cost = (plan.cost).saturating_mul(site.constant(states).map_or(1, Tensor::rows));
+    Ok(Kernel::many(types, move |call| run(&plan, states, call)).costing(cost))
+}
+
+fn run(body: &Plan, states: usize, call: &Call) -> Result<Vec<Tensor>, Fault> {
+    let (inputs, budget) = (call.all()?, call.budget);
+    let (first, scanned) = inputs.split_at(states);
+    let turns = scanned[0].rows();
+    if turns == 0 || scanned.iter().any(|x| x.shape().first() != Some(&turns)) {
+        let why = "the scanned inputs must have the same number of rows, and at least one";
+        return Err(Fault::Value(why.into()));
+    }
+    let mut values: Vec<Tensor> = first.iter().map(|state| (*state).clone()).collect();
+    // The shape of one turn's result, and the elements of all turns.
+    let mut stacks: Vec<(Vec<usize>, Data)> = Vec::new();
+    for turn in 0..turns {
+        for x in scanned {
+            budget.spend(1, 100 + x.row_len())?;
+            let row = x.slice(turn..turn + 1).into_parts().1;
+            values.push(tensor(x.row_shape().to_vec(), row)?);
+        }
+        values = body.run(&values, budget)?;
+        budget.spend(values.len(), 100)?;
+        values[..states].iter().for_each(|one| budget.release(one));
+        for (at, result) in values.drain(states..).enumerate() {
+            match stacks.get_mut(at) {
+                None => stacks.push(result.into_parts()),
+                Some((shape, all)) if shape == result.shape() => {
+                    all.extend_from(result.data(), 0..result.data().len());
+                }
+                Some(_) => return Err(Fault::Value("the body's results differ in shape".into())),
+            }
+        }
+    }
+    for (shape, all) in stacks {
+        let stack = tensor([&[turns], &shape[..]].concat(), all)?;
+        budget.release(&stack);
+        values.push(stack);
+    }
+    Ok(values)
+}

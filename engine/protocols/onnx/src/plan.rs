@@ -1,0 +1,326 @@
+//! Turns a graph into a list of steps, and runs them.
+
+use crate::{
+    budget::{self, Budget, Fault},
+    file::{self, Graph, ML, Node},
+    kernel::{Builder, Call, Kernel, Setting, Site, Source, Store, Value, Work},
+    kernel::{malformed, unsupported},
+    ml, ops,
+};
+use holdfast_tensor::{DataType, Tensor, Unfit};
+use std::collections::BTreeMap;
+
+/// The nanoseconds that a step takes before it touches any element.
+const STEP_COST: usize = 60;
+
+struct Step {
+    /// The node, for messages.
+    place: String,
+    work: Work,
+    inputs: Vec<Option<Value>>,
+    /// The computed values that no later step reads.
+    last_reads: Vec<usize>,
+}
+
+impl Step {
+    /// Runs the step, and appends its outputs to `computed`.
+    fn run(
+        &self,
+        (inputs, constants): (&[Tensor], &[Tensor]),
+        computed: &mut Vec<Option<Tensor>>,
+        budget: &Budget,
+    ) -> Result<(), Fault> {
+        let store = Store {
+            inputs,
+            constants,
+            computed,
+        };
+        let (inputs, first) = (&self.inputs[..], computed.len());
+        let read = inputs.iter().filter_map(|one| store.get((*one)?.source));
+        let read: usize = read.map(|one| budget::weight(one) / 4).sum();
+        budget.spend(1, STEP_COST + inputs.len() + read)?;
+        let call = Call {
+            store,
+            inputs,
+            budget,
+        };
+        match &self.work {
+            Work::One(run) => computed.push(Some(run(&call)?)),
+            Work::Many(run) => computed.extend(run(&call)?.into_iter().map(Some)),
+            Work::Dense(dense) => computed.push(Some(dense.apply(call.input(0)?, budget)?)),
+            Work::Same => computed.push(Some(call.input(0)?.clone())),
+        }
+        for output in computed[first..].iter().flatten() {
+            budget::count(output.shape())?;
+            budget.hold(output)?;
+        }
+        for tensor in self.last_reads.iter().filter_map(|at| computed[*at].take()) {
+            budget.release(&tensor);
+        }
+        Ok(())
+    }
+}
+
+/// A graph that is ready to run.
+#[derive(Default)]
+pub struct Plan {
+    constants: Vec<Tensor>,
+    steps: Vec<Step>,
+    /// The number of values that the steps compute.
+    computed: usize,
+    /// Each output, and whether a later output is the same value.
+    outputs: Vec<(Value, bool)>,
+    /// Nanoseconds a row.
+    pub cost: usize,
+}
+
+fn builder(node: &Node) -> Result<Builder, Unfit> {
+    let found = match node.domain {
+        "" => ops::find(node.operator),
+        ML => ml::find(node.operator),
+        _ => None,
+    };
+    found.ok_or_else(|| Unfit::Operator {
+        operator: node.full_operator(),
+        node: node.title(),
+    })
+}
+
+/// Refuses a graph that has an unknown operator anywhere.
+pub fn check_operators(graph: &Graph) -> Result<(), Unfit> {
+    (graph.all_nodes().into_iter()).try_for_each(|node| builder(node).map(drop))
+}
+
+impl Plan {
+    /// Prepares a graph for inputs of these types, and computes what does not depend on them.
+    pub fn new(
+        graph: &Graph,
+        inputs: &[DataType],
+        setting: Setting,
+        budget: &Budget,
+    ) -> Result<Plan, Unfit> {
+        if graph.has_sparse_initializers {
+            return unsupported("a sparse initializer");
+        }
+        let mut planner = Planner {
+            plan: Plan::default(),
+            setting,
+            budget,
+            values: BTreeMap::new(),
+            reads: BTreeMap::new(),
+            products: BTreeMap::new(),
+        };
+        let read = graph.nodes.iter().flat_map(|node| &node.inputs);
+        for name in read.chain(graph.outputs.iter().map(|(name, _)| name)) {
+            *planner.reads.entry(name).or_default() += 1;
+        }
+        for (at, ((name, _), &datatype)) in graph.inputs.iter().zip(inputs).enumerate() {
+            let source = Source::Input(at);
+            planner.values.insert(name, Value { source, datatype });
+        }
+        for (name, stored) in &graph.initializers {
+            let value = planner.keep(file::tensor(*stored)?)?;
+            planner.values.insert(name, value);
+        }
+        for node in &graph.nodes {
+            let place = format!("node {} ({})", node.title(), node.operator);
+            planner.add(node, &place).map_err(|unfit| match unfit {
+                Unfit::Malformed(why) => Unfit::Malformed(format!("{place}: {why}")),
+                Unfit::Unsupported(why) => Unfit::Unsupported(format!("{place}: {why}")),
+                other => other,
+            })?;
+        }
+        for (name, _) in &graph.outputs {
+            let value = planner.value(name)?;
+            planner.plan.outputs.push((value, false));
+        }
+        planner.plan.mark_last_reads();
+        Ok(planner.plan)
+    }
+
+    /// Notes where each computed value is read last, and drops the constants that nothing reads.
+    fn mark_last_reads(&mut self) {
+        let mut is_read = vec![false; self.computed];
+        let mut is_needed = vec![false; self.constants.len()];
+        let mut last_read = |value: &Value| match value.source {
+            Source::Computed(at) => (!std::mem::replace(&mut is_read[at], true)).then_some(at),
+            Source::Constant(at) => {
+                is_needed[at] = true;
+                None
+            }
+            Source::Input(_) => None,
+        };
+        for (value, is_shared) in self.outputs.iter_mut().rev() {
+            *is_shared = last_read(value).is_none();
+        }
+        for step in self.steps.iter_mut().rev() {
+            step.last_reads = (step.inputs.iter().flatten().filter_map(&mut last_read)).collect();
+        }
+        for (constant, is_needed) in self.constants.iter_mut().zip(is_needed) {
+            if !is_needed {
+                *constant = constant.slice(0..0);
+            }
+        }
+    }
+
+    /// The types of the outputs.
+    pub fn types(&self) -> Vec<DataType> {
+        self.outputs.iter().map(|one| one.0.datatype).collect()
+    }
+
+    /// Computes the outputs from inputs of the planned types.
+    pub fn run(&self, inputs: &[Tensor], budget: &Budget) -> Result<Vec<Tensor>, Fault> {
+        let (mut computed, constants) = (Vec::with_capacity(self.computed), &self.constants[..]);
+        for step in &self.steps {
+            let done = step.run((inputs, constants), &mut computed, budget);
+            done.map_err(|fault| fault.at(&step.place))?;
+        }
+        let mut outputs = Vec::with_capacity(self.outputs.len());
+        for &(value, is_shared) in &self.outputs {
+            let output = match value.source {
+                Source::Computed(at) if !is_shared => computed[at].take(),
+                source => {
+                    let store = Store {
+                        inputs,
+                        constants,
+                        computed: &computed,
+                    };
+                    let shared = store.get(source);
+                    shared.map_or(Ok(()), |shared| budget.hold(shared))?;
+                    shared.cloned()
+                }
+            };
+            outputs.push(output.ok_or_else(|| Fault::Shape("an output is missing".into()))?);
+        }
+        // What is left over was read by nothing.
+        (computed.iter().flatten()).for_each(|tensor| budget.release(tensor));
+        Ok(outputs)
+    }
+}
+
+struct Planner<'a> {
+    plan: Plan,
+    setting: Setting,
+    budget: &'a Budget,
+    values: BTreeMap<&'a str, Value>,
+    /// How often each name is read.
+    reads: BTreeMap<&'a str, usize>,
+    /// The steps that are dense products, by the name of an output that only one node reads.
+    products: BTreeMap<&'a str, usize>,
+}
+
+impl<'a> Planner<'a> {
+    fn value(&self, name: &str) -> Result<Value, Unfit> {
+        let unknown = || format!("`{name}` is read before any node of its graph computes it");
+        (self.values.get(name).copied()).ok_or_else(|| Unfit::Unsupported(unknown()))
+    }
+
+    fn keep(&mut self, constant: Tensor) -> Result<Value, Unfit> {
+        budget::count(constant.shape()).map_err(|fault| Unfit::Unsupported(fault.text()))?;
+        let (source, datatype) = (
+            Source::Constant(self.plan.constants.len()),
+            constant.datatype(),
+        );
+        self.plan.constants.push(constant);
+        Ok(Value { source, datatype })
+    }
+
+    fn add(&mut self, node: &'a Node, place: &str) -> Result<(), Unfit> {
+        let find = |name: &&str| (!name.is_empty()).then(|| self.value(name)).transpose();
+        let inputs: Vec<_> = node.inputs.iter().map(find).collect::<Result<_, _>>()?;
+        let kernel = builder(node)?(&Site {
+            node,
+            setting: self.setting,
+            inputs: &inputs,
+            constants: &self.plan.constants,
+            budget: self.budget,
+        })?;
+        let extra = node.outputs.iter().skip(kernel.types.len());
+        if extra
+            .into_iter()
+            .any(|name| self.reads.contains_key(name) && !name.is_empty())
+        {
+            return unsupported(&format!("a form with {} outputs", node.outputs.len()));
+        }
+        let outputs = match (&kernel.work, self.fuse(node, &inputs)) {
+            (_, Some(value)) => vec![value],
+            (Work::Same, _) => inputs.iter().flatten().take(1).copied().collect(),
+            _ => self.push(node, kernel, inputs, place)?,
+        };
+        for (name, value) in node.outputs.iter().zip(outputs) {
+            if !name.is_empty() && self.values.insert(name, value).is_some() {
+                return malformed(format!("`{name}` is computed twice"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets a dense product take in the node that adds its bias or rectifies it, and returns the product's output.
+    fn fuse(&mut self, node: &'a Node, inputs: &[Option<Value>]) -> Option<Value> {
+        let mut names = node.inputs.iter().enumerate();
+        let (side, step) = names.find_map(|(at, name)| Some((at, *self.products.get(name)?)))?;
+        let Work::Dense(dense) = &mut self.plan.steps[step].work else {
+            return None;
+        };
+        match (node.domain, node.operator, inputs) {
+            ("", "Relu", [_]) => dense.rectify(),
+            ("", "Add", [_, _]) => match inputs[1 - side]?.source {
+                Source::Constant(at) => dense.take_bias(&self.plan.constants[at])?,
+                _ => return None,
+            },
+            _ => return None,
+        }
+        self.note_product(node, step);
+        inputs[side]
+    }
+
+    fn note_product(&mut self, node: &'a Node, step: usize) {
+        let only_read_once = |name: &&&str| !name.is_empty() && self.reads.get(*name) == Some(&1);
+        if let Some(name) = node.outputs.first().filter(only_read_once) {
+            self.products.insert(name, step);
+        }
+    }
+
+    /// Adds a step, or runs it now if all its inputs are constant.
+    fn push(
+        &mut self,
+        node: &'a Node,
+        kernel: Kernel,
+        mut inputs: Vec<Option<Value>>,
+        place: &str,
+    ) -> Result<Vec<Value>, Unfit> {
+        let is_dense = matches!(kernel.work, Work::Dense(_));
+        if is_dense {
+            inputs.truncate(1);
+        }
+        let size = |value: &Value| match value.source {
+            Source::Constant(at) => Some(self.plan.constants[at].data().len()),
+            _ => None,
+        };
+        let is_constant = inputs.iter().flatten().all(|value| size(value).is_some());
+        let guess = inputs.iter().flatten().filter_map(size).sum();
+        let step = Step {
+            place: place.to_owned(),
+            work: kernel.work,
+            inputs,
+            last_reads: Vec::new(),
+        };
+        if is_constant {
+            let mut results = Vec::new();
+            let done = step.run((&[], &self.plan.constants), &mut results, self.budget);
+            done.map_err(|fault| Unfit::Unsupported(fault.text()))?;
+            let results = results.into_iter().flatten();
+            return results.map(|result| self.keep(result)).collect();
+        }
+        if is_dense {
+            self.note_product(node, self.plan.steps.len());
+        }
+        let cost = kernel.cost.unwrap_or(guess).saturating_add(STEP_COST);
+        self.plan.cost = self.plan.cost.saturating_add(cost);
+        self.plan.steps.push(step);
+        let sources = (self.plan.computed..).map(Source::Computed);
+        self.plan.computed += kernel.types.len();
+        let outputs = sources.zip(kernel.types);
+        Ok((outputs.map(|(source, datatype)| Value { source, datatype })).collect())
+    }
+}

@@ -1,0 +1,136 @@
+//! Converts elements between types.
+//!
+//! Most operators compute floats of every width in `f64` and integers in `i64`, and round once at the end. For `+`, `-`,
+//! `*`, `/` and square roots that gives the bits of the narrow type's own arithmetic.
+
+use crate::budget::Fault;
+use holdfast_tensor::{
+    Data, DataType, Tensor, bf16_from_f32, bf16_to_f32, f16_from_f32, f16_to_f32,
+};
+use std::borrow::Cow;
+
+/// Makes a tensor.
+pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, Fault> {
+    Tensor::new(shape, data).map_err(|why| Fault::Shape(why.0))
+}
+
+/// Returns numbers as doubles, and texts as NaN.
+pub fn floats(data: &Data) -> Cow<'_, [f64]> {
+    match data {
+        Data::F64(all) => Cow::Borrowed(all),
+        Data::F32(all) => all.iter().map(|one| f64::from(*one)).collect(),
+        _ => (0..data.len())
+            .map(|at| data.number(at).unwrap_or(f64::NAN))
+            .collect(),
+    }
+}
+
+/// Returns numbers as floats of 32 bits.
+pub fn singles(data: &Data) -> Cow<'_, [f32]> {
+    match data {
+        Data::F32(all) => Cow::Borrowed(all),
+        _ => floats(data).iter().map(|one| *one as f32).collect(),
+    }
+}
+
+/// Returns numbers as integers. Floats lose their fraction, and NaN becomes 0.
+pub fn ints(data: &Data) -> Cow<'_, [i64]> {
+    match data {
+        Data::I64(all) => Cow::Borrowed(all),
+        Data::U64(all) => all.iter().map(|one| *one as i64).collect(),
+        _ => floats(data).iter().map(|one| *one as i64).collect(),
+    }
+}
+
+/// Returns an integer that sorts as the number does. Both zeros are equal, and NaN is the greatest.
+pub fn order(value: f64) -> i64 {
+    let bits = (value + 0.0).to_bits() as i64;
+    match value.is_nan() {
+        true => i64::MAX,
+        false => bits ^ ((bits >> 63) & i64::MAX),
+    }
+}
+
+/// Returns integers that sort as the elements do.
+pub fn orders(data: &Data) -> Cow<'_, [i64]> {
+    match data.datatype().is_float() {
+        true => floats(data).iter().map(|one| order(*one)).collect(),
+        false => ints(data),
+    }
+}
+
+/// Rounds doubles to a type.
+pub fn from_floats(datatype: DataType, all: Vec<f64>) -> Data {
+    let narrow = all.iter().map(|one| *one as f32);
+    match datatype {
+        DataType::F64 => Data::F64(all),
+        DataType::F32 => Data::F32(narrow.collect()),
+        DataType::F16 => Data::F16(narrow.map(f16_from_f32).collect()),
+        DataType::BF16 => Data::BF16(narrow.map(bf16_from_f32).collect()),
+        DataType::Bool => Data::Bool(all.iter().map(|one| *one != 0.0).collect()),
+        DataType::U64 => Data::U64(all.iter().map(|one| *one as u64).collect()),
+        _ => from_ints(datatype, all.iter().map(|one| *one as i64).collect()),
+    }
+}
+
+/// Converts integers to a type. Those that do not fit wrap around.
+pub fn from_ints(datatype: DataType, all: Vec<i64>) -> Data {
+    macro_rules! cast {
+        ($variant:ident $element:ty) => {
+            Data::$variant(all.iter().map(|one| *one as $element).collect())
+        };
+    }
+    match datatype {
+        DataType::I64 => Data::I64(all),
+        DataType::Bool => Data::Bool(all.iter().map(|one| *one != 0).collect()),
+        DataType::U8 => cast!(U8 u8),
+        DataType::U16 => cast!(U16 u16),
+        DataType::U32 => cast!(U32 u32),
+        DataType::U64 => cast!(U64 u64),
+        DataType::I8 => cast!(I8 i8),
+        DataType::I16 => cast!(I16 i16),
+        DataType::I32 => cast!(I32 i32),
+        DataType::F32 => cast!(F32 f32),
+        DataType::Bytes => Data::Bytes(all.iter().map(|one| one.to_string().into()).collect()),
+        _ => from_floats(datatype, all.iter().map(|one| *one as f64).collect()),
+    }
+}
+
+fn parse<T: std::str::FromStr>(texts: &[Vec<u8>]) -> Result<Vec<T>, Fault> {
+    let parse = |text: &Vec<u8>| {
+        let text = String::from_utf8_lossy(text);
+        let refuse = |_| Fault::Value(format!("the text `{text:.40}` is not a number"));
+        text.trim().parse().map_err(refuse)
+    };
+    texts.iter().map(parse).collect()
+}
+
+/// Converts elements to another type.
+pub fn cast(data: &Data, to: DataType) -> Result<Data, Fault> {
+    Ok(match data {
+        _ if data.datatype() == to => data.clone(),
+        Data::Bytes(texts) if to.is_float() => from_floats(to, parse(texts)?),
+        Data::Bytes(texts) => from_ints(to, parse(texts)?),
+        Data::U64(_) if to.is_float() => from_floats(to, floats(data).into_owned()),
+        _ if data.datatype().is_float() => from_floats(to, floats(data).into_owned()),
+        _ => from_ints(to, ints(data).into_owned()),
+    })
+}
+
+/// Gives every NaN the same bits. Processors differ in the sign and payload that they produce.
+pub fn canonical(tensor: Tensor) -> Result<Tensor, Fault> {
+    fn replace<T: Copy>(all: &mut [T], nan: T, is_nan: impl Fn(T) -> bool) {
+        for one in all {
+            *one = if is_nan(*one) { nan } else { *one };
+        }
+    }
+    let (shape, mut data) = tensor.into_parts();
+    match &mut data {
+        Data::F32(all) => replace(all, f32::from_bits(0x7fc0 << 16), f32::is_nan),
+        Data::F64(all) => replace(all, f64::from_bits(0x7ff8 << 48), f64::is_nan),
+        Data::F16(all) => replace(all, 0x7e00, |one| f16_to_f32(one).is_nan()),
+        Data::BF16(all) => replace(all, 0x7fc0, |one| bf16_to_f32(one).is_nan()),
+        _ => {}
+    }
+    self::tensor(shape, data)
+}

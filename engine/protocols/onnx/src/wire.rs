@@ -1,0 +1,120 @@
+//! Reads the wire format of Protocol Buffers in place.
+
+use holdfast_tensor::Unfit;
+
+/// The refusal of bytes that are no whole message.
+pub fn broken() -> Unfit {
+    Unfit::Malformed("the file seems to be an ONNX model that is cut off or damaged".into())
+}
+
+/// The value of one field.
+#[derive(Clone, Copy)]
+enum Field<'a> {
+    Number(u64),
+    /// Bytes with a length before them, or a number of fixed width.
+    Bytes(&'a [u8]),
+}
+
+fn varint(rest: &mut &[u8]) -> Option<u64> {
+    let mut value = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *rest.split_off_first()?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(value);
+        }
+    }
+    None
+}
+
+fn field<'a>(rest: &mut &'a [u8]) -> Option<(u64, Field<'a>)> {
+    let tag = varint(rest).filter(|tag| tag >> 3 != 0)?;
+    let length = match tag & 7 {
+        0 => return Some((tag >> 3, Field::Number(varint(rest)?))),
+        1 => 8,
+        2 => usize::try_from(varint(rest)?).ok()?,
+        5 => 4,
+        _ => return None,
+    };
+    Some((tag >> 3, Field::Bytes(rest.split_off(..length)?)))
+}
+
+/// Reads a name, which must be UTF-8.
+pub fn text(bytes: &[u8]) -> Result<&str, Unfit> {
+    str::from_utf8(bytes).map_err(|_| broken())
+}
+
+/// A message whose own fields are whole. Those of the messages inside it are checked when they are read.
+#[derive(Clone, Copy, Default)]
+pub struct Message<'a>(&'a [u8]);
+
+impl<'a> Message<'a> {
+    /// Checks that the bytes are a sequence of fields.
+    pub fn new(bytes: &'a [u8]) -> Result<Self, Unfit> {
+        let mut rest = bytes;
+        while !rest.is_empty() {
+            field(&mut rest).ok_or_else(broken)?;
+        }
+        Ok(Message(bytes))
+    }
+
+    fn fields(self, number: u64) -> impl Iterator<Item = Field<'a>> {
+        let mut rest = self.0;
+        std::iter::from_fn(move || field(&mut rest))
+            .filter_map(move |(found, value)| (found == number).then_some(value))
+    }
+
+    /// Returns every value of a field of bytes, texts, messages or floats.
+    pub fn all(self, number: u64) -> impl Iterator<Item = &'a [u8]> {
+        self.fields(number).filter_map(|value| match value {
+            Field::Bytes(bytes) => Some(bytes),
+            Field::Number(_) => None,
+        })
+    }
+
+    /// Returns a field of bytes.
+    pub fn bytes(self, number: u64) -> Option<&'a [u8]> {
+        self.all(number).next()
+    }
+
+    /// Returns a field of text; empty if it is absent.
+    pub fn text(self, number: u64) -> Result<&'a str, Unfit> {
+        text(self.bytes(number).unwrap_or_default())
+    }
+
+    /// Returns a field that is a message.
+    pub fn message(self, number: u64) -> Result<Option<Message<'a>>, Unfit> {
+        self.bytes(number).map(Message::new).transpose()
+    }
+
+    /// Returns a field that is an integer.
+    pub fn int(self, number: u64) -> Option<i64> {
+        self.fields(number).find_map(|value| match value {
+            Field::Number(value) => Some(value as i64),
+            Field::Bytes(_) => None,
+        })
+    }
+
+    /// Returns a repeated field of integers, packed or not.
+    pub fn ints(self, number: u64) -> Result<Vec<i64>, Unfit> {
+        let mut all = Vec::new();
+        for value in self.fields(number) {
+            match value {
+                Field::Number(value) => all.push(value as i64),
+                Field::Bytes(mut rest) => {
+                    while !rest.is_empty() {
+                        all.push(varint(&mut rest).ok_or_else(broken)? as i64);
+                    }
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the bytes of a repeated field of floats, packed or not.
+    pub fn joined(self, number: u64) -> Vec<u8> {
+        let mut all = Vec::new();
+        self.all(number).for_each(|part| all.extend(part));
+        all
+    }
+}
