@@ -1,1 +1,13 @@
 //! Runs neural networks with rten, or with ONNX Runtime where it is installed.
+//!
+//! [`Rten`] and [`OnnxRuntime`] are two [`Runtime`](holdfast_tensor::Runtime)s. Both start threads, and the last bits of
+//! their results depend on the processor, so no simulation may use them.
+
+mod guard;
+mod native;
+mod onnxruntime;
+mod operator;
+mod spares;
+
+pub use native::Rten;
+pub use onnxruntime::OnnxRuntime;

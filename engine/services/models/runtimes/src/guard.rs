@@ -1,0 +1,17 @@
+//! Turns the panics of a library into errors.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// Does `work`. If it panics, returns the `error` of a text that names the library and the cause.
+pub(crate) fn guarded<T, E>(
+    library: &str,
+    error: impl FnOnce(String) -> E,
+    work: impl FnOnce() -> Result<T, E>,
+) -> Result<T, E> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        let cause = (panic.downcast_ref::<String>().map(String::as_str))
+            .or_else(|| panic.downcast_ref::<&str>().copied())
+            .unwrap_or("it gave no reason");
+        Err(error(format!("{library} panicked: {cause}")))
+    })
+}

@@ -1,0 +1,135 @@
+//! The runtime that is compiled into the program.
+
+mod values;
+
+use crate::{guard::guarded, operator::Lacking, spares::Spares};
+use holdfast_onnx::{Description, describe};
+use holdfast_tensor::{Failed, Model, Runtime, Signature, Spec, Tensor, Unfit};
+use rten::{LoadError, LoadErrorKind, ModelOptions, NodeId, RunOptions, ThreadPool};
+use std::sync::Arc;
+
+const NAME: &str = "rten";
+
+/// Runs neural networks with the crate rten, which needs nothing installed.
+///
+/// rten computes INT64 and BOOL as 32-bit integers, and FP64 and FP16 as 32-bit floats. Inputs that do not fit fail, but
+/// integers that outgrow 32 bits within the model wrap around, and a cast of a float to BOOL drops the fraction first. It
+/// has no texts, and none of the operators of `ai.onnx.ml`.
+pub struct Rten {
+    pools: Arc<Pools>,
+}
+
+/// The threads of all models. rten never computes on the caller's thread, so each run in progress gets a pool to itself.
+struct Pools {
+    threads: usize,
+    spares: Spares<Arc<ThreadPool>>,
+}
+
+impl Rten {
+    /// Makes a runtime in which one run uses up to `threads` threads, and at least one. It starts none yet.
+    ///
+    /// Loading is not bound by `threads`: rten prepares weights on all cores.
+    pub fn new(threads: usize) -> Rten {
+        let (threads, spares) = (threads.max(1), Spares::new(Vec::new()));
+        let pools = Arc::new(Pools { threads, spares });
+        Rten { pools }
+    }
+
+    fn prepare(&self, file: &[u8], description: Description) -> Result<Network, Unfit> {
+        let mut options = ModelOptions::with_all_ops();
+        let model = options.prepack_weights(true).load(file.to_vec());
+        let model = model.map_err(|error| refusal(&error, &description))?;
+        let signature = description.signature;
+        let nodes = |specs: &[Spec]| -> Result<Vec<NodeId>, Unfit> {
+            specs.iter().map(|spec| node(&model, spec)).collect()
+        };
+        Ok(Network {
+            inputs: nodes(&signature.inputs)?,
+            outputs: nodes(&signature.outputs)?,
+            model,
+            signature,
+            pools: self.pools.clone(),
+        })
+    }
+}
+
+impl Runtime for Rten {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+        let description = describe(file)?;
+        let network = guarded(NAME, Unfit::Unsupported, || self.prepare(file, description))?;
+        Ok(Box::new(network))
+    }
+}
+
+/// Finds an input or output, if rten can hold its type.
+fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, Unfit> {
+    if !values::is_supported(spec.datatype) {
+        let (name, datatype) = (&spec.name, spec.datatype);
+        let reason = format!("`{name}` has the type {datatype}, which rten does not support");
+        return Err(Unfit::Unsupported(reason));
+    }
+    let node = model.find_node(&spec.name);
+    node.ok_or_else(|| Unfit::Malformed(format!("the graph has no value `{}`", spec.name)))
+}
+
+fn refusal(error: &LoadError, description: &Description) -> Unfit {
+    let reason = error.to_string();
+    let operator = lacking(error, &reason).and_then(|lacking| lacking.refusal(description));
+    operator.unwrap_or(match error.kind() {
+        LoadErrorKind::ParseError
+        | LoadErrorKind::ShapeInferenceFailed
+        | LoadErrorKind::UnknownFileType
+        | LoadErrorKind::FormatNotEnabled => Unfit::Malformed(reason),
+        _ => Unfit::Unsupported(reason),
+    })
+}
+
+/// Reads "domain/Name operator not supported" or "not enabled". rten tells the operator only in its message.
+fn lacking<'a>(error: &'a LoadError, reason: &'a str) -> Option<Lacking<'a>> {
+    let (before, _) = reason.rsplit_once(" operator not ")?;
+    let operator = before.rsplit(' ').next()?;
+    let (domain, name) = operator.rsplit_once('/').unwrap_or(("", operator));
+    let node = error.node().unwrap_or_default();
+    Some(Lacking { domain, name, node })
+}
+
+struct Network {
+    model: rten::Model,
+    signature: Signature,
+    inputs: Vec<NodeId>,
+    outputs: Vec<NodeId>,
+    pools: Arc<Pools>,
+}
+
+impl Network {
+    fn compute(&self, inputs: &[Tensor], pool: Arc<ThreadPool>) -> Result<Vec<Tensor>, Failed> {
+        let given = self.inputs.iter().zip(&self.signature.inputs).zip(inputs);
+        let given = given
+            .map(|((node, spec), tensor)| Ok((*node, values::input(spec, tensor)?)))
+            .collect::<Result<_, Failed>>()?;
+        let options = RunOptions::default().with_thread_pool(Some(pool));
+        let results = self.model.run(given, &self.outputs, Some(options));
+        let results = results.map_err(|error| Failed(error.to_string()))?;
+        (self.signature.outputs.iter().zip(results))
+            .map(|(spec, value)| values::output(spec, value))
+            .collect()
+    }
+}
+
+impl Model for Network {
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+        let Pools { threads, spares } = &*self.pools;
+        spares.lend(
+            || Ok(Arc::new(ThreadPool::with_num_threads(*threads))),
+            |pool| guarded(NAME, Failed, || self.compute(inputs, pool.clone())),
+        )
+    }
+}

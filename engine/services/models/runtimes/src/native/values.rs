@@ -1,0 +1,77 @@
+//! Converts between tensors and the four types that rten computes with.
+
+use holdfast_tensor::{Data, DataType, Failed, Spec, Tensor, f16_from_f32, f16_to_f32};
+use rten::{Value, ValueOrView};
+use rten_tensor::{Layout as _, TensorView};
+use std::fmt::Debug;
+
+/// Whether rten has this type, or one that stands in for it.
+pub(super) fn is_supported(datatype: DataType) -> bool {
+    use DataType as T;
+    matches!(
+        datatype,
+        T::Bool | T::U8 | T::I8 | T::I32 | T::I64 | T::F16 | T::F32 | T::F64
+    )
+}
+
+/// Lends an input to rten, or copies it into the type that stands in for its own.
+pub(super) fn input<'a>(spec: &Spec, tensor: &'a Tensor) -> Result<ValueOrView<'a>, Failed> {
+    let shape = tensor.shape();
+    let integers = |all: Vec<i32>| rten_tensor::Tensor::from_data(shape, all).into();
+    let floats = |all: Vec<f32>| rten_tensor::Tensor::from_data(shape, all).into();
+    Ok(match tensor.data() {
+        Data::U8(all) => TensorView::from_data(shape, all.as_slice()).into(),
+        Data::I8(all) => TensorView::from_data(shape, all.as_slice()).into(),
+        Data::I32(all) => TensorView::from_data(shape, all.as_slice()).into(),
+        Data::F32(all) => TensorView::from_data(shape, all.as_slice()).into(),
+        Data::Bool(all) => integers(all.iter().map(|one| i32::from(*one)).collect()),
+        Data::F16(all) => floats(all.iter().map(|one| f16_to_f32(*one)).collect()),
+        Data::I64(all) => integers(narrow(spec, all, |one| i32::try_from(one).ok())?),
+        Data::F64(all) => floats(narrow(spec, all, |one| {
+            Some(one as f32).filter(|near| near.is_finite() == one.is_finite())
+        })?),
+        _ => return Err(Failed(format!("rten cannot take input {spec}"))),
+    })
+}
+
+fn narrow<A: Copy + Debug, B>(
+    spec: &Spec,
+    all: &[A],
+    convert: impl Fn(A) -> Option<B>,
+) -> Result<Vec<B>, Failed> {
+    let mut narrowed = Vec::with_capacity(all.len());
+    for (at, &one) in all.iter().enumerate() {
+        narrowed.push(convert(one).ok_or_else(|| {
+            Failed(format!(
+                "element {at} of input `{}` is {one:?}, which does not fit the 32 bits in which rten computes {}",
+                spec.name, spec.datatype
+            ))
+        })?);
+    }
+    Ok(narrowed)
+}
+
+/// Gives a result of rten the type that the signature promises.
+pub(super) fn output(spec: &Spec, value: Value) -> Result<Tensor, Failed> {
+    use DataType as T;
+    let shape = value.shape().to_vec();
+    let data = match (spec.datatype, value) {
+        (T::U8, Value::UInt8Tensor(all)) => Data::U8(all.into_data()),
+        (T::I8, Value::Int8Tensor(all)) => Data::I8(all.into_data()),
+        (T::I32, Value::Int32Tensor(all)) => Data::I32(all.into_data()),
+        (T::F32, Value::FloatTensor(all)) => Data::F32(all.into_data()),
+        (T::Bool, Value::Int32Tensor(all)) => Data::Bool(each(all, |one| one != 0)),
+        (T::I64, Value::Int32Tensor(all)) => Data::I64(each(all, i64::from)),
+        (T::F16, Value::FloatTensor(all)) => Data::F16(each(all, f16_from_f32)),
+        (T::F64, Value::FloatTensor(all)) => Data::F64(each(all, f64::from)),
+        (_, other) => {
+            let found = other.dtype();
+            return Err(Failed(format!("rten gave a {found} for output {spec}")));
+        }
+    };
+    Tensor::new(shape, data).map_err(|mismatch| Failed(mismatch.0))
+}
+
+fn each<A: Clone, B>(all: rten_tensor::Tensor<A>, convert: impl Fn(A) -> B) -> Vec<B> {
+    all.into_data().into_iter().map(convert).collect()
+}

@@ -1,0 +1,153 @@
+//! The runtime that is a shared library of Microsoft's.
+
+mod library;
+mod values;
+
+use crate::{guard::guarded, operator::Lacking, spares::Spares};
+use holdfast_onnx::{Description, describe};
+use holdfast_tensor::{Failed, Model, Runtime, Signature, Tensor, Unfit};
+use ort::{ErrorCode, environment::Environment, logging::LogLevel, session::Session};
+use std::path::Path;
+
+const LIBRARY: &str = "ONNX Runtime";
+
+/// The setting that says where a model's external weights are. Without it, a model can name the files of the working folder.
+const WEIGHTS_FOLDER: &str = "session.model_external_initializers_file_folder_path";
+
+/// Runs models with ONNX Runtime, which has nearly every operator.
+///
+/// A session of `ort` serves one run at a time. So a model keeps its file, and loads it once more whenever all its sessions
+/// are busy: its memory grows with the number of callers that run it at once.
+#[derive(Clone, Debug)]
+pub struct OnnxRuntime {
+    environment: Environment,
+    threads: usize,
+}
+
+impl OnnxRuntime {
+    /// Opens the shared library. One run uses up to `threads` threads, of which the caller's is the first.
+    ///
+    /// `library` is the file, or a folder: the one with the file, an unpacked release, the Python package, or a virtual
+    /// environment with that package. A process can open only one library, as often as it likes.
+    ///
+    /// This sets the variable `ORT_DISABLE_TELEMETRY`, unless it is 1 already. Call it when the program starts, before
+    /// other threads run C code that reads variables, as the resolver of names does.
+    pub fn open(library: &Path, threads: usize) -> Result<OnnxRuntime, String> {
+        let environment = guarded(LIBRARY, String::from, || library::open(library));
+        let environment = environment.map_err(|reason| {
+            format!(
+                "cannot use {} as {LIBRARY}: {reason}. Install version 1.{} or later, for example with `pip install \
+                 onnxruntime`, and name its library or its folder",
+                library.display(),
+                ort::MINOR_VERSION
+            )
+        })?;
+        Ok(OnnxRuntime {
+            environment,
+            threads: threads.max(1),
+        })
+    }
+
+    fn session(&self, file: &[u8]) -> ort::Result<Session> {
+        Session::builder(&self.environment)?
+            .with_log_level(LogLevel::Fatal)?
+            .with_intra_threads(self.threads)?
+            .with_intra_op_spinning(false)?
+            .with_inter_op_spinning(false)?
+            .with_config_entry(WEIGHTS_FOLDER, "/dev/null")?
+            .commit_from_memory(file)
+    }
+}
+
+impl Runtime for OnnxRuntime {
+    fn name(&self) -> &'static str {
+        "onnxruntime"
+    }
+
+    fn load(&self, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+        let description = describe(file)?;
+        let session = guarded(LIBRARY, Unfit::Unsupported, || {
+            (self.session(file)).map_err(|error| refusal(&error, &description))
+        })?;
+        Ok(Box::new(Sessions {
+            spares: Spares::new(vec![session]),
+            runtime: self.clone(),
+            file: file.to_vec(),
+            signature: description.signature,
+        }))
+    }
+}
+
+fn refusal(error: &ort::Error, description: &Description) -> Unfit {
+    let reason = error.message().trim_end().to_owned();
+    let operator = lacking(&reason).and_then(|lacking| lacking.refusal(description));
+    operator.unwrap_or(match error.code() {
+        ErrorCode::InvalidProtobuf | ErrorCode::InvalidGraph | ErrorCode::NoModel => {
+            Unfit::Malformed(reason)
+        }
+        _ if reason.starts_with("Invalid model") => Unfit::Malformed(reason),
+        _ => Unfit::Unsupported(reason),
+    })
+}
+
+/// Reads the three messages in which the library says that it lacks an operator.
+fn lacking(reason: &str) -> Option<Lacking<'_>> {
+    let between = |start: &str, end: &str| Some(reason.split_once(start)?.1.split_once(end)?.0);
+    let (domain, name, node) = if let Some(name) = between("No Op registered for ", " ") {
+        let domain = between(&format!(", {name}, \""), "\"");
+        (domain, name, between("In Node, (\"", "\", "))
+    } else if let Some(name) = between("Could not find an implementation for ", "(") {
+        (None, name, between("node with name '", "'"))
+    } else {
+        let (before, _) = reason.split_once(") is not a registered function/op")?;
+        let operator = before.rsplit_once('(')?.0.rsplit(' ').next()?;
+        let (domain, name) = operator.rsplit_once(':')?;
+        (Some(domain), name, None)
+    };
+    let (domain, node) = (domain.unwrap_or_default(), node.unwrap_or_default());
+    Some(Lacking { domain, name, node })
+}
+
+struct Sessions {
+    spares: Spares<Session>,
+    runtime: OnnxRuntime,
+    file: Vec<u8>,
+    signature: Signature,
+}
+
+impl Sessions {
+    fn compute(&self, inputs: &[Tensor], session: &mut Session) -> ort::Result<Vec<Tensor>> {
+        let about = |what: &str, name: &str, error: ort::Error| {
+            ort::Error::new(format!("{what} `{name}`: {}", error.message()))
+        };
+        let mut given = Vec::with_capacity(inputs.len());
+        for (spec, tensor) in self.signature.inputs.iter().zip(inputs) {
+            let value = values::input(tensor).map_err(|error| about("input", &spec.name, error))?;
+            given.push((spec.name.as_str(), value));
+        }
+        let results = session.run(given)?;
+        let outputs = self.signature.outputs.iter().map(|spec| {
+            let value = results.get(&spec.name);
+            (value.ok_or_else(|| ort::Error::new("it is missing")))
+                .and_then(|value| values::output(spec, value))
+                .map_err(|error| about("output", &spec.name, error))
+        });
+        outputs.collect()
+    }
+}
+
+impl Model for Sessions {
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn run(&self, inputs: &[Tensor]) -> Result<Vec<Tensor>, Failed> {
+        guarded(LIBRARY, Failed, || {
+            let outputs = self.spares.lend(
+                || self.runtime.session(&self.file),
+                |session| self.compute(inputs, session),
+            );
+            outputs.map_err(|error| Failed(error.message().trim_end().to_owned()))
+        })
+    }
+}

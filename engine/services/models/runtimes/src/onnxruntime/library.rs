@@ -1,0 +1,112 @@
+//! Finds and opens the shared library.
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the system's loader reads the library from the real disk, and no simulation gets here"
+)]
+
+use ort::{environment::Environment, logging::LogLevel};
+use std::{
+    env,
+    error::Error as _,
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+/// The only switch that stops the library from sending events to Microsoft. The one in its API comes too late for the
+/// first event and for the identifier that it stores in the user's home.
+const NO_TELEMETRY: &str = "ORT_DISABLE_TELEMETRY";
+
+/// The library of this process. `ort` takes one library and makes one environment, once.
+static OPENED: Mutex<Option<(PathBuf, Environment)>> = Mutex::new(None);
+
+/// Opens the library at `place` or in that folder, unless it is open already.
+pub(super) fn open(place: &Path) -> Result<Environment, String> {
+    let file = find(place)?;
+    if is_cut_short(&file) == Some(true) {
+        return Err(format!("{} is cut short", file.display()));
+    }
+    let mut opened = OPENED.lock().unwrap_or_else(PoisonError::into_inner);
+    match &*opened {
+        Some((first, environment)) if *first == file => Ok(environment.clone()),
+        Some((first, _)) => Err(format!("this process uses {} already", first.display())),
+        None => Ok(opened.insert((file.clone(), start(&file)?)).1.clone()),
+    }
+}
+
+fn start(file: &Path) -> Result<Environment, String> {
+    switch_telemetry_off();
+    let builder = ort::init_from(file).map_err(|error| match &error {
+        ort::LoadDynamicError::Dlopen { error, .. } => error.source().unwrap_or(error).to_string(),
+        _ => error.to_string(),
+    })?;
+    // Whatever fails also comes back as an error, so the log adds nothing.
+    let builder = builder.with_logger(Arc::new(|_, _, _, _, _| {}));
+    let environment = builder.with_telemetry(false).build();
+    let environment = environment.map_err(|error| error.to_string())?;
+    environment.set_log_level(LogLevel::Fatal);
+    Ok(environment)
+}
+
+#[allow(
+    unsafe_code,
+    reason = "the library reads this switch only from a variable"
+)]
+fn switch_telemetry_off() {
+    if env::var_os(NO_TELEMETRY).is_none_or(|value| value != "1") {
+        // SAFETY: Rust's readers of variables take the lock that this takes. Readers in C do not, so `OnnxRuntime::open`
+        // asks to be called before any of them runs.
+        unsafe { env::set_var(NO_TELEMETRY, "1") };
+    }
+}
+
+fn find(place: &Path) -> Result<PathBuf, String> {
+    let place = place.canonicalize().map_err(|error| error.to_string())?;
+    if place.is_file() {
+        return Ok(place);
+    }
+    // The loader would wait for ever at a pipe.
+    if !place.is_dir() {
+        return Err("it is neither a file nor a folder".to_owned());
+    }
+    let pythons = entries(&place.join("lib"), "python");
+    let packages = (pythons.iter()).map(|python| python.join("site-packages/onnxruntime/capi"));
+    let folders = [place.clone(), place.join("lib"), place.join("capi")];
+    let files = (folders.into_iter().chain(packages))
+        .flat_map(|folder| entries(&folder, "libonnxruntime."));
+    let mut libraries = files.filter(|file| is_shared_library(file));
+    let file = libraries.next().ok_or("the folder has no libonnxruntime")?;
+    file.canonicalize().map_err(|error| error.to_string())
+}
+
+/// Whether it is a file such as `libonnxruntime.so.1.32.0` or `libonnxruntime.1.32.0.dylib`.
+fn is_shared_library(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    file.is_file()
+        && name
+            .split('.')
+            .any(|part| part == env::consts::DLL_EXTENSION)
+}
+
+/// Whether an ELF file ends before its table of sections, as after a broken download. The loader would crash on it.
+fn is_cut_short(file: &Path) -> Option<bool> {
+    let (mut file, mut header) = (File::open(file).ok()?, [0; 48]);
+    file.read_exact(&mut header).ok()?;
+    // The format of 64 bits with the low byte first.
+    let is_elf = header.starts_with(b"\x7fELF\x02\x01");
+    let sections = u64::from_le_bytes(*header.last_chunk()?);
+    Some(is_elf && file.metadata().ok()?.len() < sections)
+}
+
+/// Lists what begins with `prefix` in a folder, sorted; nothing if the folder cannot be read.
+fn entries(folder: &Path, prefix: &str) -> Vec<PathBuf> {
+    let all = folder.read_dir().into_iter().flatten().flatten();
+    let mut found: Vec<PathBuf> = all
+        .filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix))
+        .map(|entry| entry.path())
+        .collect();
+    found.sort();
+    found
+}

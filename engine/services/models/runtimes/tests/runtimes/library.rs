@@ -1,0 +1,35 @@
+//! Opening the library of ONNX Runtime.
+
+use crate::installed;
+use holdfast_runtimes::OnnxRuntime;
+use holdfast_tensor::Runtime as _;
+use std::path::Path;
+
+fn wrong_places_are_refused() {
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for place in ["absent.so", "Cargo.toml", "src", "/dev/null"] {
+        let refusal = OnnxRuntime::open(&package.join(place), 1).unwrap_err();
+        assert!(refusal.contains(place), "{refusal}");
+        assert!(refusal.contains("pip install onnxruntime"), "{refusal}");
+    }
+}
+
+#[test]
+fn only_the_right_library_opens() {
+    wrong_places_are_refused();
+    let Some(place) = installed() else { return };
+    assert_eq!(OnnxRuntime::open(&place, 2).unwrap().name(), "onnxruntime");
+    assert_eq!(std::env::var("ORT_DISABLE_TELEMETRY").unwrap(), "1");
+    wrong_places_are_refused();
+    assert!(OnnxRuntime::open(&place, 1).is_ok());
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_library_that_is_cut_short_is_refused() {
+    let program = std::fs::read(std::env::current_exe().unwrap()).unwrap();
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libonnxruntime.so");
+    std::fs::write(&file, &program[..100_000]).unwrap();
+    let refusal = OnnxRuntime::open(&file, 1).unwrap_err();
+    assert!(refusal.contains("is cut short"), "{refusal}");
+}
