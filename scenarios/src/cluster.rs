@@ -46,6 +46,7 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     (config.crawl.enabled, config.invoices.enabled) = (false, false);
     config.payouts.enabled = false;
     config.experiments.enabled = false;
+    config.models.enabled = false;
     config.cluster.peers = (0..nodes)
         .map(|peer| (u64::from(peer) + 1, format!("{}:{PEER_PORT}", name(peer))))
         .collect();

@@ -20,8 +20,10 @@ pub mod kademlia;
 pub mod ledger;
 pub mod links;
 mod machine;
+pub mod models;
 pub mod operations;
 pub mod payouts;
+mod person;
 pub mod raft_kv;
 mod record;
 #[cfg(feature = "search")]
@@ -201,6 +203,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &columns::ColumnStore,
     #[cfg(feature = "columns")]
     &experiments::Experiments,
+    &models::Models,
     &links::BrokenLinks,
     &crawler::Crawler,
     &kademlia::Kademlia,

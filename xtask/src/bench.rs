@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 22] = [
+pub const BENCHES: [(&str, &str); 23] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -95,6 +95,10 @@ pub const BENCHES: [(&str, &str); 22] = [
         "experiments: ten million exposures and fifty million events beside the same joins in polars; false alarms of each test",
     ),
     (
+        "models",
+        "model serving: trees and networks beside ONNX Runtime; the server's CPU time for a request; batching beside full batches",
+    ),
+    (
         "links",
         "the link checker, beside lychee and linkchecker on one faulty site",
     ),
@@ -103,7 +107,7 @@ pub const BENCHES: [(&str, &str); 22] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -140,7 +144,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" | "payouts" | "experiments" => {
+        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         _ => vec![name.as_str(), "--json"],
@@ -191,6 +195,10 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
         "experiments" => Some((clients::ensure(root, &clients::POLARS, output)?, "polars")),
         "invoices" => Some((declared_client(root, "saxonche", output)?, "Saxon")),
+        "models" => Some((
+            declared_client(root, "onnxruntime", output)?,
+            "ONNX Runtime",
+        )),
         "payouts" => Some((declared_client(root, "wsgidav", output)?, "lxml")),
         _ => None,
     };

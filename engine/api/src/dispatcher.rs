@@ -175,7 +175,9 @@ impl Handler for Dispatcher {
                 let mut body = Upload::new(&head.headers, body);
                 let answer = self.answer(found, &mut body, &mut witness).await;
                 body.drain(host).await;
-                answer.unwrap_or_else(|problem| problem.into_response_for(&head.headers))
+                answer.unwrap_or_else(|problem| {
+                    problem.into_response_for(head.uri.path(), &head.headers)
+                })
             };
             if witness.actor != Actor::Anonymous {
                 let end = refused(self.backend.clone(), head.headers.clone());

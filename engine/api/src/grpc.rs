@@ -13,7 +13,7 @@ use hyper::body::Incoming;
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
-pub use methods::{duplex, stream, unary};
+pub use methods::{duplex, duplex_up_to, stream, unary, unary_up_to};
 pub use reflection::Reflection;
 
 type Run = Box<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync>;

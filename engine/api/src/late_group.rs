@@ -1,16 +1,26 @@
 //! Groups that the first write founds, so that their services cost nothing until they are used.
 
-use crate::{Backend, Consistency, DiskGroup, Problem, ProblemKind, backend::unread};
+use crate::{
+    Backend, Consistency, DiskGroup, Problem, ProblemKind,
+    backend::{Carried, unread},
+};
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{DiskAccess, DiskHandle, Rejection, RequestError};
-use std::{sync::Arc, time::Duration};
+use holdfast_tables::{CallError, Caller, Reader, Service, SqlError, Tables, TablesHandle};
+use std::{any::Any, sync::Arc, time::Duration};
+use tokio::sync::watch;
 
 /// A request that was certainly not carried out is made again so often, with this pause.
 const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
 
 /// Gives a cluster a group when it is first needed.
 pub trait Founder: Send + Sync {
+    /// Tells whether this node has heard of the group. It asks nobody.
+    fn is_known(&self) -> bool {
+        true
+    }
+
     /// Tells whether the cluster has the group.
     fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
 
@@ -53,6 +63,45 @@ impl LateGroup {
             async move { replica.call(consistency.into(), call).await }
         };
         patiently(host, ask).await.map(Some).map_err(unread)
+    }
+
+    /// Reads the tables of a group that keeps some. Before it is founded there are none, and the answer is the default one.
+    pub async fn read_tables<T: Default + Send + 'static>(
+        &self,
+        backend: &Backend,
+        consistency: Consistency,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.check()?;
+        let call = move |access: DiskAccess<'_>| {
+            let machine: &mut dyn Any = access.machine;
+            let tables = machine.downcast_mut::<Tables>();
+            tables
+                .expect("the group keeps tables")
+                .read(access.disk, access.now, read)
+        };
+        let found = self
+            .call(&backend.host, consistency, call)
+            .await?
+            .transpose();
+        let found = found.map_err(|error| backend.not_carried_out(CallError::Database(error)))?;
+        Ok(found.unwrap_or_default())
+    }
+
+    /// Replicates a command of a service of those tables. Founds the group if need be.
+    pub async fn propose_to<V: Service>(
+        &self,
+        backend: &Backend,
+        caller: Option<Caller>,
+        command: &V::Command,
+    ) -> Result<Carried<V>, Problem> {
+        self.check()?;
+        backend.begin_proposal()?;
+        self.founder.found().await?;
+        let replica = self.group.replica(&backend.host).await.map_err(unread)?;
+        let tables = TablesHandle::new(replica, watch::channel(0).1);
+        let proposed = tables.propose::<V>(caller, command).await;
+        proposed.map_err(|error| backend.not_carried_out(error))
     }
 
     /// Replicates a command, and returns its outcome. Founds the group if need be.

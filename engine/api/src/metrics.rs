@@ -153,17 +153,22 @@ impl Page {
 
     /// One histogram of the metric that was begun last, under a label with this value.
     pub fn histogram(&mut self, label: &str, value: &str, latencies: &Latencies) {
+        self.histogram_with(&[(label, value)], latencies);
+    }
+
+    /// The same under several labels.
+    pub fn histogram_with(&mut self, labels: &[(&str, &str)], latencies: &Latencies) {
         let family = self.family;
         let mut count = 0;
         for (bound, below) in latencies.buckets() {
             count = below;
             let bound = bound.to_string().replace("inf", "+Inf");
-            let labels = [(label, value), ("le", bound.as_str())];
+            let labels = [labels, &[("le", bound.as_str())]].concat();
             self.line(format_args!("{family}_bucket{} {count}", Labels(&labels)));
         }
-        let (sum, labels) = (latencies.sum().as_secs_f64(), [(label, value)]);
-        self.line(format_args!("{family}_sum{} {sum}", Labels(&labels)));
-        self.line(format_args!("{family}_count{} {count}", Labels(&labels)));
+        let sum = latencies.sum().as_secs_f64();
+        self.line(format_args!("{family}_sum{} {sum}", Labels(labels)));
+        self.line(format_args!("{family}_count{} {count}", Labels(labels)));
     }
 
     fn line(&mut self, line: std::fmt::Arguments<'_>) {

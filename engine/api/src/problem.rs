@@ -390,16 +390,21 @@ impl Problem {
         })
     }
 
-    /// The response to a request with these headers. Elasticsearch's clients can read only plain JSON with a member `error`.
-    pub(crate) fn into_response_for(self, request: &HeaderMap) -> Response<ReplyBody> {
+    /// The response to a request. The clients of Elasticsearch and of the Open Inference Protocol can read only plain JSON with a
+    /// member `error`.
+    pub(crate) fn into_response_for(self, path: &str, request: &HeaderMap) -> Response<ReplyBody> {
         let accepted = request
             .get(header::ACCEPT)
             .map_or(&[][..], HeaderValue::as_bytes);
-        if !accepted.starts_with(b"application/vnd.elasticsearch") {
+        let error = if accepted.starts_with(b"application/vnd.elasticsearch") {
+            let mut error = serde_json::json!({"type": self.kind.slug(), "reason": self.detail});
+            error["root_cause"] = vec![error.clone()].into();
+            error
+        } else if path == "/v2" || path.starts_with("/v2/") {
+            self.detail.as_str().into()
+        } else {
             return self.into_response();
-        }
-        let mut error = serde_json::json!({"type": self.kind.slug(), "reason": self.detail});
-        error["root_cause"] = vec![error.clone()].into();
+        };
         let json = HeaderValue::from_static("application/json");
         let mut response = self.with("error", error).into_response();
         response.headers_mut().insert(header::CONTENT_TYPE, json);

@@ -419,7 +419,7 @@ async fn answer(
                 limits.max_head_bytes
             ),
         )
-        .into_response_for(request.headers())
+        .into_response_for(request.uri().path(), request.headers())
     } else {
         handler.handle(request, peer).await
     };

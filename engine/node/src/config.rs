@@ -21,6 +21,7 @@ pub use holdfast_invoices::InvoicesSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
 pub use holdfast_links::{LinksSection, SiteSection};
+pub use holdfast_models::ModelsSection;
 pub use holdfast_payouts::PayoutsSection;
 pub use holdfast_peers::DhtSection;
 pub use http::HttpSection;
@@ -76,6 +77,8 @@ pub struct NodeConfig {
     pub payouts: PayoutsSection,
     /// `[experiments]`: the guardrails' worker, and the size of uploads.
     pub experiments: ExperimentsSection,
+    /// `[models]`: model serving.
+    pub models: ModelsSection,
     /// `[search]`: full-text search.
     pub search: SearchSection,
     /// `[columns]`: the column store.
@@ -390,6 +393,7 @@ impl NodeConfig {
         .or_else(|| self.auth.fault())
         .or_else(|| self.links.fault())
         .or_else(|| self.crawl.fault())
+        .or_else(|| self.models.fault())
         .or_else(|| self.invoices.fault())
         .or_else(|| self.payouts.fault())
         .or_else(|| {

@@ -4,60 +4,32 @@ use crate::{
     Rig,
     api::Api,
     config::NodeConfig,
-    disk_group::DiskStart,
     embedded::open_folder,
     folder::DataFolder,
-    founding::Founding,
-    groups::{Starter, Want},
+    groups::Starter,
     node::{NodeError, links_settings, replica_config},
+    table_group::{TableGroup, shorten_log},
 };
-use holdfast_api::{LateGroup, Planted};
+use holdfast_api::Planted;
 use holdfast_crawl::{
     Archives, CrawlHandle, Crawls, Index, Mutant, Worker, WorkerSettings, with_frontier,
 };
-use holdfast_host::{BoxFuture, Disk, Host, TaskHandle};
+use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_links::LinksSettings;
-use holdfast_replica::{Extras, ReplicaHandle, Settings};
-use holdfast_tables::{DatabaseError, Services, Tables, TablesHandle, TablesOptions};
-use std::{io, path::PathBuf, sync::Arc};
+use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_tables::{Services, TablesHandle};
+use std::sync::Arc;
 
 pub(crate) const GROUP: &str = "crawl";
-/// The data version that brought the crawler.
-const SINCE: u32 = 8;
-/// The most bytes of log between two snapshots. The log is in memory, and a snapshot of tables costs nothing.
-const SNAPSHOT_BYTES: u64 = 16 << 20;
-/// The entries that stay in the log behind a snapshot. Each can have half a megabyte.
-const KEPT_ENTRIES: u64 = 16;
-/// Advice for a cluster of one that has a damaged file.
-const REMEDY: &str = "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs";
 
-/// Returns a function that opens the crawler's tables in a folder.
-fn opener(
-    host: &Host,
-    config: &NodeConfig,
-    directory: PathBuf,
-    mutant: Option<Mutant>,
-) -> impl Fn(&mut dyn Disk) -> Result<Tables, DatabaseError> + use<> {
-    let (host, cache_kib) = (
-        host.clone(),
-        u32::try_from(config.crawl.cache_bytes >> 10).unwrap_or(u32::MAX),
-    );
-    move |disk| {
-        disk.create_dir(&directory)?;
-        let options = TablesOptions {
-            path: directory.join("crawl.db"),
-            cache_kib,
-            mutant: None,
-            witness: None,
-        };
-        let services = Services::new().with(Crawls { mutant });
-        Tables::open(
-            disk,
-            host.unix_time(),
-            services,
-            options,
-            host.rng("crawl-tables"),
-        )
+fn group(config: &NodeConfig, mutant: Option<Mutant>) -> TableGroup {
+    TableGroup {
+        name: GROUP,
+        title: "the crawler",
+        remedy: "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs",
+        since: 8,
+        cache_bytes: config.crawl.cache_bytes,
+        services: Arc::new(move || Services::new().with(Crawls { mutant })),
     }
 }
 
@@ -79,12 +51,6 @@ fn worker_settings(
 
 fn worker(host: &Host, settings: WorkerSettings) -> Result<Worker, NodeError> {
     Worker::new(host, settings).map_err(|error| NodeError::Links(error.to_string()))
-}
-
-fn shorten_log(settings: &mut Settings) {
-    settings.snapshot_bytes = settings.snapshot_bytes.min(SNAPSHOT_BYTES);
-    settings.keep_entries = settings.keep_entries.min(KEPT_ENTRIES);
-    settings.hold_bytes = settings.hold_bytes.min(4 * SNAPSHOT_BYTES);
 }
 
 #[cfg(feature = "search")]
@@ -125,36 +91,19 @@ pub(crate) fn start(
     if !config.crawl.enabled {
         return (api, None);
     }
-    starter.groups.want(GROUP, Want::OnceFounded);
-    let (host, directory) = (&starter.host, starter.folder.join(GROUP).join("tables"));
-    let open = opener(host, config, directory.clone(), planted.get());
-    let open = move |disk: &mut dyn Disk, _| Ok(open(disk).map_err(io::Error::other)?);
-    let (start, group) = DiskStart::new([GROUP, "the crawler", REMEDY], directory, Arc::new(open));
+    let (group, started) = group(config, planted.get()).start(starter);
     let archives = Archives::Folder(config.node.data.join("warc"));
     let settings = WorkerSettings {
         index: index(&api),
         mutant: planted.get(),
         ..worker_settings(config, links, archives)
     };
-    let founding = Founding {
-        starter: starter.clone(),
-        name: GROUP,
-        since: SINCE,
-    };
-    let group = LateGroup {
-        group,
-        founder: Arc::new(founding.clone()),
-    };
     let handle = CrawlHandle::new(group, api.backend(), settings.index.is_some());
-    let (mut own, cluster) = (starter.clone(), starter.first.cluster());
-    shorten_log(&mut own.settings);
-    let task = host.spawn("crawl", async move {
-        let host = own.host.clone();
-        if founding.is_founded_later().await
-            && let Some((replica, changed)) = start.run(own, Tables::changed).await
-        {
+    let (host, cluster) = (starter.host.clone(), starter.first.cluster());
+    let task = starter.host.spawn("crawl", async move {
+        if let Some(tables) = started.await {
             match worker(&host, settings) {
-                Ok(worker) => worker.run(TablesHandle::new(replica.disk(), changed)).await,
+                Ok(worker) => worker.run(tables).await,
                 Err(error) => tracing::error!(%error, "this node cannot crawl"),
             }
         }
@@ -200,7 +149,7 @@ impl LoneCrawler {
             let links = links_settings(&host, &config).await?;
             let worker = worker(&host, worker_settings(&config, &links, archives))?;
             let (open, path) = (
-                opener(&host, &config, folder.path().to_owned(), None),
+                group(&config, None).opener(&host, folder.path().to_owned()),
                 folder.path().display().to_string(),
             );
             let tables = host

@@ -84,6 +84,7 @@ mod invoices;
 mod known_peers;
 mod ledger;
 mod lineage;
+mod models;
 mod mutant;
 mod node;
 mod payouts;
@@ -91,6 +92,7 @@ mod recover;
 mod rig;
 mod search;
 mod services;
+mod table_group;
 mod upkeep;
 pub mod wire;
 

@@ -19,6 +19,8 @@ fn main() -> ExitCode {
             "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
         ),
         cli::Command::Serve(serve) => {
+            #[cfg(feature = "neural")]
+            holdfast_runtimes::switch_telemetry_off();
             production::start_logs(&serve.log, serve.log_format);
             production::stop_on_panic(serve.log_format);
             production::run(|host| cli::serve::run(host, serve))
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         cli::Command::Invoices(invoices) => production::run(|host| invoices.run(host, connection)),
         cli::Command::Payouts(payouts) => production::run(|host| payouts.run(host, connection)),
         cli::Command::Experiments(command) => production::run(|host| command.run(host, connection)),
+        cli::Command::Models(command) => production::run(|host| command.run(host, connection)),
         cli::Command::Warc(warc) => warc.run(&connection),
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
         #[cfg(feature = "search")]

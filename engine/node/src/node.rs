@@ -219,6 +219,7 @@ impl Node {
                 return Err(NodeError::Listen { address, error });
             }
             links_settings(host, config).await?;
+            crate::models::runtimes(&config.models)?;
             discovery::secret_of(host, config).await.map_err(Box::new)?;
             let (cluster, path) = (&config.cluster, config.node.data.clone());
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
@@ -314,6 +315,7 @@ impl Node {
         };
         holdfast_host::race::both(self.server.shutdown(drain), columns).await;
         crate::experiments::finish(&self.api, drain).await;
+        crate::models::finish(&self.api, drain).await;
         if let Some(dht) = &self.dht {
             dht.shutdown().await;
         }
@@ -355,6 +357,7 @@ async fn serve(
     links_settings.tables_mutant = rig.tables_mutant;
     links_settings.mutant = rig.planted.get();
     links_settings.bounds = rig.outbox;
+    let runtimes = crate::models::runtimes(&config.models)?;
     let (acceptor, among_peers) = (credentials.acceptor(), credentials.among_peers());
     let secret = discovery::secret_of(host, config).await;
     let secret = secret.map_err(Box::new)?;
@@ -491,12 +494,15 @@ async fn serve(
     #[cfg(not(feature = "columns"))]
     let (columns, columns_drain) = (None, None);
     let api = crate::experiments::start(api, config, &rig.planted, &upkeep);
+    let (api, models) =
+        crate::models::start(api, config, &starter, runtimes, &rig.planted, &upkeep);
     let group_tasks = ledger
         .map(|ledger| ledger.task)
         .into_iter()
         .chain(search)
         .chain(crawl)
         .chain(columns)
+        .chain(models)
         .collect();
     let api = Arc::new(api);
     let limits = http_limits(config);

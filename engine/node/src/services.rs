@@ -21,6 +21,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_payouts::api::SERVICE,
     &holdfast_flags_service::api::SERVICE,
     &holdfast_experiments::api::SERVICE,
+    &holdfast_models::api::SERVICE,
     #[cfg(feature = "columns")]
     &holdfast_columns::api::SERVICE,
     #[cfg(feature = "search")]

@@ -29,7 +29,7 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 13] = [
+pub(crate) const ALARMS: [(&str, bool); 14] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -43,6 +43,7 @@ pub(crate) const ALARMS: [(&str, bool); 13] = [
     ("invoices-stuck", true),
     ("payouts-stuck", true),
     ("experiments-stuck", true),
+    ("models-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -70,6 +71,8 @@ pub(crate) struct Upkeep {
     pub payouts: Arc<OnceLock<(TablesHandle, holdfast_payouts::Troubles)>>,
     /// The experiments, which know their own failures.
     pub experiments: Arc<OnceLock<holdfast_experiments::Lab>>,
+    /// Set once the node serves models.
+    pub models: Arc<OnceLock<Arc<holdfast_models::Server>>>,
     rivals: Rivals,
 }
 
@@ -92,6 +95,7 @@ impl Upkeep {
             invoices: Arc::default(),
             payouts: Arc::default(),
             experiments: Arc::default(),
+            models: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -178,6 +182,11 @@ impl Upkeep {
                 .experiments
                 .get()
                 .map(|lab| lab.troubles())
+                .unwrap_or_default(),
+            models: self
+                .models
+                .get()
+                .map(|server| server.troubles())
                 .unwrap_or_default(),
             now: self.host.now(),
             main,

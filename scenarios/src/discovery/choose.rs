@@ -286,6 +286,7 @@ impl Chosen {
         (config.links.enabled, config.invoices.enabled) = (false, false);
         config.payouts.enabled = false;
         config.experiments.enabled = false;
+        config.models.enabled = false;
         config.dht.enabled = true;
         config.dht.listen = dht_address(member);
         config.dht.bootstrap = self.bootstrap();

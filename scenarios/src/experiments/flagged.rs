@@ -1,6 +1,6 @@
 //! Two experiments share a layer, and programs ask their flags while the flag file is applied again. A third has a guardrail that breaks.
 
-use super::{Person, SETTLING};
+use crate::person::Person;
 use holdfast_experiment::{
     events::{Options, format_time, parse_time},
     report::Status,
@@ -144,7 +144,7 @@ async fn judge_risky(person: &mut Person) -> Option<()> {
         if serde_json::from_slice::<Value>(&answer).expect("it is JSON")["state"] == "stopped" {
             break;
         }
-        let is_early = person.world.now() < person.world.horizon() + SETTLING;
+        let is_early = person.is_early();
         person.check(is_early, "guardrail", || {
             "a broken guardrail has not stopped its experiment".to_owned()
         })?;

@@ -9,28 +9,22 @@ mod replay;
 use crate::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    cluster::{self, endpoints},
+    cluster,
     info::lane,
+    person::Person,
     record::{Stepped, cpu_ns, full_plan, in_fast_lane, in_full_lane, own_bug},
     zoo::zoo,
 };
-use bytes::Bytes;
 use holdfast_experiment::{Mutant, Report, calibration::CASES};
-use holdfast_host::Host;
-use holdfast_node::{
-    Rig,
-    client::{Call, Client, ClientConfig, Effect},
-    http::{self as api, ProblemKind},
-};
+use holdfast_node::{Rig, http as api};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     check::Violation,
-    draw::{Domain, Draws},
     full::{Settings, World},
     plan::FaultPlan,
     trace::Trace,
 };
-use http::{Method, header::CONTENT_TYPE};
+use http::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -42,11 +36,6 @@ const SECOND: u64 = 1_000_000_000;
 /// The experiments of a seed in the fast lane, and the days that each is looked at.
 const TRIALS: u32 = 1_000;
 const DAYS: u64 = 14;
-/// The longest time that one request may take, and the longest after the last fault until all are answered.
-const ATTEMPT: Duration = Duration::from_secs(4);
-const SETTLING: Duration = Duration::from_secs(80);
-/// The entities of [`Domain::Workload`] that draw what people do.
-const SOMEBODY: u64 = 1 << 36;
 
 const FAST_MARKS: &[&str] = &["false-alarm"];
 /// The last four are the world's own.
@@ -207,104 +196,7 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     analyst.await.unwrap_or(0) + product.await.unwrap_or(0)
 }
 
-/// Somebody who uses the cluster. A function that returns `None` has failed the run.
-struct Person {
-    world: World,
-    host: Host,
-    draws: Draws,
-    /// One for each node.
-    clients: Vec<Client>,
-    requests: u64,
-}
-
 impl Person {
-    fn new(world: World, host: Host, number: u64) -> Person {
-        let client = |endpoint| {
-            let mut config = ClientConfig::single_attempt(vec![endpoint]);
-            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
-            Client::new(&host, config)
-        };
-        let clients = endpoints(world.plan().nodes)
-            .into_iter()
-            .map(client)
-            .collect();
-        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + number);
-        Person {
-            world,
-            host,
-            draws,
-            clients,
-            requests: 0,
-        }
-    }
-
-    fn check(
-        &self,
-        holds: bool,
-        property: &'static str,
-        message: impl FnOnce() -> String,
-    ) -> Option<()> {
-        if !holds {
-            self.world.fail(property, message(), None);
-        }
-        holds.then_some(())
-    }
-
-    async fn pause(&mut self, most_ms: u64) {
-        self.host
-            .sleep(Duration::from_millis(self.draws.range(1, most_ms)))
-            .await;
-    }
-
-    /// Sends a request until it is answered: to this node, or else to any.
-    async fn send(
-        &mut self,
-        node: Option<usize>,
-        method: Method,
-        target: &str,
-        body: String,
-    ) -> Option<Bytes> {
-        self.requests += 1;
-        let effect = if method == Method::GET {
-            Effect::Read
-        } else {
-            Effect::Command
-        };
-        let headers = Vec::from_iter(
-            body.starts_with('{')
-                .then(|| (CONTENT_TYPE, "application/json".to_owned())),
-        );
-        let call = Call {
-            headers,
-            body: Bytes::from(body).into(),
-            ..Call::new(method, target, effect)
-        };
-        loop {
-            let node =
-                node.unwrap_or_else(|| self.draws.range(0, self.clients.len() as u64) as usize);
-            let error = match self.clients[node].send(&call).await {
-                Ok(answer) => return Some(answer.body),
-                Err(error) => error,
-            };
-            // A cluster founds the column store and takes new commands only while it hears of all members.
-            let passes = |kind: ProblemKind| {
-                !kind.status().is_client_error()
-                    || matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
-            };
-            self.check(error.refusal().is_none_or(passes), "refusal", || {
-                format!("{target}: {error}")
-            })?;
-            let is_early = self.world.now() < self.world.horizon() + SETTLING;
-            self.check(is_early, "liveness", || {
-                format!("no answer long after the last fault: {target}: {error}")
-            })?;
-            if !error.is_definite() {
-                self.world.mark("sent-again");
-            }
-            self.pause(400).await;
-        }
-    }
-
     async fn post(&mut self, path: &str, body: String) -> Option<Value> {
         let answer = self
             .send(None, Method::POST, &format!("/v1/experiments{path}"), body)

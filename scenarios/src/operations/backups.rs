@@ -156,6 +156,7 @@ pub(super) async fn judge(
         (config.crawl.enabled, config.invoices.enabled) = (false, false);
         config.payouts.enabled = false;
         config.experiments.enabled = false;
+        config.models.enabled = false;
         let target = Target {
             folder: config.node.data.clone(),
             node: config.node.id,

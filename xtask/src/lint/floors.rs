@@ -32,13 +32,14 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 21] = [
+    const FOLDERS: [(&str, Room); 22] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
         ("engine/protocols/invoice/paper", Room::Composite),
         ("engine/protocols/experiment", Room::Composite),
+        ("engine/protocols/insight", Room::Composite),
         ("engine/protocols/money", Room::Values),
         ("engine/protocols/tensor", Room::Values),
         ("engine/protocols", Room::Protocols),
@@ -69,7 +70,7 @@ impl Room {
         match self {
             Host | Values | Record | Fixtures => &[],
             Protocols => &[Values],
-            Fuzz | Composite => &[Protocols],
+            Fuzz | Composite => &[Values, Protocols],
             Http => &[Host, Protocols],
             Storage => &[Host, Protocols, Storage],
             Replication => &[Host, Protocols, Storage, Replication],

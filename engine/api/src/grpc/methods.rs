@@ -6,6 +6,9 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service, server::Grpc};
 use tonic_prost::ProstCodec;
 
+/// The largest message that a client may send, unless a method says otherwise.
+const MESSAGE_BYTES: usize = 4 << 20;
+
 /// A method of a service, as tonic calls it.
 struct Method<F>(F);
 
@@ -37,7 +40,21 @@ where
     A: Message + 'static,
     W: Future<Output = Result<Response<A>, Status>>,
 {
-    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
+    unary_up_to(MESSAGE_BYTES, request, answer).await
+}
+
+/// The same for a message of at most `bytes`.
+pub async fn unary_up_to<Q, A, W>(
+    bytes: usize,
+    request: http::Request<Body>,
+    answer: impl FnMut(Request<Q>) -> W,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    W: Future<Output = Result<Response<A>, Status>>,
+{
+    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default()).max_decoding_message_size(bytes);
     grpc.unary(Method(answer), request).await
 }
 
@@ -59,6 +76,20 @@ where
 /// Answers a stream with a stream.
 pub async fn duplex<Q, A, S>(
     request: http::Request<Body>,
+    answer: impl FnMut(Streaming<Q>) -> S + Send,
+) -> http::Response<Body>
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    S: Stream<Item = Result<A, Status>> + Send + 'static,
+{
+    duplex_up_to(MESSAGE_BYTES, request, answer).await
+}
+
+/// The same for messages of at most `bytes`.
+pub async fn duplex_up_to<Q, A, S>(
+    bytes: usize,
+    request: http::Request<Body>,
     mut answer: impl FnMut(Streaming<Q>) -> S + Send,
 ) -> http::Response<Body>
 where
@@ -69,6 +100,6 @@ where
     let answer = |asked: Request<Streaming<Q>>| {
         std::future::ready(Ok(Response::new(answer(asked.into_inner()))))
     };
-    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default());
+    let mut grpc = Grpc::new(ProstCodec::<A, Q>::default()).max_decoding_message_size(bytes);
     grpc.streaming(Method(answer), request).await
 }

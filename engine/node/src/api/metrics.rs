@@ -53,6 +53,9 @@ impl State {
         }
         write_timings(&mut page, &reading);
         write_crawls(&mut page, &reading.crawls);
+        if let Some(server) = self.upkeep.models.get() {
+            server.write_metrics(&mut page);
+        }
         page.family(
             "holdfast_invoice_tasks",
             Kind::Gauge,

@@ -234,7 +234,7 @@ fn copy_parts(
                 write_all_at(reader.disk, file, at, &bytes)?;
                 at += bytes.len() as u64;
             }
-            if group.is_some_and(|group| group != crate::crawl::GROUP) {
+            if group.is_some_and(|group| !crate::table_group::GROUPS.contains(&group)) {
                 SegmentFiles::reassign(reader.disk, file, from, to)?;
             }
             if !Mutant::RestoreUnsynced.is_in(target.mutant) {

@@ -7,9 +7,9 @@ use super::{
 use crate::{
     Mutant,
     blobs::NodeBlobs,
-    crawl,
     folder::replica_of,
     http::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339},
+    table_group,
     upkeep::Upkeep,
 };
 use bytes::Bytes;
@@ -145,7 +145,8 @@ impl Backup {
 
     /// Removes the copies of tables.
     pub async fn clear_up(node: &Upkeep) {
-        for spare in [TABLES, crawl::GROUP].map(|part| spare(node, part)) {
+        for part in [TABLES].into_iter().chain(table_group::GROUPS) {
+            let spare = spare(node, part);
             // If it stays, the next backup says so.
             let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
         }

@@ -12,6 +12,7 @@ pub mod invoices;
 pub mod keys;
 pub mod kv;
 pub mod links;
+pub mod models;
 pub mod operations;
 pub mod payouts;
 mod progress;
@@ -93,6 +94,9 @@ pub enum Command {
     /// Plan A/B tests, take their events, and report what changed
     #[command(subcommand)]
     Experiments(experiments::Experiments),
+    /// Serve machine-learning models, and watch their predictions
+    #[command(subcommand)]
+    Models(models::Models),
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),

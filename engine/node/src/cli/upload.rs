@@ -31,12 +31,26 @@ pub(super) async fn upload<T: DeserializeOwned>(
     parameters: &[(&str, Option<&str>)],
 ) -> Result<T, Failure> {
     let bytes = read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))?;
+    post(host, connection, (bytes, None), path, parameters).await
+}
+
+/// The same for bytes, which may have a media type.
+pub(super) async fn post<T: DeserializeOwned>(
+    host: &Host,
+    connection: &Connection,
+    (bytes, media_type): (Vec<u8>, Option<&str>),
+    path: &str,
+    parameters: &[(&str, Option<&str>)],
+) -> Result<T, Failure> {
     let given = parameters.iter().filter_map(|(name, value)| {
         Some(format!("{name}={}", percent_encode((*value)?.as_bytes())))
     });
     let target = format!("{path}?{}", given.collect::<Vec<_>>().join("&"));
     let call = Call {
         body: Bytes::from(bytes).into(),
+        headers: Vec::from_iter(
+            media_type.map(|text| (http::header::CONTENT_TYPE, text.to_owned())),
+        ),
         ..Call::new(Method::POST, target.trim_end_matches('?'), Effect::Command)
     };
     Ok(decode(

@@ -45,6 +45,7 @@ impl NodeConfig {
             invoices,
             payouts,
             experiments,
+            models,
             search,
             columns,
             crawl,

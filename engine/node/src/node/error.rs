@@ -121,6 +121,9 @@ pub enum NodeError {
     /// The link checker cannot start.
     #[error("{0}")]
     Links(String),
+    /// ONNX Runtime cannot be used.
+    #[error("models.onnxruntime: {0}")]
+    Models(String),
     /// The node of the DHT did not start.
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),

@@ -43,6 +43,8 @@ pub(crate) struct Reading {
     pub payouts: holdfast_payouts::Backlog,
     /// The failures of the work for experiments.
     pub experiments: Vec<String>,
+    /// The models that this node cannot load.
+    pub models: Vec<String>,
 }
 
 impl Reading {
@@ -77,6 +79,11 @@ impl Reading {
             self.experiments
                 .first()
                 .map(|first| alarm("experiments-stuck", first.clone())),
+        );
+        alarms.extend(
+            self.models
+                .iter()
+                .map(|why| alarm("models-stuck", why.clone())),
         );
         alarms.extend(self.payouts.troubles.split_first().map(|(first, rest)| {
             let more = if rest.is_empty() {
@@ -252,6 +259,7 @@ mod tests {
             invoices: Default::default(),
             payouts: Default::default(),
             experiments: Vec::new(),
+            models: Vec::new(),
         };
         change(&mut reading);
         reading

@@ -421,6 +421,7 @@ fn answers_are_as_described() {
     see_invoices(&node, &mut judge);
     see_payouts(&node, &mut judge);
     see_experiments(&node, &mut judge);
+    see_models(&node, &mut judge);
     let (rows, csv) = ("/v1/columns/tables/t/rows", ["Content-Type: text/csv"]);
     judge.see(
         "columnsImport",
@@ -567,6 +568,37 @@ fn see_experiments(node: &TestNode, judge: &mut Judge<'_>) {
             "experimentsReportPage",
             &node.get(&format!("{report}.html")),
         );
+    }
+}
+
+fn see_models(node: &TestNode, judge: &mut Judge<'_>) {
+    let forest = include_bytes!("../../../../fixtures/churn/forest.onnx");
+    for file in [&forest[..], b"no model"] {
+        judge.see(
+            "modelsAdd",
+            &node.request("POST", "/v1/models/m/versions", &[], file),
+        );
+    }
+    let rows = r#"{"inputs": [{"name": "X", "datatype": "FP32", "shape": [10, 3], "data": ROWS}]}"#;
+    let reply = node
+        .post(
+            "/v2/models/m/infer",
+            &rows.replace("ROWS", &format!("{:?}", [7; 30])),
+        )
+        .json();
+    let prediction = format!(
+        "/predictions/{}",
+        reply["parameters"]["prediction"].as_str().expect("an id")
+    );
+    for (id, path) in [
+        ("modelsGet", ""),
+        ("modelsStats", "/stats"),
+        ("modelsLog", "/predictions"),
+        ("modelsPrediction", &prediction),
+        ("modelsRepeat", &format!("{prediction}/repeat")),
+        ("modelsExplain", &format!("{prediction}/explain")),
+    ] {
+        judge.see(id, &node.get(&format!("/v1/models/m{path}")));
     }
 }
 

@@ -1,10 +1,9 @@
 //! The way from a request to the crawler's tables.
 
 use crate::{Command, CrawlJob, Crawls, Done, Refusal, newest_jobs, sitemap::Published};
-use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind, backend::unread};
-use holdfast_replica::DiskAccess;
-use holdfast_tables::{CallError, Caller, Proposed, Reader, SqlError, Tables, TablesHandle};
-use std::{any::Any, sync::Arc, time::Duration};
+use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
+use holdfast_tables::{Caller, Proposed, Reader, SqlError, TablesHandle};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 
 /// The most jobs that alarms and metrics look at, and the time that this may take.
@@ -43,22 +42,9 @@ impl CrawlHandle {
         consistency: Consistency,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
     ) -> Result<T, Problem> {
-        self.group.check()?;
-        let call = move |access: DiskAccess<'_>| {
-            let machine: &mut dyn Any = access.machine;
-            let tables = machine
-                .downcast_mut::<Tables>()
-                .expect("the group keeps tables");
-            tables.read(access.disk, access.now, read)
-        };
-        let found = self
-            .group
-            .call(&self.backend.host, consistency, call)
-            .await?
-            .transpose();
-        Ok(found
-            .map_err(|error| self.backend.not_carried_out(CallError::Database(error)))?
-            .unwrap_or_default())
+        self.group
+            .read_tables(&self.backend, consistency, read)
+            .await
     }
 
     /// Reads the newest jobs as this node has them, for alarms and metrics. It asks no other node, and does not wait for a slow disk.
@@ -85,22 +71,14 @@ impl CrawlHandle {
         caller: Option<Caller>,
         command: &Command,
     ) -> Result<Proposed<Done>, Problem> {
-        self.group.check()?;
-        self.backend.begin_proposal()?;
-        self.group.founder.found().await?;
-        let replica = self
+        let proposed = self
             .group
-            .group
-            .replica(&self.backend.host)
-            .await
-            .map_err(unread)?;
-        let tables = TablesHandle::new(replica, watch::channel(0).1);
-        let proposed = tables.propose::<Crawls>(caller, command).await;
+            .propose_to::<Crawls>(&self.backend, caller, command);
         let Proposed {
             index,
             replayed,
             outcome,
-        } = proposed.map_err(|error| self.backend.not_carried_out(error))?;
+        } = proposed.await?;
         Ok(Proposed {
             index,
             replayed,

@@ -10,4 +10,4 @@ mod operator;
 mod spares;
 
 pub use native::Rten;
-pub use onnxruntime::OnnxRuntime;
+pub use onnxruntime::{OnnxRuntime, switch_telemetry_off};

@@ -3,6 +3,8 @@
 mod library;
 mod values;
 
+pub use library::switch_telemetry_off;
+
 use crate::{guard::guarded, operator::Lacking, spares::Spares};
 use holdfast_onnx::{Description, describe};
 use holdfast_tensor::{Failed, Model, Runtime, Signature, Tensor, Unfit};
@@ -30,8 +32,8 @@ impl OnnxRuntime {
     /// `library` is the file, or a folder: the one with the file, an unpacked release, the Python package, or a virtual
     /// environment with that package. A process can open only one library, as often as it likes.
     ///
-    /// This sets the variable `ORT_DISABLE_TELEMETRY`, unless it is 1 already. Call it when the program starts, before
-    /// other threads run C code that reads variables, as the resolver of names does.
+    /// This calls [`switch_telemetry_off`]. A program whose other threads may run C code that reads variables, as the resolver of
+    /// names does, calls that first.
     pub fn open(library: &Path, threads: usize) -> Result<OnnxRuntime, String> {
         let environment = guarded(LIBRARY, String::from, || library::open(library));
         let environment = environment.map_err(|reason| {

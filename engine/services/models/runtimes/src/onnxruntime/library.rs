@@ -50,11 +50,12 @@ fn start(file: &Path) -> Result<Environment, String> {
     Ok(environment)
 }
 
+/// Keeps ONNX Runtime from sending telemetry, by setting `ORT_DISABLE_TELEMETRY`. Call it before the program starts threads.
 #[allow(
     unsafe_code,
     reason = "the library reads this switch only from a variable"
 )]
-fn switch_telemetry_off() {
+pub fn switch_telemetry_off() {
     if env::var_os(NO_TELEMETRY).is_none_or(|value| value != "1") {
         // SAFETY: Rust's readers of variables take the lock that this takes. Readers in C do not, so `OnnxRuntime::open`
         // asks to be called before any of them runs.

@@ -1,0 +1,304 @@
+//! The checks that a file passes before it becomes a version.
+
+use crate::{
+    Blob, Version,
+    entry::{Entry, Packed},
+    runner::{join, rows_of, run},
+};
+use bytes::Bytes;
+use holdfast_host::contained;
+use holdfast_tensor::{
+    Data, DataType, Model, Named, Runtime, Spec, Tensor, Unfit, bf16_from_f32, f16_from_f32,
+};
+use std::sync::Arc;
+
+/// Golden outputs must be met within this, absolutely or relatively, unless the upload says otherwise.
+pub(crate) const TOLERANCE: f64 = 1e-5;
+/// A row in a batch may differ by this from the row alone, where the runtime is not exact.
+pub(crate) const BATCH_TOLERANCE: f64 = 1e-4;
+/// The sizes that made-up inputs try for the open dimensions of a row.
+const OPEN_SIZES: [usize; 3] = [4, 64, 224];
+/// The most elements of a made-up input.
+const MAX_MADE_UP: usize = 4 << 20;
+const MAX_SAMPLE_BYTES: usize = 16 << 20;
+const MAX_COLUMN_BYTES: usize = 256 << 10;
+
+/// A file, and what its owner says about it.
+#[derive(Default)]
+pub(crate) struct Upload {
+    pub file: Bytes,
+    /// Without one, the first that can run the file.
+    pub runtime: Option<String>,
+    /// Inputs, and the outputs that they must give.
+    pub golden: Option<(Vec<Named>, Vec<Named>)>,
+    pub tolerance: Option<f64>,
+    /// Rows of the training data.
+    pub sample: Option<Vec<Named>>,
+    pub columns: Vec<String>,
+}
+
+/// A file that has passed.
+pub(crate) struct Admitted {
+    /// It has no number yet.
+    pub version: Version,
+    pub model: Box<dyn Model>,
+    pub sample: Option<Bytes>,
+    pub notes: Vec<String>,
+}
+
+/// The runtimes of a node, in the order in which they are tried.
+#[derive(Clone)]
+pub(crate) struct Runtimes(pub Vec<Arc<dyn Runtime>>);
+
+impl Runtimes {
+    fn named(&self, name: &str) -> Result<&dyn Runtime, String> {
+        let found = self.0.iter().find(|runtime| runtime.name() == name);
+        found.map(|runtime| &**runtime).ok_or_else(|| {
+            let known = Vec::from_iter(self.0.iter().map(|runtime| runtime.name())).join(", ");
+            format!("this node has no runtime `{name:.100}`, only {known}; `models.onnxruntime` names the library of ONNX Runtime")
+        })
+    }
+
+    /// Loads the file of a version, and runs it once.
+    pub fn warm(&self, version: &Version, file: &[u8]) -> Result<Box<dyn Model>, String> {
+        let model = load(self.named(&version.runtime)?, file).map_err(|unfit| unfit.to_string())?;
+        // Some models take no made-up inputs, and are served all the same.
+        let _ = try_made_up(&*model);
+        Ok(model)
+    }
+
+    fn choose(&self, upload: &Upload) -> Result<(&dyn Runtime, Box<dyn Model>), String> {
+        let candidates = match &upload.runtime {
+            Some(name) => vec![self.named(name)?],
+            None => self.0.iter().map(|runtime| &**runtime).collect(),
+        };
+        let mut reasons = Vec::new();
+        for runtime in candidates {
+            match load(runtime, &upload.file) {
+                Ok(model) => return Ok((runtime, model)),
+                Err(unfit) => reasons.push(format!("{}: {unfit}", runtime.name())),
+            }
+        }
+        Err(format!(
+            "no runtime can run the file. {}",
+            reasons.join(". ")
+        ))
+    }
+
+    /// Checks a file: that it is readable, that a runtime knows all its operators, and that it gives its golden outputs.
+    pub fn admit(&self, upload: Upload) -> Result<Admitted, String> {
+        let description =
+            holdfast_onnx::describe(&upload.file).map_err(|unfit| unfit.to_string())?;
+        let (runtime, model) = self.choose(&upload)?;
+        let (signature, mut notes) = (model.signature().clone(), Vec::new());
+        let mut tried = None;
+        if let Some((inputs, outputs)) = upload.golden {
+            let inputs = signature
+                .arrange(inputs)
+                .map_err(|why| format!("golden inputs: {why}"))?;
+            notes.push(check_golden(
+                &*model,
+                &inputs,
+                &outputs,
+                upload.tolerance.unwrap_or(TOLERANCE),
+            )?);
+            tried = Some(inputs).filter(|inputs| rows_of(inputs) > Some(1));
+        }
+        let mut sample = None;
+        if let Some(inputs) = upload.sample {
+            let inputs = signature
+                .arrange(inputs)
+                .map_err(|why| format!("sample: {why}"))?;
+            sample = Some(pack_sample(&*model, &inputs)?);
+            notes.push(format!("{} rows are kept as its sample", inputs[0].rows()));
+            tried = Some(inputs)
+                .filter(|inputs| rows_of(inputs) > Some(1))
+                .or(tried);
+        }
+        let tried = tried.map_or_else(|| try_made_up(&*model), Ok);
+        let batched = match &tried {
+            Ok(inputs) => check_rows(&*model, inputs, runtime.is_exact()),
+            Err(why) => Err(format!(
+                "made-up inputs fail ({why}); golden inputs of two rows would settle that"
+            )),
+        };
+        notes.extend(
+            batched
+                .as_ref()
+                .err()
+                .map(|why| format!("requests are not joined into batches: {why}")),
+        );
+        let named = description
+            .metadata
+            .get("feature_names")
+            .filter(|_| upload.columns.is_empty());
+        let columns = named
+            .and_then(|names| serde_json::from_str(names).ok())
+            .unwrap_or(upload.columns);
+        if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
+            return Err(format!(
+                "the names of the columns have more than {MAX_COLUMN_BYTES} bytes"
+            ));
+        }
+        let version = Version {
+            file: Blob::of(&upload.file),
+            runtime: runtime.name().to_owned(),
+            is_exact: runtime.is_exact(),
+            is_batched: batched.is_ok(),
+            signature,
+            columns,
+            sample: sample.as_deref().map(Blob::of),
+            producer: format!("{:.100}", description.producer),
+            ..Version::default()
+        };
+        Ok(Admitted {
+            version,
+            model,
+            sample,
+            notes,
+        })
+    }
+}
+
+fn load(runtime: &dyn Runtime, file: &[u8]) -> Result<Box<dyn Model>, Unfit> {
+    contained(|| runtime.load(file)).map_err(Unfit::Malformed)?
+}
+
+fn check_golden(
+    model: &dyn Model,
+    inputs: &[Tensor],
+    golden: &[Named],
+    tolerance: f64,
+) -> Result<String, String> {
+    let outputs = run(model, inputs).map_err(|why| format!("the golden inputs fail: {why}"))?;
+    if golden.is_empty() {
+        return Ok(
+            "the golden inputs run; they come without outputs, so nothing was compared".to_owned(),
+        );
+    }
+    for (name, wanted) in golden {
+        let at = model
+            .signature()
+            .output(name)
+            .map_err(|why| format!("golden outputs: {why}"))?;
+        let (got, form) = (&outputs[at], |one: &Tensor| {
+            format!("{} {:?}", one.datatype(), one.shape())
+        });
+        if form(got) != form(wanted) {
+            return Err(format!(
+                "the output `{name}` is {}, but the golden one is {}",
+                form(got),
+                form(wanted)
+            ));
+        }
+        if let Some(at) = got.difference(wanted, tolerance) {
+            let (row, got, wanted) = (
+                at / got.row_len().max(1) + 1,
+                got.data().show(at),
+                wanted.data().show(at),
+            );
+            return Err(format!(
+                "the output `{name}` has {got} in row {row}, but the golden one has {wanted} (tolerance {tolerance:e})"
+            ));
+        }
+    }
+    Ok(format!("the golden outputs are met within {tolerance:e}"))
+}
+
+fn pack_sample(model: &dyn Model, inputs: &[Tensor]) -> Result<Bytes, String> {
+    if rows_of(inputs).is_none_or(|rows| rows == 0) {
+        return Err("sample: all inputs need the same number of rows, and at least one".to_owned());
+    }
+    if inputs
+        .iter()
+        .map(|input| input.data().raw_len())
+        .sum::<usize>()
+        > MAX_SAMPLE_BYTES
+    {
+        return Err(format!(
+            "sample: it has more than {MAX_SAMPLE_BYTES} bytes; a thousand rows are enough"
+        ));
+    }
+    let outputs = run(model, inputs).map_err(|why| format!("the sample fails: {why}"))?;
+    let (inputs, outputs, mut bytes) = (Packed::of(inputs), Packed::of(&outputs), Vec::new());
+    Entry {
+        inputs,
+        outputs,
+        ..Entry::default()
+    }
+    .append_to(&mut bytes);
+    Ok(bytes.into())
+}
+
+/// Checks that the outputs of a row do not depend on the other rows of its batch.
+fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<(), String> {
+    if let Some(fixed) = model
+        .signature()
+        .inputs
+        .iter()
+        .find(|spec| !spec.has_rows())
+    {
+        return Err(format!("the first dimension of {fixed} is not open"));
+    }
+    let rows = rows_of(inputs).ok_or("its inputs have no rows")?.min(4);
+    let cut = |from, to| Vec::from_iter(inputs.iter().map(|input| input.slice(from..to)));
+    let alone: Vec<_> = (0..rows)
+        .map(|row| run(model, &cut(row, row + 1)))
+        .collect::<Result<_, _>>()?;
+    let together = run(model, &cut(0, rows))?;
+    let alone = join(alone.iter().map(Vec::as_slice)).filter(|_| rows_of(&together) == Some(rows));
+    let tolerance = if is_exact { 0.0 } else { BATCH_TOLERANCE };
+    let mut pairs = alone.iter().flatten().zip(&together);
+    match alone.is_some()
+        && pairs.all(|(alone, together)| alone.difference(together, tolerance).is_none())
+    {
+        true => Ok(()),
+        false => Err("its outputs for a row depend on the other rows".to_owned()),
+    }
+}
+
+/// Runs a model with made-up inputs, and returns those that it takes.
+fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
+    let mut failure = String::new();
+    for open in OPEN_SIZES {
+        let inputs = model
+            .signature()
+            .inputs
+            .iter()
+            .map(|spec| made_up(spec, open));
+        let inputs: Vec<Tensor> = inputs
+            .collect::<Option<_>>()
+            .ok_or("they would be too large")?;
+        match run(model, &inputs) {
+            Ok(_) => return Ok(inputs),
+            Err(why) => failure = why,
+        }
+    }
+    Err(failure)
+}
+
+/// Makes up two different rows. Whole numbers are 0 or 1, since they may be indexes or masks.
+fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
+    let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
+    let shape = Vec::from_iter(
+        sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),
+    );
+    let places = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
+    let float = |at: usize| ((at * 37 + 11) % 101) as f32 / 25.0 - 2.0;
+    let whole = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
+    let data = match spec.datatype {
+        DataType::F16 => Data::F16(places.map(float).map(f16_from_f32).collect()),
+        DataType::BF16 => Data::BF16(places.map(float).map(bf16_from_f32).collect()),
+        DataType::F32 => Data::F32(places.map(float).collect()),
+        DataType::F64 => Data::F64(places.map(float).map(f64::from).collect()),
+        DataType::Bytes => Data::Bytes(places.map(|at| vec![b'0' + whole(at)[0]]).collect()),
+        other => {
+            let width = other.width()?;
+            Data::from_raw(
+                other,
+                &Vec::from_iter(places.flat_map(|at| whole(at).into_iter().take(width))),
+            )?
+        }
+    };
+    Tensor::new(shape, data).ok()
+}

@@ -1,0 +1,320 @@
+//! The operations that change who gets which version, and how.
+
+use super::{OF_CHANGES, WRITES};
+use crate::{
+    Changed, Role, Server,
+    apply::{Order, Placing, Retuning},
+    record::check_alias,
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Problem, Typed,
+    table::{Operation, Reply},
+    units::{parse_bytes, parse_duration},
+};
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+/// Reads a text, for which a number may stand.
+fn text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    optional_text(from)?.ok_or_else(|| serde::de::Error::custom("expected a text or a number"))
+}
+
+fn optional_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    match Value::deserialize(from)? {
+        Value::Null => Ok(None),
+        Value::String(text) => Ok(Some(text)),
+        Value::Number(number) => Ok(Some(number.to_string())),
+        _ => Err(serde::de::Error::custom("expected a text or a number")),
+    }
+}
+
+/// Names a model.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelName")]
+pub struct Named {
+    /// The model.
+    pub name: String,
+}
+
+/// A version to make live.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelDeployRequest")]
+pub struct DeployRequest {
+    /// The model.
+    pub name: String,
+    /// A number, an alias, or one of `canary`, `shadow` and `latest`.
+    #[serde(deserialize_with = "text")]
+    pub version: String,
+    /// Do it although the version takes or gives other tensors than the live one.
+    #[serde(default)]
+    pub force: bool,
+}
+
+/// A version for a share of the requests.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelShareRequest")]
+pub struct ShareRequest {
+    /// The model.
+    pub name: String,
+    /// A number, an alias, or one of `canary`, `shadow` and `latest`.
+    #[serde(deserialize_with = "text")]
+    pub version: String,
+    /// Its share, such as 2.5; 0 ends it. A canary needs one, a shadow has 100 without.
+    #[serde(
+        default,
+        deserialize_with = "optional_text",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub percent: Option<String>,
+}
+
+/// A name for a version.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelAliasRequest")]
+pub struct AliasRequest {
+    /// The model.
+    pub name: String,
+    /// The alias, such as `staging`.
+    pub alias: String,
+    /// The version that it stands for. Without one, the alias is removed.
+    #[serde(
+        default,
+        deserialize_with = "optional_text",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub version: Option<String>,
+}
+
+/// A model or a version to delete.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelDeleteRequest")]
+pub struct DeleteRequest {
+    /// The model.
+    pub name: String,
+    /// Delete only this version, which must have no role and no alias.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+}
+
+/// New settings of a model. Those that are left out stay.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelSetRequest")]
+pub struct SetRequest {
+    /// The model.
+    pub name: String,
+    /// The most rows in a batch of several requests; at first 32.
+    pub batch_rows: Option<usize>,
+    /// The longest time that a request waits for others, such as 2ms; at first 0s.
+    #[schemars(extend("format" = "span"))]
+    pub delay: Option<String>,
+    /// The most requests that wait for one version at a node; at first 1024.
+    pub queue: Option<usize>,
+    /// The most batches of one version that run at a node at once; at first 1.
+    pub instances: Option<usize>,
+    /// The share of predictions that go into the log; at first 100.
+    #[serde(default, deserialize_with = "optional_text")]
+    pub log_percent: Option<String>,
+    /// The size of the log; at first 64MiB. 0 empties it and keeps it empty.
+    #[serde(default, deserialize_with = "optional_text")]
+    #[schemars(extend("format" = "size"))]
+    pub log_size: Option<String>,
+}
+
+pub(super) fn check_percent(percent: f64) -> Result<f64, Problem> {
+    match percent == 0.0 || (0.01..=100.0).contains(&percent) {
+        true => Ok(percent),
+        false => Err(Problem::bad_request(
+            "a percentage is 0, or from 0.01 to 100",
+        )),
+    }
+}
+
+fn percent(text: &str) -> Result<f64, Problem> {
+    check_percent(
+        text.trim_end_matches('%')
+            .trim()
+            .parse()
+            .unwrap_or(f64::NAN),
+    )
+}
+
+impl Retuning {
+    pub(crate) fn check(&self) -> Result<(), Problem> {
+        let count = |count: Option<usize>| count.map(|count| count as u64);
+        let bounds = [
+            (
+                count(self.batch_rows),
+                1..=100_000,
+                "a batch has from 1 to 100,000 rows",
+            ),
+            (
+                self.delay_micros,
+                0..=10_000_000,
+                "the delay is at most 10s",
+            ),
+            (
+                count(self.queue),
+                1..=100_000,
+                "the queue holds from 1 to 100,000 requests",
+            ),
+            (
+                count(self.instances),
+                1..=256,
+                "there are from 1 to 256 instances",
+            ),
+            (self.log_bytes, 0..=16 << 30, "the log has at most 16GiB"),
+        ];
+        let broken = bounds
+            .into_iter()
+            .find(|(value, range, _)| value.is_some_and(|value| !range.contains(&value)));
+        broken.map_or(Ok(()), |(.., why)| Err(Problem::bad_request(why)))
+    }
+}
+
+type Made = Result<(String, Order), Problem>;
+
+fn deploy(request: DeployRequest) -> Made {
+    let place = Placing {
+        is_forced: request.force,
+        ..Placing::default()
+    };
+    Ok((
+        request.name,
+        Order::Place {
+            version: request.version,
+            place,
+        },
+    ))
+}
+
+fn share(request: ShareRequest, role: Role) -> Made {
+    let percent = match (request.percent, role) {
+        (Some(text), _) => percent(&text)?,
+        (None, Role::Shadow) => 100.0,
+        (None, _) => {
+            return Err(Problem::bad_request(
+                "a canary needs its percent, such as --percent 5",
+            ));
+        }
+    };
+    let place = Placing {
+        role,
+        percent,
+        is_forced: false,
+    };
+    Ok((
+        request.name,
+        Order::Place {
+            version: request.version,
+            place,
+        },
+    ))
+}
+
+fn alias(
+    AliasRequest {
+        name,
+        alias,
+        version,
+    }: AliasRequest,
+) -> Made {
+    check_alias(&alias).map(|()| (name, Order::Alias { alias, version }))
+}
+
+fn set(request: SetRequest) -> Made {
+    let delay = request.delay.map(|text| {
+        if text == "0" {
+            parse_duration("0s")
+        } else {
+            parse_duration(&text)
+        }
+    });
+    let delay = delay
+        .transpose()
+        .map_err(|why| Problem::bad_request(format!("delay: {why}")))?;
+    let size = request.log_size.as_deref().map(parse_bytes).transpose();
+    let retuning = Retuning {
+        batch_rows: request.batch_rows,
+        delay_micros: delay.map(|delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX)),
+        queue: request.queue,
+        instances: request.instances,
+        log_percent: request.log_percent.as_deref().map(percent).transpose()?,
+        log_bytes: size.map_err(|why| Problem::bad_request(format!("log_size: {why}")))?,
+    };
+    if retuning == Retuning::default() {
+        return Err(Problem::bad_request(
+            "no setting is given; `engine models show` has the present ones",
+        ));
+    }
+    retuning
+        .check()
+        .map(|()| (request.name, Order::Tune(retuning)))
+}
+
+impl Changed {
+    /// Writes it for people.
+    pub fn text(&self) -> String {
+        let lines = [&self.done].into_iter().chain(&self.notes);
+        lines.map(|line| format!("{line}\n")).collect()
+    }
+}
+
+async fn carry(asked: Asked<'_>, made: Made) -> Result<Answer<Changed>, Problem> {
+    let (name, order) = made?;
+    let (changed, is_replayed) = Server::of(asked.parts)?
+        .change(asked.caller(), &name, &order)
+        .await?;
+    Ok(Answer::from(changed).replayed(is_replayed))
+}
+
+/// Declares a change by the function that makes its order.
+macro_rules! change {
+    ($name:ident, $method:ident $path:literal $id:literal, $summary:literal, $request:ty $(: $body:literal)?, $verb:literal $places:expr, $order:expr) => {
+        #[doc = concat!($summary, ".")]
+        pub struct $name;
+
+        impl Typed for $name {
+            type Request = $request;
+            type Reply = Changed;
+
+            const PATH: &'static str = $path;
+            const OPERATION: Operation = Operation::change::<Self>(Method::$method, $id, WRITES, $summary, Reply::json::<Changed>("The model."))
+                .refusing(OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $places);
+
+            fn show(reply: &Changed) -> String {
+                reply.text()
+            }
+
+            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, Changed> {
+                Box::pin(carry(asked, ($order)(request)))
+            }
+        }
+    };
+}
+
+change!(Deploy, POST "/v1/models/{name}/deploy" "modelsDeploy", "Make a version live, and end the canary",
+    DeployRequest: "The version.", "deploy" &[("version", "")], deploy);
+change!(Canary, POST "/v1/models/{name}/canary" "modelsCanary", "Let a version answer a share of the requests",
+    ShareRequest: "The version and its share.", "canary" &[("version", "")], |request| share(request, Role::Canary));
+change!(Shadow, POST "/v1/models/{name}/shadow" "modelsShadow", "Run a version beside the live one, only for comparison",
+    ShareRequest: "The version and its share.", "shadow" &[("version", "")], |request| share(request, Role::Shadow));
+change!(Alias, POST "/v1/models/{name}/alias" "modelsAlias", "Give a version a name that requests can use, or remove one",
+    AliasRequest: "The alias and its version.", "alias" &[("alias", ""), ("version", "")], alias);
+change!(Rollback, POST "/v1/models/{name}/rollback" "modelsRollback", "End the canary; without one, go back to the version that was live before",
+    Named, "rollback" &[], |Named { name }| Ok((name, Order::Rollback)));
+change!(Set, PATCH "/v1/models/{name}" "modelsSet", "Change the batches, the queue or the log of a model",
+    SetRequest: "The new settings.", "set" &[], set);
+change!(Load, POST "/v1/models/{name}/load" "modelsLoad", "Serve an unloaded model again",
+    Named, "load" &[], |Named { name }| Ok((name, Order::Load)));
+change!(Unload, POST "/v1/models/{name}/unload" "modelsUnload", "Stop serving a model on all nodes, and keep its versions",
+    Named, "unload" &[], |Named { name }| Ok((name, Order::Unload)));
+change!(Delete, DELETE "/v1/models/{name}" "modelsDelete", "Delete a model with its versions and its log, or one version",
+    DeleteRequest, "delete" &[], |DeleteRequest { name, version }| Ok((name, Order::Delete { version })));

@@ -1,0 +1,114 @@
+//! The operations for clients.
+
+mod changes;
+mod predictions;
+mod reads;
+mod upload;
+
+pub use changes::{
+    Alias, AliasRequest, Canary, Delete, DeleteRequest, Deploy, DeployRequest, Load, Named,
+    Rollback, Set, SetRequest, Shadow, ShareRequest, Unload,
+};
+pub use predictions::{
+    Compare, CompareRequest, DriftRequest, Explain, ExplainRequest, Explained, GetDrift,
+    GetPrediction, Log, LogRequest, Logged, PredictionName, Repeat, RepeatRequest,
+};
+pub use reads::{Get, List, Shown, Stats, StatsReply};
+pub use upload::{Package, versions_path};
+
+use crate::oip;
+use bytes::Bytes;
+use holdfast_api::{
+    Problem, ProblemKind as P, Scope,
+    backend::{COMMAND, READ},
+    table::{Call, Path, Service, joined},
+    typed_paths,
+};
+use holdfast_http::{CodingError, Decoder};
+use http::header;
+use std::ops::ControlFlow;
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "models",
+    about: "Machine-learning models: their versions, who gets which, and the log of their predictions. Predictions are asked for under /v2.",
+    paths: &joined::<{ upload::PATHS.len() + TYPED.len() }>(upload::PATHS, TYPED),
+    foreign: oip::PATHS,
+    ..Service::BARE
+};
+
+const TYPED: &[Path] = typed_paths!("models":
+    List;
+    Get, Set, Delete;
+    Deploy;
+    Canary;
+    Shadow;
+    Alias;
+    Rollback;
+    Load;
+    Unload;
+    Stats;
+    GetDrift;
+    Compare;
+    Log;
+    GetPrediction;
+    Repeat;
+    Explain;
+);
+
+const READS: Scope = Scope::new("models:read");
+pub(crate) const WRITES: Scope = Scope::new("models:write");
+/// Programs that ask for predictions need not be able to read those of others.
+pub(crate) const INFERS: Scope = Scope::new("models:infer");
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor, P::WrongStatus], READ];
+pub(crate) const OF_CHANGES: &[&[P]] = &[
+    &[P::NotFound, P::WrongStatus, P::QuotaReached],
+    READ,
+    COMMAND,
+];
+
+/// Reads a body of at most `limit` bytes, which `key` of the configuration sets, and undoes its compression.
+pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Bytes, Problem> {
+    let (backend, limit) = (call.backend, limit as usize);
+    let too_large = || {
+        Problem::new(
+            P::TooLarge,
+            format!("the body is larger than {limit} bytes ({key})"),
+        )
+        .with("limit", limit)
+    };
+    let read = call
+        .body
+        .read(&backend.host, limit, backend.limits.body_timeout)
+        .await;
+    let bytes = read.map_err(|problem| {
+        if problem.kind == P::TooLarge {
+            too_large()
+        } else {
+            problem
+        }
+    })?;
+    if !call.head.headers.contains_key(header::CONTENT_ENCODING) {
+        return Ok(bytes);
+    }
+    let headers = call.head.headers.clone();
+    let decoded = backend.host.blocking(move |_| {
+        let (mut decoder, mut all) = (Decoder::for_headers(&headers)?, Vec::new());
+        let flow = decoder.push(&bytes, &mut |piece| {
+            all.extend_from_slice(piece);
+            if all.len() > limit {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+        match flow {
+            ControlFlow::Break(()) => Ok(None),
+            ControlFlow::Continue(()) => decoder.finish().map(|()| Some(all.into())),
+        }
+    });
+    let decoded = Box::pin(decoded)
+        .await
+        .map_err(|error: CodingError| Problem::bad_request(format!("Content-Encoding: {error}")))?;
+    decoded.ok_or_else(too_large)
+}

@@ -1,0 +1,260 @@
+//! The operations that read the log of predictions.
+
+use super::{OF_READS, READS, reads::read};
+use crate::{
+    Drift, Prediction, Repeated, Server, Shadowing,
+    watch::{Filter, ROWS},
+};
+use holdfast_api::{Asked, Carrying, Problem, Typed, show, table::Operation};
+use holdfast_insight::{DriftVerdict, OutputAgreement, PredictionExplanation};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+const MAX_LISTED: usize = 1_000;
+const MAX_ROWS: usize = 100_000;
+
+/// Chooses predictions.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelLogRequest")]
+pub struct LogRequest {
+    /// The model.
+    pub name: String,
+    /// Only those of this version.
+    pub version: Option<String>,
+    /// Only those whose request had this id.
+    pub request: Option<String>,
+    /// Only those before this prediction, such as the last one of an earlier list.
+    pub before: Option<String>,
+    /// At most so many, up to 1,000; without it, 20. A list of large predictions ends earlier.
+    pub last: Option<usize>,
+}
+
+/// Predictions of the log.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelLog")]
+pub struct Logged {
+    /// The newest first. Those of different nodes are in order to within a quarter of a second.
+    pub items: Vec<Prediction>,
+}
+
+/// Names a prediction.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelPredictionName")]
+pub struct PredictionName {
+    /// The model.
+    pub name: String,
+    /// The prediction, as its reply names it.
+    pub prediction: String,
+}
+
+/// A prediction to make again.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelRepeatRequest")]
+pub struct RepeatRequest {
+    /// The model.
+    pub name: String,
+    /// The prediction, as its reply names it.
+    pub prediction: String,
+    /// Use this version instead of the one that made it.
+    pub version: Option<String>,
+}
+
+/// A prediction to explain.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelExplainRequest")]
+pub struct ExplainRequest {
+    /// The model.
+    pub name: String,
+    /// The prediction, as its reply names it.
+    pub prediction: String,
+    /// Its row, counted from 1; without it, the first.
+    pub row: Option<usize>,
+    /// The output or the class; without it, the likeliest class or the first number.
+    pub output: Option<String>,
+}
+
+/// The shares of the features in a prediction.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelExplained")]
+pub struct Explained {
+    /// The rows that it is compared with: `sample`, or `log` for the newest ones of a version without a sample.
+    pub background: String,
+    /// The explanation.
+    #[serde(flatten)]
+    pub explanation: PredictionExplanation,
+}
+
+/// The predictions to compare with the training sample.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelDriftRequest")]
+pub struct DriftRequest {
+    /// The model.
+    pub name: String,
+    /// The version; without it, the live one.
+    pub version: Option<String>,
+    /// About so many of the newest rows; without it, 2,000.
+    pub rows: Option<usize>,
+}
+
+/// The runs of a shadow to compare.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ModelCompareRequest")]
+pub struct CompareRequest {
+    /// The model.
+    pub name: String,
+    /// About so many of the newest rows; without it, 2,000.
+    pub rows: Option<usize>,
+}
+
+fn bounded(what: &str, given: Option<usize>, usual: usize, most: usize) -> Result<usize, Problem> {
+    Some(given.unwrap_or(usual))
+        .filter(|count| (1..=most).contains(count))
+        .ok_or_else(|| Problem::bad_request(format!("{what} must be from 1 to {most}")))
+}
+
+async fn log(server: &Server, request: LogRequest) -> Result<Logged, Problem> {
+    let filter = Filter {
+        most: bounded("last", request.last, 20, MAX_LISTED)?,
+        before: request.before.map(|id| id.parse()).transpose()?,
+        version: request.version,
+        request: request.request,
+    };
+    Ok(Logged {
+        items: server.predictions(&request.name, filter).await?,
+    })
+}
+
+async fn get(server: &Server, request: PredictionName) -> Result<Prediction, Problem> {
+    server
+        .prediction(&request.name, request.prediction.parse()?)
+        .await
+}
+
+async fn repeat(server: &Server, request: RepeatRequest) -> Result<Repeated, Problem> {
+    server
+        .repeat(&request.name, request.prediction.parse()?, request.version)
+        .await
+}
+
+async fn explain(server: &Server, request: ExplainRequest) -> Result<Explained, Problem> {
+    let explained = server.explain(
+        &request.name,
+        request.prediction.parse()?,
+        request.row.unwrap_or(1),
+        request.output,
+    );
+    let (explanation, has_sample) = explained.await?;
+    Ok(Explained {
+        background: if has_sample { "sample" } else { "log" }.to_owned(),
+        explanation,
+    })
+}
+
+async fn drift(server: &Server, request: DriftRequest) -> Result<Drift, Problem> {
+    let rows = bounded("rows", request.rows, ROWS, MAX_ROWS)?;
+    server
+        .drift(&request.name, &request.version.unwrap_or_default(), rows)
+        .await
+}
+
+async fn compare(server: &Server, request: CompareRequest) -> Result<Shadowing, Problem> {
+    server
+        .shadowing(
+            &request.name,
+            bounded("rows", request.rows, ROWS, MAX_ROWS)?,
+        )
+        .await
+}
+
+/// Writes tensors, each cut to so many letters.
+fn tensors(all: &[Value], letters: usize) -> String {
+    let one = |tensor: &Value| {
+        let data = tensor["data"].to_string();
+        let cut = if data.chars().count() > letters {
+            "..."
+        } else {
+            ""
+        };
+        format!(
+            "{}={data:.letters$}{cut}",
+            tensor["name"].as_str().unwrap_or_default()
+        )
+    };
+    Vec::from_iter(all.iter().map(one)).join(" ")
+}
+
+fn version(one: &Prediction) -> String {
+    format!(
+        "version {}{}",
+        one.version,
+        if one.shadow_of.is_some() {
+            " (shadow)"
+        } else {
+            ""
+        }
+    )
+}
+
+fn listed(logged: &Logged) -> String {
+    let line = |one: &Prediction| {
+        format!(
+            "{}\t{}\t{}\t{:?}\t{}\n",
+            one.id,
+            one.time,
+            version(one),
+            one.request,
+            tensors(&one.outputs, 40)
+        )
+    };
+    logged.items.iter().map(line).collect()
+}
+
+fn whole(one: &Prediction) -> String {
+    show::lines(&[
+        ("made", format!("{} by {}", one.time, version(one))),
+        ("request", format!("{:?}", one.request)),
+        ("inputs", tensors(&one.inputs, 2_000)),
+        ("outputs", tensors(&one.outputs, 2_000)),
+    ])
+}
+
+fn agreement(outputs: &[OutputAgreement]) -> String {
+    outputs
+        .iter()
+        .map(|one| format!("{}\n", one.to_string().trim_end()))
+        .collect()
+}
+
+fn repeated(reply: &Repeated) -> String {
+    let (version, outputs) = (reply.version, tensors(&reply.outputs, 2_000));
+    match reply.is_identical {
+        true => format!("version {version} gives the same bits: {outputs}\n"),
+        false => format!(
+            "version {version} gives {outputs}\n{}",
+            agreement(&reply.comparison)
+        ),
+    }
+}
+
+read!(Log, "/v1/models/{name}/predictions" "modelsLog", "List the newest predictions", LogRequest => Logged, "log" &[], log, listed);
+read!(GetPrediction, "/v1/models/{name}/predictions/{prediction}" "modelsPrediction", "Show the inputs and outputs of a prediction",
+    PredictionName => Prediction, "prediction" &[], get, whole);
+read!(Repeat, "/v1/models/{name}/predictions/{prediction}/repeat" "modelsRepeat", "Make a prediction again, and compare the outputs",
+    RepeatRequest => Repeated, "repeat" &[], repeat, repeated,
+    |reply: &Repeated| reply.is_wrong.then(|| "the same version has given other outputs".to_owned()));
+read!(Explain, "/v1/models/{name}/predictions/{prediction}/explain" "modelsExplain", "Show how much each feature has added to a prediction",
+    ExplainRequest => Explained, "explain" &[], explain,
+    |reply: &Explained| format!("{}\ncompared with rows of the {}\n", reply.explanation.to_string().trim_end(), reply.background));
+read!(GetDrift, "/v1/models/{name}/drift" "modelsDrift", "Compare the newest inputs and outputs with the training sample; fails if they have drifted",
+    DriftRequest => Drift, "drift" &[], drift, |reply: &Drift| format!("version {}: {}\n", reply.version, reply.report.to_string().trim_end()),
+    |reply: &Drift| (reply.report.verdict == DriftVerdict::Drifted).then(|| "the predictions have drifted from the sample".to_owned()));
+read!(Compare, "/v1/models/{name}/comparison" "modelsCompare", "Compare the outputs of the shadow with those that clients got",
+    CompareRequest => Shadowing, "compare" &[], compare,
+    |reply: &Shadowing| format!("version {} beside version {}\n{}", reply.version, reply.beside, agreement(&reply.outputs)));

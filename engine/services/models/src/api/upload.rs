@@ -1,0 +1,214 @@
+//! Adds a version.
+
+use super::{OF_CHANGES, WRITES, body, changes::check_percent};
+use crate::{Changed, Role, Server, admit::Upload, apply::Placing};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_api::{
+    Problem, Query, ReplyBody,
+    call::{decode, json_reply, note_replay},
+    percent_encode,
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
+        Reply, RequestBody,
+    },
+};
+use holdfast_inference::rest::read_examples;
+use holdfast_tensor::Named;
+use http::{Method, Response, header};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// Returns the path to which the versions of a model are posted.
+pub fn versions_path(name: &str) -> String {
+    format!(
+        "/v1/models/{}/versions",
+        percent_encode(name.as_bytes()).replace('/', "%2F")
+    )
+}
+
+/// A file with what belongs to it, as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Package {
+    /// The ONNX file in base64.
+    pub onnx: String,
+    /// `inputs`, and the `outputs` that they must give, as tensors of the Open Inference Protocol.
+    pub golden: Option<Box<RawValue>>,
+    /// `inputs` with rows of the training data.
+    pub sample: Option<Box<RawValue>>,
+    /// The names of the features in order.
+    #[serde(default)]
+    pub columns: Vec<String>,
+}
+
+pub(super) const PATHS: &[Path] = &[Path {
+    template: "/v1/models/{name}/versions",
+    label: "models",
+    parameters: &[Parameter {
+        name: "name",
+        place: Place::Path,
+        kind: Kind::Text,
+        about: "The model. Its first version makes it.",
+    }],
+    operations: &[Operation {
+        method: Method::POST,
+        head: Head::No,
+        id: "modelsAdd",
+        summary: "Check an ONNX file, store it on all nodes, and publish it as a version",
+        access: Access::Scope(WRITES),
+        effect: Effect::Change,
+        parameters: &[
+            Parameter::query(
+                "role",
+                Kind::Choice(&["live", "canary", "shadow", "none"]),
+                "What the version does at first; without it, it is live.",
+            ),
+            Parameter::query(
+                "percent",
+                Kind::Text,
+                "The share of a canary, which needs one, or of a shadow (100).",
+            ),
+            Parameter::query(
+                "force",
+                Kind::Switch,
+                "Makes it live although it takes or gives other tensors than the live version.",
+            ),
+            Parameter::query(
+                "runtime",
+                Kind::Text,
+                "`exact`, `rten` or `onnxruntime`; without it, the first of these that can run the file.",
+            ),
+            Parameter::query(
+                "tolerance",
+                Kind::Text,
+                "The absolute or relative difference that golden outputs allow (1e-5).",
+            ),
+        ],
+        types: None,
+        request: Some(RequestBody {
+            content: Content::Bytes,
+            limit: BodyLimit::Stream("models.file_bytes"),
+            about: "The file; or, as application/json, an object with `onnx` in base64 and the optional `golden`, `sample` and `columns`.",
+        }),
+        reply: Reply::json::<Changed>("The model and its version."),
+        refusals: OF_CHANGES,
+        run: |call| Box::pin(add(call)),
+    }],
+}];
+
+fn number(query: &mut Query, name: &'static str) -> Result<Option<f64>, Problem> {
+    let read = |text: String| {
+        let number = text
+            .trim_end_matches('%')
+            .parse()
+            .ok()
+            .filter(|number: &f64| *number >= 0.0);
+        number.ok_or_else(|| {
+            Problem::bad_request(format!(
+                "{name} must be a number that is not negative, not `{text:.100}`"
+            ))
+        })
+    };
+    query.text(name)?.map(read).transpose()
+}
+
+fn placing(query: &mut Query) -> Result<Placing, Problem> {
+    let role = query
+        .text("role")?
+        .map(|role| serde_json::from_value(role.into()));
+    let role = role
+        .transpose()
+        .map_err(|_| Problem::bad_request("role must be live, canary, shadow or none"))?;
+    let (role, is_forced) = (role.unwrap_or_default(), query.switch("force")?);
+    let percent = match (role, number(query, "percent")?) {
+        (Role::Canary, None) => return Err(Problem::bad_request("a canary needs its percent")),
+        (Role::Live | Role::None, Some(_)) => {
+            return Err(Problem::bad_request(
+                "percent needs role=canary or role=shadow",
+            ));
+        }
+        (_, percent) => check_percent(percent.unwrap_or(100.0))?,
+    };
+    Ok(Placing {
+        role,
+        percent,
+        is_forced,
+    })
+}
+
+fn unpack(json: &[u8]) -> Result<Upload, Problem> {
+    type Examples = Option<(Vec<Named>, Vec<Named>)>;
+    let Package {
+        onnx,
+        golden,
+        sample,
+        columns,
+    } = decode(json)?;
+    let examples = |what: &str, json: Option<Box<RawValue>>| -> Result<Examples, Problem> {
+        let read = json
+            .map(|json| read_examples(json.get().as_bytes()))
+            .transpose();
+        read.map_err(|malformed| Problem::bad_request(format!("{what}: {malformed}")))
+    };
+    let file = BASE64
+        .decode(onnx.replace(['\r', '\n'], ""))
+        .map_err(|_| Problem::bad_request("onnx: it is not base64"))?;
+    Ok(Upload {
+        file: file.into(),
+        golden: examples("golden", golden)?,
+        sample: examples("sample", sample)?.map(|(inputs, _)| inputs),
+        columns,
+        ..Upload::default()
+    })
+}
+
+async fn add(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    let (server, mut query) = (
+        Server::of(call.parts)?,
+        Query::parse(call.head.uri.query())?,
+    );
+    let (place, runtime, tolerance) = (
+        placing(&mut query)?,
+        query.text("runtime")?,
+        number(&mut query, "tolerance")?,
+    );
+    query.finish()?;
+    let media_type = call.head.headers.get(header::CONTENT_TYPE);
+    let says_json =
+        media_type.is_some_and(|value| value.as_bytes().starts_with(b"application/json"));
+    let most = server.section.file_bytes;
+    let limit = if says_json {
+        most / 3 * 4 + server.section.request_bytes
+    } else {
+        most
+    };
+    let bytes = body(&mut call, limit, "models.file_bytes").await?;
+    let (caller, name) = (
+        call.caller(&bytes)?,
+        String::from_utf8_lossy(&call.path.get("name")).into_owned(),
+    );
+    // An ONNX file begins with the byte 8.
+    let upload = match says_json && bytes.first() != Some(&8) {
+        true => server.host.blocking(move |_| unpack(&bytes)).await?,
+        false => Upload {
+            file: bytes,
+            ..Upload::default()
+        },
+    };
+    let (changed, is_replayed) = server
+        .add(
+            caller,
+            &name,
+            Upload {
+                runtime,
+                tolerance,
+                ..upload
+            },
+            place,
+            0,
+        )
+        .await?;
+    let mut response = json_reply(&changed);
+    note_replay(&mut response, is_replayed);
+    Ok(response)
+}

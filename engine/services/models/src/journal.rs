@@ -1,0 +1,249 @@
+//! The log of predictions. A node gathers them in pages, and proposes those behind its replies.
+
+use crate::{apply::Command, entry::Entry, lock, store::Store};
+use bytes::Bytes;
+use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_tables::params;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt,
+    ops::ControlFlow,
+    str::FromStr,
+    sync::Mutex,
+    time::Duration,
+};
+use tokio::sync::Notify;
+
+/// The time for which predictions gather.
+const GATHERING: Duration = Duration::from_millis(250);
+/// A page is closed at this size.
+const PAGE_BYTES: usize = 512 << 10;
+/// The largest prediction that is logged.
+pub(crate) const MAX_ENTRY_BYTES: usize = 1 << 20;
+/// The most bytes that wait. Further predictions are not logged, which bounds the log's share of the disk's time.
+const MAX_WAITING_BYTES: usize = 4 << 20;
+/// The bytes of pages in one read, and in one search.
+const READ_BYTES: i64 = 1 << 20;
+const SEARCH_BYTES: usize = 256 << 20;
+
+/// Predictions of one writer with one model.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Page {
+    pub(crate) name: String,
+    pub(crate) writer: u64,
+    /// The number of its first entry.
+    pub(crate) first: u64,
+    pub(crate) entries: Bytes,
+}
+
+/// Names a prediction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Id {
+    /// Drawn at each start of a node.
+    pub writer: u64,
+    pub number: u64,
+}
+
+impl fmt::Display for Id {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}-{}", self.writer, self.number)
+    }
+}
+
+impl FromStr for Id {
+    type Err = Problem;
+
+    fn from_str(text: &str) -> Result<Id, Problem> {
+        let id = text
+            .split_once('-')
+            .filter(|(writer, _)| writer.len() == 16)
+            .and_then(|(writer, number)| {
+                Some(Id {
+                    writer: u64::from_str_radix(writer, 16).ok()?,
+                    number: number.parse().ok()?,
+                })
+            });
+        id.ok_or_else(|| {
+            Problem::new(
+                ProblemKind::NotFound,
+                format!("`{text:.100}` is not the id of a prediction. A reply has it in `parameters.prediction`, and `engine models log NAME --request ID` finds it by the request's id"),
+            )
+        })
+    }
+}
+
+#[derive(Default)]
+struct Gathered {
+    last_number: u64,
+    /// For each model, the number of the first entry and the bytes.
+    open: BTreeMap<String, (u64, Vec<u8>)>,
+    /// A closed page never changes, so it can be proposed again.
+    closed: VecDeque<Page>,
+    bytes: usize,
+}
+
+pub(crate) struct Journal {
+    writer: u64,
+    gathered: Mutex<Gathered>,
+    /// Wakes the task when something waits.
+    written: Notify,
+    /// Held while pages are proposed.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl Journal {
+    pub fn new(writer: u64) -> Journal {
+        Journal {
+            writer,
+            gathered: Mutex::default(),
+            written: Notify::new(),
+            turn: tokio::sync::Mutex::new(()),
+        }
+    }
+
+    fn page(&self, name: String, (first, entries): (u64, Vec<u8>)) -> Page {
+        Page {
+            name,
+            writer: self.writer,
+            first,
+            entries: entries.into(),
+        }
+    }
+
+    /// Takes a prediction, and gives it its number. Returns `None` if too many wait.
+    pub fn write(&self, name: &str, mut entry: Entry) -> Option<Id> {
+        let gathered = &mut *lock(&self.gathered);
+        if gathered.bytes >= MAX_WAITING_BYTES {
+            return None;
+        }
+        if gathered.bytes == 0 {
+            self.written.notify_one();
+        }
+        gathered.last_number += 1;
+        entry.number = gathered.last_number;
+        let (_, page) = match gathered.open.get_mut(name) {
+            Some(open) => open,
+            None => gathered
+                .open
+                .entry(name.to_owned())
+                .or_insert((entry.number, Vec::new())),
+        };
+        let before = page.len();
+        entry.append_to(page);
+        gathered.bytes += page.len() - before;
+        if page.len() >= PAGE_BYTES
+            && let Some((name, open)) = gathered.open.remove_entry(name)
+        {
+            gathered.closed.push_back(self.page(name, open));
+        }
+        Some(Id {
+            writer: self.writer,
+            number: entry.number,
+        })
+    }
+
+    /// Proposes the predictions that wait now.
+    pub async fn flush(&self, store: &Store) -> Result<(), Problem> {
+        let _turn = self.turn.lock().await;
+        let pages = {
+            let gathered = &mut *lock(&self.gathered);
+            let open = std::mem::take(&mut gathered.open).into_iter();
+            gathered
+                .closed
+                .extend(open.map(|(name, open)| self.page(name, open)));
+            gathered.closed.clone()
+        };
+        for page in pages {
+            let bytes = page.entries.len();
+            store.propose(&Command::Page(page)).await?;
+            let mut gathered = lock(&self.gathered);
+            gathered.closed.pop_front();
+            gathered.bytes -= bytes;
+        }
+        Ok(())
+    }
+
+    /// Proposes predictions as they come. The future never completes.
+    pub async fn keep(&self, store: &Store) {
+        loop {
+            self.written.notified().await;
+            while lock(&self.gathered).bytes > 0 {
+                store.backend.host.sleep(GATHERING).await;
+                if let Err(problem) = self.flush(store).await {
+                    tracing::debug!(%problem, "predictions wait for the log");
+                }
+            }
+        }
+    }
+}
+
+impl Store {
+    /// Finds a prediction and the place of its page. It waits a moment for one that another node still gathers.
+    pub async fn prediction(&self, name: &str, id: Id) -> Result<(i64, Entry), Problem> {
+        for attempt in 0..4 {
+            self.backend.host.sleep(GATHERING * attempt.min(1)).await;
+            let name = name.to_owned();
+            let page = self.read(Consistency::Linearizable, move |reader| {
+                reader.first(
+                    "SELECT place, entries FROM model_pages WHERE name = ?1 AND writer = ?2 AND first <= ?3 ORDER BY first DESC LIMIT 1",
+                    params![name, id.writer as i64, id.number as i64],
+                    |row| Ok((row.get(0)?, row.get::<_, Vec<u8>>(1)?)),
+                )
+            });
+            let (place, page) = page.await?.unwrap_or_default();
+            if let Some(entry) = Entry::all(&page).find(|entry| entry.number == id.number) {
+                return Ok((place, entry));
+            }
+        }
+        Err(Problem::new(
+            ProblemKind::NotFound,
+            format!(
+                "the log of `{name}` has no prediction {id}: it is of another model, it has made room for newer ones, or its node could not store it"
+            ),
+        ))
+    }
+
+    /// Visits the predictions of a model that this replica has, from the page at `place` back, until `visit` has seen enough.
+    pub async fn search(
+        &self,
+        name: &str,
+        mut place: i64,
+        mut visit: impl FnMut(Id, Entry) -> ControlFlow<()>,
+    ) -> Result<(), Problem> {
+        let mut searched = 0;
+        while searched < SEARCH_BYTES {
+            let name = name.to_owned();
+            let pages = self.read(Consistency::Stale, move |reader| {
+                reader.all(
+                    "SELECT place, writer, entries FROM model_pages WHERE name = ?1 AND place <= ?2 \
+                     AND place > (SELECT max(place) FROM model_pages WHERE name = ?1 AND place <= ?2) - ?3 ORDER BY place DESC",
+                    params![name, place, READ_BYTES],
+                    |row| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)? as u64, row.get::<_, Vec<u8>>(2)?)),
+                )
+            });
+            let pages = pages.await?;
+            let Some((oldest, ..)) = pages.last() else {
+                break;
+            };
+            place = oldest - 1;
+            for (_, writer, page) in pages {
+                searched += page.len();
+                for entry in Vec::from_iter(Entry::all(&page)).into_iter().rev() {
+                    if visit(
+                        Id {
+                            writer,
+                            number: entry.number,
+                        },
+                        entry,
+                    )
+                    .is_break()
+                    {
+                        return Ok(());
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

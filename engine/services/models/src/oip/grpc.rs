@@ -1,0 +1,335 @@
+//! The protocol over gRPC.
+
+use super::{Described, PLATFORM, server_metadata};
+use crate::{
+    Server,
+    api::{INFERS, WRITES},
+    apply::Order,
+};
+use holdfast_api::{
+    Problem, ProblemKind,
+    grpc::{self, GrpcServices, duplex_up_to, unary_up_to},
+    table::Access,
+};
+use holdfast_host::race::{both, first};
+use holdfast_inference::grpc::*;
+use holdfast_tables::Caller;
+use holdfast_tensor::Spec;
+use http::HeaderMap;
+use prost::Message;
+use std::sync::Arc;
+use tokio::sync::{mpsc, oneshot};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status, Streaming, body::Body};
+
+/// The most requests of one stream that are under way together.
+const STREAM_WINDOW: usize = 64;
+/// The largest message of the calls that carry no tensor and no file.
+const SMALL_BYTES: u64 = 64 << 10;
+
+type Answer = http::Response<Body>;
+
+/// Adds the service `inference.GRPCInferenceService`.
+pub fn with_grpc(services: GrpcServices, server: &Arc<Server>) -> GrpcServices {
+    let server = server.clone();
+    services.with_calls(
+        "inference.GRPCInferenceService",
+        Access::Scope(INFERS),
+        move |request| Box::pin(answer(server.clone(), request)),
+    )
+}
+
+fn status(problem: Problem) -> Status {
+    match problem.kind {
+        ProblemKind::WrongStatus => Status::failed_precondition(problem.detail),
+        ProblemKind::ReadTimeout => Status::deadline_exceeded(problem.detail),
+        _ => grpc::status(&problem),
+    }
+}
+
+/// Answers a message of at most `bytes`.
+async fn one<Q, A, W>(request: http::Request<Body>, bytes: u64, answer: impl Fn(Q) -> W) -> Answer
+where
+    Q: Message + Default + 'static,
+    A: Message + 'static,
+    W: Future<Output = Result<A, Problem>>,
+{
+    let answer = |asked: Request<Q>| {
+        let answered = answer(asked.into_inner());
+        async { answered.await.map(Response::new).map_err(status) }
+    };
+    unary_up_to(bytes as usize, request, answer).await
+}
+
+async fn answer(server: Arc<Server>, request: http::Request<Body>) -> Answer {
+    let (server, bytes) = (&server, server.section.request_bytes);
+    match request.uri().path().rsplit('/').next().unwrap_or_default() {
+        "ModelInfer" => one(request, bytes, |asked| infer(server, asked)).await,
+        "ModelStreamInfer" => {
+            duplex_up_to(bytes as usize, request, |asked| stream(server, asked)).await
+        }
+        "RepositoryModelLoad" | "RepositoryModelUnload" => Box::pin(change(server, request)).await,
+        _ => Box::pin(ask(server, request)).await,
+    }
+}
+
+async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
+    match request.uri().path().rsplit('/').next().unwrap_or_default() {
+        "ServerLive" => {
+            one(request, SMALL_BYTES, |_: ServerLiveRequest| async {
+                Ok(ServerLiveResponse { live: true })
+            })
+            .await
+        }
+        "ServerReady" => {
+            one(request, SMALL_BYTES, |_: ServerReadyRequest| async {
+                Ok(ServerReadyResponse {
+                    ready: server.is_ready(),
+                })
+            })
+            .await
+        }
+        "ServerMetadata" => {
+            one(request, SMALL_BYTES, |_: ServerMetadataRequest| async {
+                Ok(server_metadata())
+            })
+            .await
+        }
+        "ModelReady" => {
+            let answer = |asked: ModelReadyRequest| async move {
+                Ok(ModelReadyResponse {
+                    ready: server.describe(&asked.name, &asked.version).await.is_ok(),
+                })
+            };
+            one(request, SMALL_BYTES, answer).await
+        }
+        "ModelMetadata" => {
+            let answer = |asked: ModelMetadataRequest| async move {
+                Ok(server
+                    .describe(&asked.name, &asked.version)
+                    .await?
+                    .metadata())
+            };
+            one(request, SMALL_BYTES, answer).await
+        }
+        "ModelConfig" => {
+            let answer = |asked: ModelConfigRequest| async move {
+                Ok(config(&server.describe(&asked.name, &asked.version).await?))
+            };
+            one(request, SMALL_BYTES, answer).await
+        }
+        "ModelStatistics" => {
+            let answer = |asked: ModelStatisticsRequest| async move {
+                Ok(ModelStatisticsResponse {
+                    model_stats: server.statistics(&asked.name, &asked.version).await?,
+                })
+            };
+            one(request, SMALL_BYTES, answer).await
+        }
+        "RepositoryIndex" => {
+            let answer = |asked: RepositoryIndexRequest| async move {
+                Ok(RepositoryIndexResponse {
+                    models: server.index(asked.ready).await?,
+                })
+            };
+            one(request, SMALL_BYTES, answer).await
+        }
+        other => {
+            Status::unimplemented(format!("this server has no call `{other:.100}`")).into_http()
+        }
+    }
+}
+
+fn config(described: &Described) -> ModelConfigResponse {
+    let Described { model, version } = described;
+    let input = |spec: &Spec| ModelInput {
+        name: spec.name.clone(),
+        data_type: config_type(spec.datatype),
+        dims: described.dims(spec),
+    };
+    let output = |spec: &Spec| ModelOutput {
+        name: spec.name.clone(),
+        data_type: config_type(spec.datatype),
+        dims: described.dims(spec),
+    };
+    let config = ModelConfig {
+        name: model.name.clone(),
+        platform: PLATFORM.to_owned(),
+        backend: version.runtime.clone(),
+        max_batch_size: described.batch_size() as i32,
+        input: version.signature.inputs.iter().map(input).collect(),
+        output: version.signature.outputs.iter().map(output).collect(),
+        dynamic_batching: described
+            .batching()
+            .map(|(delay, priority)| ModelDynamicBatching {
+                max_queue_delay_microseconds: delay,
+                default_priority_level: priority,
+                ..Default::default()
+            }),
+    };
+    ModelConfigResponse {
+        config: Some(config),
+    }
+}
+
+async fn infer(
+    server: &Arc<Server>,
+    asked: ModelInferRequest,
+) -> Result<ModelInferResponse, Problem> {
+    let (name, version) = (asked.model_name.clone(), asked.model_version.clone());
+    let (_, _, request) =
+        read_request(asked).map_err(|malformed| server.unread(&name, &version, malformed))?;
+    Ok(write_reply(&server.infer(&name, &version, request).await?))
+}
+
+/// Answers the requests of a stream in their order. They run side by side, so they can share batches.
+fn stream(
+    server: &Arc<Server>,
+    mut asked: Streaming<ModelInferRequest>,
+) -> ReceiverStream<Result<ModelStreamInferResponse, Status>> {
+    let ((replies, stream), (turns, mut waiting)) =
+        (mpsc::channel(1), mpsc::channel(STREAM_WINDOW));
+    let (own, mut closing) = (server.clone(), server.store().backend.listeners.closing());
+    let read = async move {
+        while let Some(message) = asked.message().await.transpose() {
+            let ((reply, turn), is_broken, server) =
+                (oneshot::channel(), message.is_err(), own.clone());
+            if turns.send(turn).await.is_err() {
+                return;
+            }
+            own.host.spawn("model-stream-request", async move {
+                let _ = reply.send(match message {
+                    Ok(message) => Ok(streamed(&server, message).await),
+                    Err(status) => Err(status),
+                });
+            });
+            if is_broken {
+                return;
+            }
+        }
+    };
+    let stops = server.store().backend.listeners.closing();
+    let write = async move {
+        while let Some(turn) = waiting.recv().await {
+            let Ok(reply) = turn.await else { return };
+            if replies.send(reply).await.is_err() {
+                return;
+            }
+        }
+        if *stops.borrow() {
+            let _ = replies
+                .send(Err(Status::unavailable("the node stops")))
+                .await;
+        }
+    };
+    let closed = async move { drop(closing.wait_for(|is_closing| *is_closing).await) };
+    server
+        .host
+        .spawn("model-stream", both(first(read, closed), write));
+    ReceiverStream::new(stream)
+}
+
+/// As in Triton, a request that fails does not end its stream.
+async fn streamed(server: &Arc<Server>, asked: ModelInferRequest) -> ModelStreamInferResponse {
+    let id = asked.id.clone();
+    let (reply, error_message) = match infer(server, asked).await {
+        Ok(reply) => (reply, String::new()),
+        Err(problem) => (
+            ModelInferResponse {
+                id,
+                ..Default::default()
+            },
+            problem.detail,
+        ),
+    };
+    ModelStreamInferResponse {
+        error_message,
+        infer_response: Some(reply),
+    }
+}
+
+/// Checks that the caller may change models.
+async fn caller(server: &Server, headers: &HeaderMap, operation: &str) -> Result<Caller, Problem> {
+    let identity = server
+        .store()
+        .backend
+        .authenticator
+        .identify(headers)
+        .await?;
+    identity.check(WRITES)?;
+    Ok(Caller {
+        actor: identity.actor.to_string(),
+        operation: operation.to_owned(),
+        idempotency: None,
+    })
+}
+
+async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
+    let is_load = request.uri().path().ends_with("Load");
+    let headers = request.headers().clone();
+    let caller = match caller(
+        server,
+        &headers,
+        if is_load {
+            "inferenceLoad"
+        } else {
+            "inferenceUnload"
+        },
+    )
+    .await
+    {
+        Ok(caller) => caller,
+        Err(problem) => return status(problem).into_http(),
+    };
+    let caller = |model: &str| {
+        tracing::info!(
+            actor = caller.actor,
+            operation = caller.operation,
+            model,
+            "a change over gRPC"
+        );
+        caller.clone()
+    };
+    if !is_load {
+        let unload = |asked: RepositoryModelUnloadRequest| async move {
+            server
+                .change(
+                    Some(caller(&asked.model_name)),
+                    &asked.model_name,
+                    &Order::Unload,
+                )
+                .await?;
+            Ok(RepositoryModelUnloadResponse {})
+        };
+        return one(request, SMALL_BYTES, unload).await;
+    }
+    let load = |asked: RepositoryModelLoadRequest| async move {
+        let (mut config, mut files) = (None, Vec::new());
+        for (key, parameter) in asked.parameters {
+            match (key.strip_prefix("file:"), parameter.parameter_choice) {
+                (Some(path), Some(RepositoryChoice::Bytes(file))) => {
+                    files.push((path.to_owned(), file.into()))
+                }
+                (Some(_), _) => {
+                    return Err(Problem::bad_request(format!(
+                        "the parameter `{key:.100}` must have bytes"
+                    )));
+                }
+                (None, Some(RepositoryChoice::String(text))) if key == "config" => {
+                    config = Some(text)
+                }
+                (None, _) => {}
+            }
+        }
+        server
+            .load(
+                caller(&asked.model_name),
+                &asked.model_name,
+                config.as_deref(),
+                files,
+            )
+            .await?;
+        Ok(RepositoryModelLoadResponse {})
+    };
+    one(request, server.section.file_bytes + SMALL_BYTES, load).await
+}

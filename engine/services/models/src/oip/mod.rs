@@ -1,0 +1,246 @@
+//! The Open Inference Protocol with Triton's extensions. Both faces answer with the messages of gRPC, which REST turns into JSON.
+
+mod grpc;
+mod rest;
+
+pub use grpc::with_grpc;
+pub(crate) use rest::PATHS;
+
+use crate::{
+    Model, Server, Version, VersionStats,
+    admit::Upload,
+    apply::{Order, Placing, Retuning},
+    server::{PRIORITY, resolve},
+};
+use bytes::Bytes;
+use holdfast_api::{Consistency, Problem};
+use holdfast_inference::grpc::{
+    InferStatistics, ModelIndex, ModelMetadataResponse, ModelStatistics, ServerMetadataResponse,
+    StatisticDuration, TensorMetadata,
+};
+use holdfast_tables::Caller;
+use holdfast_tensor::Spec;
+use serde_json::Value;
+use std::sync::Arc;
+
+const PLATFORM: &str = "onnx_onnxv1";
+
+fn server_metadata() -> ServerMetadataResponse {
+    let extensions = [
+        "binary_tensor_data",
+        "classification",
+        "model_configuration",
+        "model_repository",
+        "parameters",
+        "schedule_policy",
+        "statistics",
+    ];
+    ServerMetadataResponse {
+        name: "holdfast".to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        extensions: extensions.map(str::to_owned).into(),
+    }
+}
+
+fn shape(spec: &Spec) -> Vec<i64> {
+    spec.shape.clone().unwrap_or_else(|| vec![-1])
+}
+
+/// A version, with the model as this node serves it.
+struct Described {
+    model: Model,
+    version: Version,
+}
+
+impl Described {
+    fn metadata(&self) -> ModelMetadataResponse {
+        let tensors = |specs: &[Spec]| {
+            Vec::from_iter(specs.iter().map(|spec| TensorMetadata {
+                name: spec.name.clone(),
+                datatype: spec.datatype.to_string(),
+                shape: shape(spec),
+            }))
+        };
+        ModelMetadataResponse {
+            name: self.model.name.clone(),
+            versions: self.model.versions.iter().map(u64::to_string).collect(),
+            platform: PLATFORM.to_owned(),
+            inputs: tensors(&self.version.signature.inputs),
+            outputs: tensors(&self.version.signature.outputs),
+        }
+    }
+
+    /// Triton's `max_batch_size`, which is 0 without batches.
+    fn batch_size(&self) -> usize {
+        usize::from(self.version.is_batched) * self.model.tuning.batch_rows
+    }
+
+    /// Triton's `dims`, which leave the rows of a batch out.
+    fn dims(&self, spec: &Spec) -> Vec<i64> {
+        shape(spec)
+            .into_iter()
+            .skip(usize::from(self.version.is_batched))
+            .collect()
+    }
+
+    /// Triton's `max_queue_delay_microseconds` and `default_priority_level`, if there are batches.
+    fn batching(&self) -> Option<(u64, u64)> {
+        self.version
+            .is_batched
+            .then_some((self.model.tuning.delay_micros, PRIORITY))
+    }
+}
+
+fn statistics(one: VersionStats) -> ModelStatistics {
+    let time = |count, ns| Some(StatisticDuration { count, ns });
+    ModelStatistics {
+        name: one.name,
+        version: one.version.to_string(),
+        last_inference: one.last_millis,
+        inference_count: one.rows,
+        execution_count: one.runs,
+        inference_stats: Some(InferStatistics {
+            success: time(one.answered, one.answer_nanos),
+            fail: time(one.invalid + one.overloaded + one.late, 0),
+            queue: time(one.answered, one.queue_nanos),
+            compute_infer: time(one.answered, one.run_nanos),
+        }),
+    }
+}
+
+/// Reads the settings of batches from Triton's configuration of a model.
+fn retuning(config: &str) -> Result<Retuning, Problem> {
+    let config: Value = serde_json::from_str(config).map_err(|error| {
+        Problem::bad_request(format!("the parameter `config` is not JSON: {error}"))
+    })?;
+    // Protobuf's JSON has both spellings, and writes large numbers as texts.
+    let number = |places: [&str; 2]| {
+        let value = places.into_iter().find_map(|place| config.pointer(place))?;
+        value.as_u64().or_else(|| value.as_str()?.parse().ok())
+    };
+    let count = |places| number(places).map(|count| count.max(1) as usize);
+    let retuning = Retuning {
+        batch_rows: count(["/max_batch_size", "/maxBatchSize"]),
+        delay_micros: number([
+            "/dynamic_batching/max_queue_delay_microseconds",
+            "/dynamicBatching/maxQueueDelayMicroseconds",
+        ]),
+        instances: count(["/instance_group/0/count", "/instanceGroup/0/count"]),
+        ..Retuning::default()
+    };
+    retuning.check().map(|()| retuning)
+}
+
+impl Server {
+    fn is_ready(&self) -> bool {
+        let store = self.store();
+        !store.backend.listeners.are_closing()
+            && (self.shelf.is_ready() || !store.group.founder.is_known())
+    }
+
+    /// Loads a version if need be, so a model that is described is also ready.
+    async fn describe(&self, name: &str, version: &str) -> Result<Described, Problem> {
+        let served = self
+            .shelf
+            .find(name, |model| resolve(model, version).is_ok())
+            .await?;
+        let runner = self
+            .shelf
+            .runner(&served, resolve(&served.model, version)?)
+            .await?;
+        Ok(Described {
+            model: served.model.clone(),
+            version: runner.version.clone(),
+        })
+    }
+
+    /// Without a name, of all models; without a version, of all versions.
+    async fn statistics(&self, name: &str, version: &str) -> Result<Vec<ModelStatistics>, Problem> {
+        let mut number = None;
+        if !name.is_empty() {
+            number = Some(self.describe(name, version).await?.version.number)
+                .filter(|_| !version.is_empty());
+        }
+        let all = self.shelf.stats().into_iter().map(|(one, _)| one);
+        let wanted = all.filter(|one| {
+            (name.is_empty() || one.name == name)
+                && number.is_none_or(|number| number == one.version)
+        });
+        Ok(wanted.map(statistics).collect())
+    }
+
+    async fn index(&self, only_ready: bool) -> Result<Vec<ModelIndex>, Problem> {
+        let models = self
+            .store()
+            .read(Consistency::Linearizable, |reader| {
+                Model::after(reader, "", 1 << 20)
+            })
+            .await?;
+        let mut all = Vec::new();
+        for model in models
+            .iter()
+            .filter(|model| !(only_ready && model.is_unloaded))
+        {
+            let (state, reason) = if model.is_unloaded {
+                ("UNAVAILABLE", "unloaded")
+            } else {
+                ("READY", "")
+            };
+            all.extend(model.versions.iter().map(|version| ModelIndex {
+                name: model.name.clone(),
+                version: version.to_string(),
+                state: state.to_owned(),
+                reason: reason.to_owned(),
+            }));
+        }
+        Ok(all)
+    }
+
+    /// Loads a model on all nodes. Files such as `1/model.onnx` become versions, and the last of them goes live.
+    async fn load(
+        self: &Arc<Self>,
+        caller: Caller,
+        name: &str,
+        config: Option<&str>,
+        files: Vec<(String, Bytes)>,
+    ) -> Result<(), Problem> {
+        let retuning = config
+            .map(retuning)
+            .transpose()?
+            .filter(|new| *new != Retuning::default());
+        let mut numbered = Vec::new();
+        for (path, file) in files {
+            let number = path
+                .split_once('/')
+                .filter(|(_, file)| file.ends_with(".onnx"));
+            let number = number.and_then(|(folder, _)| folder.parse::<u32>().ok()).ok_or_else(|| {
+                Problem::bad_request(format!("the file `{path:.100}` is not of the form `1/model.onnx`; a model is one ONNX file"))
+            })?;
+            numbered.push((u64::from(number), file));
+        }
+        numbered.sort_by_key(|(number, _)| *number);
+        if numbered.is_empty() {
+            self.change(Some(caller.clone()), name, &Order::Load)
+                .await?;
+        }
+        for (number, file) in numbered {
+            let (upload, place) = (
+                Upload {
+                    file,
+                    ..Upload::default()
+                },
+                Placing {
+                    is_forced: true,
+                    ..Placing::default()
+                },
+            );
+            self.add(caller.clone(), name, upload, place, number)
+                .await?;
+        }
+        if let Some(retuning) = retuning {
+            self.change(Some(caller), name, &Order::Tune(retuning))
+                .await?;
+        }
+        Ok(())
+    }
+}

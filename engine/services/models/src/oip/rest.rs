@@ -1,0 +1,333 @@
+//! The protocol over REST, with binary tensors.
+
+use super::{Described, PLATFORM, server_metadata};
+use crate::{
+    Server,
+    api::{INFERS, OF_CHANGES, WRITES, body},
+    apply::Order,
+};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_api::{
+    Problem, ProblemKind, ReplyBody,
+    call::{json_reply, json_response},
+    table::{
+        Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody, Run,
+    },
+};
+use holdfast_inference::{
+    grpc::{ModelStatistics, StatisticDuration, TensorMetadata},
+    rest::{HEADER_LENGTH, read_request, write_reply},
+};
+use holdfast_tables::Caller;
+use holdfast_tensor::{DataType, Spec};
+use http::{HeaderName, HeaderValue, Method, Response, header};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+type Answer = Result<Response<ReplyBody>, Problem>;
+
+/// A body from this size on is read on another thread.
+const LARGE_BYTES: usize = 256 << 10;
+
+const fn operation(
+    id: &'static str,
+    method: Method,
+    access: Access,
+    effect: Effect,
+    run: Run,
+) -> Operation {
+    let body = RequestBody {
+        content: Content::Bytes,
+        limit: BodyLimit::Stream("models.request_bytes"),
+        about: "As the protocol says.",
+    };
+    Operation {
+        head: Head::No,
+        id,
+        summary: "As the Open Inference Protocol says",
+        access,
+        effect,
+        parameters: &[],
+        types: None,
+        request: if matches!(method, Method::GET) {
+            None
+        } else {
+            Some(body)
+        },
+        reply: Reply::text("application/json", "As the protocol says."),
+        refusals: OF_CHANGES,
+        method,
+        run,
+    }
+}
+
+const ASKS: Access = Access::Scope(INFERS);
+const CHANGES: Access = Access::Scope(WRITES);
+
+/// Lists paths: the template, the method, the access, the effect, the operation's id, and its function with further arguments.
+macro_rules! paths {
+    ($($template:literal $method:ident $access:expr, $effect:ident $id:literal $run:ident($($argument:expr),*);)+) => {
+        &[$(Path {
+            template: $template,
+            label: "inference",
+            parameters: &[],
+            operations: &[operation($id, Method::$method, $access, Effect::$effect, |call| Box::pin($run(call, $($argument),*)))],
+        }),+]
+    };
+}
+
+/// What a path names.
+#[derive(Clone, Copy)]
+enum Names {
+    Nothing,
+    Model,
+    Version,
+}
+
+pub(crate) const PATHS: &[Path] = paths! {
+    "/v2" GET ASKS, Read "inferenceServer" server();
+    "/v2/health/live" GET Access::Probe, Read "inferenceLive" live();
+    "/v2/health/ready" GET Access::Probe, Read "inferenceReady" ready();
+    "/v2/models/stats" GET ASKS, Read "inferenceStats" stats(Names::Nothing);
+    "/v2/models/{name}" GET ASKS, Read "inferenceModel" metadata(Names::Model);
+    "/v2/models/{name}/ready" GET ASKS, Read "inferenceModelReady" model_ready(Names::Model);
+    "/v2/models/{name}/config" GET ASKS, Read "inferenceConfig" config(Names::Model);
+    "/v2/models/{name}/stats" GET ASKS, Read "inferenceStats" stats(Names::Model);
+    "/v2/models/{name}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Model);
+    "/v2/models/{name}/versions/{version}" GET ASKS, Read "inferenceModel" metadata(Names::Version);
+    "/v2/models/{name}/versions/{version}/ready" GET ASKS, Read "inferenceModelReady" model_ready(Names::Version);
+    "/v2/models/{name}/versions/{version}/config" GET ASKS, Read "inferenceConfig" config(Names::Version);
+    "/v2/models/{name}/versions/{version}/stats" GET ASKS, Read "inferenceStats" stats(Names::Version);
+    "/v2/models/{name}/versions/{version}/infer" POST ASKS, Read "inferenceInfer" infer(Names::Version);
+    "/v2/repository/index" POST ASKS, Read "inferenceIndex" index();
+    "/v2/repository/models/{name}/load" POST CHANGES, Change "inferenceLoad" load();
+    "/v2/repository/models/{name}/unload" POST CHANGES, Change "inferenceUnload" unload();
+};
+
+impl Names {
+    fn of(self, call: &Call<'_>) -> (String, String) {
+        let text = |name| String::from_utf8_lossy(&call.path.get(name)).into_owned();
+        match self {
+            Names::Nothing => Default::default(),
+            Names::Model => (text("name"), String::new()),
+            Names::Version => (text("name"), text("version")),
+        }
+    }
+
+    async fn describe(self, call: &mut Call<'_>) -> Result<Described, Problem> {
+        let (name, version) = self.of(call);
+        Server::of(call.parts)?.describe(&name, &version).await
+    }
+}
+
+async fn server(_: Call<'_>) -> Answer {
+    let about = server_metadata();
+    Ok(json_reply(
+        &json!({"name": about.name, "version": about.version, "extensions": about.extensions}),
+    ))
+}
+
+async fn live(_: Call<'_>) -> Answer {
+    Ok(json_reply(&json!({"live": true})))
+}
+
+async fn ready(call: Call<'_>) -> Answer {
+    match Server::of(call.parts)?.is_ready() {
+        true => Ok(json_reply(&json!({"ready": true}))),
+        false => Err(Problem::new(
+            ProblemKind::Unavailable,
+            "this node is loading its models, or is stopping",
+        )),
+    }
+}
+
+async fn model_ready(mut call: Call<'_>, names: Names) -> Answer {
+    let Described { model, .. } = names.describe(&mut call).await?;
+    Ok(json_reply(&json!({"name": model.name, "ready": true})))
+}
+
+async fn metadata(mut call: Call<'_>, names: Names) -> Answer {
+    let about = names.describe(&mut call).await?.metadata();
+    let tensors = |all: Vec<TensorMetadata>| {
+        Vec::from_iter(
+            all.into_iter()
+                .map(|one| json!({"name": one.name, "datatype": one.datatype, "shape": one.shape})),
+        )
+    };
+    Ok(json_reply(&json!({
+        "name": about.name, "versions": about.versions, "platform": about.platform,
+        "inputs": tensors(about.inputs), "outputs": tensors(about.outputs),
+    })))
+}
+
+async fn config(mut call: Call<'_>, names: Names) -> Answer {
+    let described = names.describe(&mut call).await?;
+    let tensor = |spec: &Spec| {
+        let name = if spec.datatype == DataType::Bytes {
+            "STRING"
+        } else {
+            spec.datatype.name()
+        };
+        json!({"name": spec.name, "data_type": format!("TYPE_{name}"), "dims": described.dims(spec)})
+    };
+    let Described { model, version } = &described;
+    let mut config = json!({
+        "name": model.name, "platform": PLATFORM, "backend": version.runtime, "max_batch_size": described.batch_size(),
+        "input": Vec::from_iter(version.signature.inputs.iter().map(tensor)),
+        "output": Vec::from_iter(version.signature.outputs.iter().map(tensor)),
+    });
+    if let Some((delay, priority)) = described.batching() {
+        config["dynamic_batching"] =
+            json!({"max_queue_delay_microseconds": delay, "default_priority_level": priority});
+    }
+    Ok(json_reply(&config))
+}
+
+async fn stats(call: Call<'_>, names: Names) -> Answer {
+    let (name, version) = names.of(&call);
+    let time = |time: Option<StatisticDuration>| {
+        time.map(|time| json!({"count": time.count, "ns": time.ns}))
+    };
+    let one = |one: ModelStatistics| {
+        let times = one.inference_stats.unwrap_or_default();
+        json!({
+            "name": one.name, "version": one.version, "last_inference": one.last_inference,
+            "inference_count": one.inference_count, "execution_count": one.execution_count,
+            "inference_stats": {"success": time(times.success), "fail": time(times.fail), "queue": time(times.queue), "compute_infer": time(times.compute_infer)},
+        })
+    };
+    let all = Server::of(call.parts)?.statistics(&name, &version).await?;
+    Ok(json_reply(
+        &json!({"model_stats": Vec::from_iter(all.into_iter().map(one))}),
+    ))
+}
+
+async fn infer(mut call: Call<'_>, names: Names) -> Answer {
+    let (server, (name, version)) = (Server::of(call.parts)?, names.of(&call));
+    let length = call.head.headers.get(HEADER_LENGTH).map(|value| {
+        let length = value
+            .to_str()
+            .ok()
+            .and_then(|text| text.trim().parse().ok());
+        length.ok_or_else(|| {
+            Problem::bad_request("the header Inference-Header-Content-Length must be a number")
+        })
+    });
+    let (length, bytes) = (
+        length.transpose()?,
+        body(
+            &mut call,
+            server.section.request_bytes,
+            "models.request_bytes",
+        )
+        .await?,
+    );
+    let request = match bytes.len() < LARGE_BYTES {
+        true => read_request(&bytes, length),
+        false => {
+            server
+                .host
+                .blocking(move |_| read_request(&bytes, length))
+                .await
+        }
+    };
+    let reply = match request {
+        Ok(request) => server.infer(&name, &version, request).await?,
+        Err(malformed) => return Err(server.unread(&name, &version, malformed)),
+    };
+    let written = match reply
+        .outputs
+        .iter()
+        .map(|one| one.tensor.data().len())
+        .sum::<usize>()
+        < LARGE_BYTES / 16
+    {
+        true => write_reply(&reply),
+        false => server.host.blocking(move |_| write_reply(&reply)).await,
+    };
+    let mut response = json_response(written.bytes);
+    if let Some(length) = written.header_length {
+        let headers = response.headers_mut();
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        headers.insert(HeaderName::from_static(HEADER_LENGTH), length.into());
+    }
+    Ok(response)
+}
+
+/// The body of a call to the repository.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Options {
+    ready: bool,
+    parameters: Map<String, Value>,
+}
+
+impl Options {
+    async fn of(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Options, Problem> {
+        match body(call, limit, key).await? {
+            bytes if bytes.trim_ascii().is_empty() => Ok(Options::default()),
+            bytes => holdfast_api::call::decode(&bytes),
+        }
+    }
+}
+
+async fn index(mut call: Call<'_>) -> Answer {
+    let server = Server::of(call.parts)?;
+    let options = Options::of(
+        &mut call,
+        server.section.request_bytes,
+        "models.request_bytes",
+    )
+    .await?;
+    let all = server.index(options.ready).await?.into_iter();
+    Ok(json_reply(&Vec::from_iter(all.map(|one| json!({"name": one.name, "version": one.version, "state": one.state, "reason": one.reason})))))
+}
+
+/// A load may be several commands, and has no second effect, so it takes no idempotency key.
+fn caller(call: &Call<'_>) -> Caller {
+    Caller {
+        actor: call.actor.to_string(),
+        operation: call.operation.id.to_owned(),
+        idempotency: None,
+    }
+}
+
+async fn load(mut call: Call<'_>) -> Answer {
+    let (server, (name, _)) = (Server::of(call.parts)?, Names::Model.of(&call));
+    let Options { mut parameters, .. } = Options::of(
+        &mut call,
+        server.section.file_bytes / 3 * 4 + 4096,
+        "models.file_bytes",
+    )
+    .await?;
+    let config = parameters.remove("config").map(|config| {
+        config
+            .as_str()
+            .map_or_else(|| config.to_string(), str::to_owned)
+    });
+    let mut files = Vec::new();
+    for (key, value) in parameters {
+        if let Some(path) = key.strip_prefix("file:") {
+            let file = value.as_str().and_then(|text| BASE64.decode(text).ok());
+            let file = file.ok_or_else(|| {
+                Problem::bad_request(format!("the parameter `{key:.100}` is not base64"))
+            })?;
+            files.push((path.to_owned(), file.into()));
+        }
+    }
+    server
+        .load(caller(&call), &name, config.as_deref(), files)
+        .await?;
+    Ok(Response::new(ReplyBody::Full(None)))
+}
+
+async fn unload(call: Call<'_>) -> Answer {
+    let (name, _) = Names::Model.of(&call);
+    Server::of(call.parts)?
+        .change(Some(caller(&call)), &name, &Order::Unload)
+        .await?;
+    Ok(Response::new(ReplyBody::Full(None)))
+}

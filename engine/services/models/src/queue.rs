@@ -1,0 +1,266 @@
+//! The requests that wait for one version, and how they are joined into batches. It has no clock and no task.
+
+use crate::{Mutant, Tuning};
+use holdfast_host::Moment;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The most bytes of inputs that wait for one version.
+const MAX_BYTES: usize = 256 << 20;
+
+/// A request in the queue.
+pub(crate) struct Waiting<T> {
+    pub item: T,
+    /// The lowest goes first.
+    pub priority: u64,
+    pub rows: usize,
+    pub bytes: usize,
+    /// The shapes of its rows. Requests with the same can be joined; one without runs alone.
+    pub kind: Option<Vec<usize>>,
+    pub arrived: Moment,
+    /// It does not run from then on.
+    pub deadline: Moment,
+}
+
+/// What to do next.
+pub(crate) enum Step<T> {
+    /// Run these together.
+    Run(Vec<Waiting<T>>),
+    /// Wait for more requests, until then at most.
+    Wait(Moment),
+    /// Nothing waits.
+    Rest,
+}
+
+pub(crate) struct Queue<T> {
+    /// By priority, then by arrival.
+    waiting: BTreeMap<(u64, u64), Waiting<T>>,
+    arrivals: u64,
+    bytes: usize,
+    mutant: Option<Mutant>,
+}
+
+impl<T> Queue<T> {
+    pub fn new(mutant: Option<Mutant>) -> Self {
+        Queue {
+            waiting: BTreeMap::new(),
+            arrivals: 0,
+            bytes: 0,
+            mutant,
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// Adds a request. Returns those for which there is no room: the least urgent ones, and of them the newest.
+    pub fn push(
+        &mut self,
+        one: Waiting<T>,
+        tuning: &Tuning,
+        is_wanted: impl Fn(&T) -> bool,
+    ) -> Vec<T> {
+        let now = one.arrived;
+        (self.arrivals, self.bytes) = (self.arrivals + 1, self.bytes + one.bytes);
+        self.waiting.insert((one.priority, self.arrivals), one);
+        let is_over = |queue: &Self| {
+            queue.len() > tuning.queue || (queue.len() > 1 && queue.bytes > MAX_BYTES)
+        };
+        if is_over(self) {
+            self.waiting.retain(|_, one| {
+                let stays = now < one.deadline && is_wanted(&one.item);
+                self.bytes -= if stays { 0 } else { one.bytes };
+                stays
+            });
+        }
+        let mut refused = Vec::new();
+        while is_over(self)
+            && let Some((_, last)) = self.waiting.pop_last()
+        {
+            self.bytes -= last.bytes;
+            refused.push(last.item);
+        }
+        refused
+    }
+
+    fn take(&mut self, key: (u64, u64)) -> Waiting<T> {
+        let one = self.waiting.remove(&key).expect("the key was just seen");
+        self.bytes -= one.bytes;
+        one
+    }
+
+    /// Takes the most urgent batch that is full or has waited long enough. Drops requests that are too late or no longer wanted.
+    pub fn next(
+        &mut self,
+        now: Moment,
+        tuning: &Tuning,
+        is_wanted: impl Fn(&T) -> bool,
+    ) -> Step<T> {
+        let delay = Duration::from_micros(tuning.delay_micros);
+        let (mut batches, mut dead) = (Vec::<Forming<'_>>::new(), Vec::new());
+        for (key, one) in &self.waiting {
+            if now >= one.deadline || !is_wanted(&one.item) {
+                dead.push(*key);
+                continue;
+            }
+            // A request waits for others for at most half of the time that it has.
+            let due = one
+                .arrived
+                .saturating_add(delay.min(one.deadline.since(one.arrived) / 2));
+            let kind = one.kind.as_deref();
+            match batches
+                .iter_mut()
+                .find(|batch| kind.is_some() && batch.kind == kind)
+            {
+                Some(batch) if batch.is_full => {}
+                Some(batch) if batch.rows + one.rows > tuning.batch_rows => {
+                    dead.extend(Some(*key).filter(|_| Mutant::OverflowLost.is_in(self.mutant)));
+                    batch.is_full = true;
+                }
+                Some(batch) => batch.add(*key, one.rows, due, tuning),
+                None => {
+                    let mut batch = Forming {
+                        kind,
+                        keys: Vec::new(),
+                        rows: 0,
+                        due,
+                        is_full: false,
+                    };
+                    batch.add(*key, one.rows, due, tuning);
+                    batches.push(batch);
+                }
+            }
+            if batches[0].is_full {
+                break;
+            }
+        }
+        let ready = batches
+            .iter()
+            .position(|batch| batch.is_full || batch.due <= now);
+        let due = batches.iter().map(|batch| batch.due).min();
+        let keys = ready.map(|at| batches.swap_remove(at).keys);
+        dead.into_iter().for_each(|key| drop(self.take(key)));
+        match (keys, due) {
+            (Some(keys), _) => Step::Run(keys.into_iter().map(|key| self.take(key)).collect()),
+            (None, Some(due)) => Step::Wait(due),
+            (None, None) => Step::Rest,
+        }
+    }
+}
+
+/// The requests of one kind that would run together now.
+struct Forming<'a> {
+    kind: Option<&'a [usize]>,
+    keys: Vec<(u64, u64)>,
+    rows: usize,
+    due: Moment,
+    is_full: bool,
+}
+
+impl Forming<'_> {
+    fn add(&mut self, key: (u64, u64), rows: usize, due: Moment, tuning: &Tuning) {
+        self.keys.push(key);
+        (self.rows, self.due) = (self.rows + rows, self.due.min(due));
+        self.is_full = self.kind.is_none()
+            || self.rows >= tuning.batch_rows
+            || self.keys.len() >= tuning.queue;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TUNING: Tuning = Tuning {
+        batch_rows: 4,
+        delay_micros: 10_000,
+        queue: 5,
+        instances: 1,
+        log_percent: 0.0,
+        log_bytes: 0,
+    };
+
+    fn at(millis: u64) -> Moment {
+        Moment::from_nanos(millis * 1_000_000)
+    }
+
+    fn request(item: char, rows: usize, width: usize) -> Waiting<char> {
+        Waiting {
+            item,
+            priority: 5,
+            rows,
+            bytes: 1,
+            kind: Some(vec![width]),
+            arrived: at(0),
+            deadline: at(1_000),
+        }
+    }
+
+    /// Returns the refused requests, and then the steps at a time until the queue waits or rests.
+    fn steps(requests: Vec<Waiting<char>>, millis: u64) -> String {
+        let (mut queue, is_wanted) = (Queue::new(None), |item: &char| *item != 'x');
+        let refused = requests
+            .into_iter()
+            .flat_map(|one| queue.push(one, &TUNING, is_wanted));
+        let mut told: String = refused.map(|item| format!("-{item} ")).collect();
+        loop {
+            match queue.next(at(millis), &TUNING, is_wanted) {
+                Step::Run(batch) => told.extend(batch.iter().map(|one| one.item).chain([' '])),
+                Step::Wait(until) => return format!("{told}until {:?}", until.since(at(0))),
+                Step::Rest => {
+                    assert_eq!(queue.bytes, 0);
+                    return told + "rest";
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn full_batches_run_at_once_and_others_after_the_delay() {
+        let requests = || {
+            vec![
+                request('a', 1, 7),
+                request('b', 3, 8),
+                request('c', 2, 7),
+                request('d', 2, 8),
+                request('e', 9, 9),
+            ]
+        };
+        assert_eq!(steps(requests(), 9), "b e until 10ms");
+        assert_eq!(steps(requests(), 10), "ac b d e rest");
+        let alone = |item| Waiting {
+            kind: None,
+            ..request(item, 1, 7)
+        };
+        assert_eq!(steps(vec![alone('a'), alone('b')], 0), "a b rest");
+    }
+
+    #[test]
+    fn urgent_requests_go_first_and_take_the_place_of_others() {
+        let mut requests = Vec::from_iter("abcdef".chars().map(|item| request(item, 2, 7)));
+        requests.push(Waiting {
+            priority: 1,
+            ..request('u', 2, 7)
+        });
+        assert_eq!(steps(requests, 10), "-f -e ua bc d rest");
+    }
+
+    #[test]
+    fn late_and_abandoned_requests_never_run_and_keep_nobody_out() {
+        let requests = || {
+            vec![
+                Waiting {
+                    deadline: at(6),
+                    ..request('a', 1, 7)
+                },
+                request('x', 1, 7),
+                request('b', 1, 7),
+            ]
+        };
+        assert_eq!(steps(requests(), 0), "until 3ms");
+        assert_eq!(steps(requests(), 3), "ab rest");
+        assert_eq!(steps(requests(), 10), "b rest");
+        let requests = "xxxxxa".chars().map(|item| request(item, 1, 7));
+        assert_eq!(steps(requests.collect(), 10), "a rest");
+    }
+}

@@ -1,0 +1,267 @@
+//! A version in memory, and the tasks that run its batches.
+
+use crate::{
+    Mutant, Tuning, Version, lock,
+    queue::{Queue, Step, Waiting},
+    tally::Tally,
+};
+use holdfast_api::{Problem, ProblemKind, units::format_duration};
+use holdfast_host::{Host, contained, race::first};
+use holdfast_tensor::{Model, Tensor};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::{Notify, oneshot};
+
+/// A run that is expected to take fewer nanoseconds than this is done by its request's task: a queue would cost more.
+const SHORT_RUN: u64 = 40_000;
+
+type Outputs = Result<Vec<Tensor>, Problem>;
+
+/// A version that is ready to run.
+pub(crate) struct Runner {
+    pub version: Version,
+    pub model: Box<dyn Model>,
+    pub tally: Arc<Tally>,
+    host: Host,
+    state: Mutex<State>,
+    arrived: Notify,
+    mutant: Option<Mutant>,
+}
+
+struct State {
+    queue: Queue<Job>,
+    /// The tasks that take batches from the queue. They end when it is empty.
+    workers: usize,
+    /// That of the latest request.
+    tuning: Tuning,
+}
+
+struct Job {
+    inputs: Arc<Vec<Tensor>>,
+    reply: oneshot::Sender<Outputs>,
+}
+
+/// How urgent a request is.
+#[derive(Clone, Copy)]
+pub(crate) struct Urgency {
+    /// The lowest goes first.
+    pub priority: u64,
+    pub timeout: Duration,
+}
+
+/// Runs a model. A panic of its library fails this run, not the node.
+pub(crate) fn run(model: &dyn Model, inputs: &[Tensor]) -> Result<Vec<Tensor>, String> {
+    contained(|| model.run(inputs))?.map_err(|failed| failed.0)
+}
+
+/// The number of rows, if all tensors have the same.
+pub(crate) fn rows_of(tensors: &[Tensor]) -> Option<usize> {
+    let rows = *tensors.first()?.shape().first()?;
+    let is_same = |tensor: &Tensor| tensor.shape().first() == Some(&rows);
+    tensors.iter().all(is_same).then_some(rows)
+}
+
+/// Joins the tensors of several requests.
+pub(crate) fn join<'a>(
+    requests: impl Iterator<Item = &'a [Tensor]> + Clone,
+) -> Option<Vec<Tensor>> {
+    let places = 0..requests.clone().next()?.len();
+    places
+        .map(|at| Tensor::join(requests.clone().map(|tensors| &tensors[at])))
+        .collect()
+}
+
+fn is_wanted(job: &Job) -> bool {
+    !job.reply.is_closed()
+}
+
+impl Runner {
+    pub fn new(
+        host: &Host,
+        version: Version,
+        model: Box<dyn Model>,
+        tally: Arc<Tally>,
+        mutant: Option<Mutant>,
+    ) -> Runner {
+        let state = State {
+            queue: Queue::new(mutant),
+            workers: 0,
+            tuning: Tuning::default(),
+        };
+        Runner {
+            version,
+            model,
+            tally,
+            host: host.clone(),
+            state: Mutex::new(state),
+            arrived: Notify::new(),
+            mutant,
+        }
+    }
+
+    /// The number of requests that wait.
+    pub fn waiting(&self) -> usize {
+        lock(&self.state).queue.len()
+    }
+
+    /// Computes the outputs for inputs that the signature has arranged.
+    pub async fn predict(
+        self: &Arc<Self>,
+        inputs: &Arc<Vec<Tensor>>,
+        tuning: &Tuning,
+        urgency: Urgency,
+    ) -> Outputs {
+        let rows = rows_of(inputs).filter(|_| self.version.is_batched);
+        let bytes = inputs.iter().map(|input| input.data().raw_len()).sum();
+        if tuning.delay_micros == 0 && self.is_short(inputs, bytes) {
+            return self.run_counted(inputs);
+        }
+        let (reply, outputs) = oneshot::channel();
+        let shapes = inputs
+            .iter()
+            .flat_map(|input| [&[input.shape().len()], input.row_shape()].concat());
+        let arrived = self.host.now();
+        let waiting = Waiting {
+            item: Job {
+                inputs: inputs.clone(),
+                reply,
+            },
+            priority: urgency.priority,
+            rows: rows.unwrap_or(1),
+            bytes,
+            kind: rows.filter(|rows| *rows > 0).map(|_| shapes.collect()),
+            arrived,
+            deadline: arrived.saturating_add(urgency.timeout),
+        };
+        self.enqueue(waiting, tuning);
+        match self.host.timeout(urgency.timeout, outputs).await {
+            Ok(Ok(outputs)) => outputs,
+            // The queue drops requests whose time is over.
+            Ok(Err(_)) | Err(_) => Err(Problem::new(
+                ProblemKind::ReadTimeout,
+                format!(
+                    "the prediction was not made within its timeout of {}",
+                    format_duration(urgency.timeout)
+                ),
+            )),
+        }
+    }
+
+    fn is_short(&self, inputs: &[Tensor], bytes: usize) -> bool {
+        let (specs, rows) = (
+            &self.version.signature.inputs,
+            inputs.iter().map(Tensor::rows).max(),
+        );
+        // The model's estimate holds only for rows of a known size.
+        let mut sizes = specs.iter().map(|spec| spec.shape.as_ref());
+        let is_known = sizes
+            .all(|shape| shape.is_some_and(|shape| shape.iter().skip(1).all(|size| *size > 0)));
+        let cost = self.model.cost().filter(|_| is_known);
+        cost.is_some_and(|cost| {
+            cost.saturating_mul(rows.unwrap_or(1) as u64)
+                .saturating_add(bytes as u64)
+                < SHORT_RUN
+        })
+    }
+
+    fn enqueue(self: &Arc<Self>, waiting: Waiting<Job>, tuning: &Tuning) {
+        let mut state = lock(&self.state);
+        state.tuning = *tuning;
+        for job in state.queue.push(waiting, tuning, is_wanted) {
+            let detail = "the model's queue at this node is full; `engine models set` has --queue and --instances";
+            let _ = job
+                .reply
+                .send(Err(Problem::new(ProblemKind::Overloaded, detail)));
+        }
+        let is_needed = state.workers < tuning.instances;
+        state.workers += usize::from(is_needed);
+        drop(state);
+        if is_needed {
+            self.host.spawn("model-batches", self.clone().work());
+        } else if tuning.delay_micros > 0 {
+            self.arrived.notify_one();
+        }
+    }
+
+    /// Takes the next step. A worker that is told to rest is no longer counted.
+    fn step(&self) -> Step<Job> {
+        let state = &mut *lock(&self.state);
+        let step = match state.workers > state.tuning.instances {
+            true => Step::Rest,
+            false => state.queue.next(self.host.now(), &state.tuning, is_wanted),
+        };
+        state.workers -= usize::from(matches!(step, Step::Rest));
+        step
+    }
+
+    async fn work(self: Arc<Self>) {
+        let mut step = self.step();
+        loop {
+            step = match step {
+                Step::Rest => return,
+                Step::Wait(until) => {
+                    first(self.host.clock.sleep_until(until), self.arrived.notified()).await;
+                    self.step()
+                }
+                Step::Run(_) => {
+                    let own = self.clone();
+                    // The thread goes on while batches are ready, so the model's weights stay in its cache.
+                    let run = self.host.blocking(move |_| {
+                        while let Step::Run(batch) = step {
+                            own.run_batch(batch);
+                            step = own.step();
+                        }
+                        step
+                    });
+                    run.await
+                }
+            };
+        }
+    }
+
+    fn run_counted(&self, inputs: &[Tensor]) -> Outputs {
+        let began = self.host.now();
+        let outputs = run(&*self.model, inputs);
+        self.tally.ran(self.host.now().since(began));
+        outputs.map_err(|why| {
+            Problem::bad_request(format!("the model cannot run these inputs: {why}"))
+        })
+    }
+
+    fn run_batch(&self, mut batch: Vec<Waiting<Job>>) {
+        let now = self.host.now();
+        self.tally
+            .waited(batch.iter().map(|one| now.since(one.arrived)).sum());
+        let rows = batch.iter().map(|one| one.rows).sum();
+        let inputs = batch.iter().map(|one| &one.item.inputs[..]);
+        let joined = (batch.len() > 1).then(|| join(inputs)).flatten();
+        if Mutant::ScatteredByArrival.is_in(self.mutant) {
+            batch.sort_by_key(|one| one.arrived);
+        }
+        match joined.map(|inputs| self.run_counted(&inputs)) {
+            Some(Ok(outputs)) if rows_of(&outputs) == Some(rows) => {
+                let mut start = 0;
+                for one in batch {
+                    let own = outputs
+                        .iter()
+                        .map(|output| output.slice(start..start + one.rows));
+                    let _ = one.item.reply.send(Ok(own.collect()));
+                    start += one.rows;
+                }
+            }
+            Some(Err(problem)) if Mutant::BatchFailsTogether.is_in(self.mutant) => {
+                batch
+                    .into_iter()
+                    .for_each(|one| drop(one.item.reply.send(Err(problem.clone()))));
+            }
+            // One request must not make the others fail.
+            _ => {
+                for Waiting { item, .. } in batch {
+                    let _ = item.reply.send(self.run_counted(&item.inputs));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,518 @@
+//! What a node does for models: predictions, changes, and the tasks behind them.
+
+use crate::{
+    Changed, Model, ModelsSection, Mutant, Share,
+    admit::{Admitted, Runtimes, Upload},
+    apply::{Order, Placing},
+    entry::{Entry, Packed},
+    journal::{Id, Journal, MAX_ENTRY_BYTES},
+    lock,
+    record::{BUCKETS, check_name, is_within},
+    runner::{Runner, Urgency},
+    shelf::{Served, Shelf},
+    store::Store,
+};
+use holdfast_api::{Backend, LateGroup, Parts, Problem, ProblemKind};
+use holdfast_host::{
+    Host,
+    race::{both, first},
+};
+use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, Wanted, classify};
+use holdfast_onnx::Exact;
+use holdfast_tables::Caller;
+use holdfast_tensor::{Runtime, Signature, Tensor};
+use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::watch;
+
+/// The priority of a request that names none.
+pub(crate) const PRIORITY: u64 = 5;
+const MAX_ID_BYTES: usize = 256;
+/// Bounds the other dimensions of an empty input, which cost its sender nothing.
+const MAX_EMPTY_SIZE: usize = 1 << 20;
+
+/// What a node brings to its [`Server`].
+pub struct Settings {
+    /// Its configuration.
+    pub section: ModelsSection,
+    /// The runtimes for the files that our own cannot run, in the order in which they are tried.
+    pub runtimes: Vec<Arc<dyn Runtime>>,
+    /// Our own runtime.
+    pub exact: Exact,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// Serves the models at one node.
+pub struct Server {
+    pub(crate) host: Host,
+    pub(crate) section: ModelsSection,
+    pub(crate) shelf: Arc<Shelf>,
+    pub(crate) journal: Journal,
+    chance: Mutex<ChaCha8Rng>,
+}
+
+/// The parameters of a request.
+struct Wishes {
+    /// Decides between the live version and the canary. Without one, chance does.
+    unit: Option<String>,
+    min_revision: u64,
+    urgency: Urgency,
+    is_logged: bool,
+}
+
+impl Wishes {
+    fn of(request: &Request, timeout: Duration) -> Result<Wishes, Problem> {
+        let wrong = |name: &str, what: &str| {
+            Problem::bad_request(format!("the parameter `{name}` must be {what}"))
+        };
+        // As in Triton, 0 stands for the default.
+        let number = |name: &str| match request.parameter(name).map(Parameter::as_u64) {
+            Some(None) => Err(wrong(name, "a whole number that is not negative")),
+            number => Ok(number.flatten().filter(|number| *number > 0)),
+        };
+        if request.id.len() > MAX_ID_BYTES {
+            return Err(Problem::bad_request(format!(
+                "the id may have at most {MAX_ID_BYTES} bytes"
+            )));
+        }
+        let unit = match request.parameter("unit") {
+            Some(Parameter::Text(text)) => Some(text.clone()),
+            Some(Parameter::Int(number)) => Some(number.to_string()),
+            Some(_) => return Err(wrong("unit", "a text or a whole number")),
+            None => Some(request.id.clone()).filter(|id| !id.is_empty()),
+        };
+        let is_logged = request
+            .parameter("log")
+            .map_or(Some(true), Parameter::as_bool);
+        Ok(Wishes {
+            unit,
+            min_revision: number("min_revision")?.unwrap_or(0),
+            urgency: Urgency {
+                priority: number("priority")?.unwrap_or(PRIORITY),
+                timeout: number("timeout")?
+                    .map_or(timeout, Duration::from_micros)
+                    .min(Duration::from_secs(86_400)),
+            },
+            is_logged: is_logged.ok_or_else(|| wrong("log", "true or false"))?,
+        })
+    }
+}
+
+fn mismatch(error: impl ToString) -> Problem {
+    Problem::bad_request(error.to_string())
+}
+
+/// Picks the outputs that a request asks for.
+fn chosen(
+    signature: &Signature,
+    outputs: Vec<Tensor>,
+    wanted: &[(usize, Wanted)],
+    is_binary: bool,
+) -> Result<Vec<Output>, Problem> {
+    if wanted.is_empty() {
+        let all = signature.outputs.iter().zip(outputs);
+        return Ok(all
+            .map(|(spec, tensor)| Output {
+                name: spec.name.clone(),
+                tensor,
+                is_binary,
+                labels: spec.labels.clone(),
+            })
+            .collect());
+    }
+    let one = |(at, wanted): &(usize, Wanted)| {
+        let labels = &signature.outputs[*at].labels;
+        let (tensor, labels) = match wanted.classification {
+            0 => (outputs[*at].clone(), labels.clone()),
+            count => (
+                classify(&outputs[*at], count, labels).map_err(mismatch)?,
+                Vec::new(),
+            ),
+        };
+        Ok(Output {
+            name: wanted.name.clone(),
+            tensor,
+            is_binary: wanted.is_binary,
+            labels,
+        })
+    };
+    wanted.iter().map(one).collect()
+}
+
+/// Finds the version that a client names, in a model that answers requests.
+pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
+    if model.is_unloaded {
+        let name = &model.name;
+        let detail = format!("`{name}` is unloaded; `engine models load {name}` loads it");
+        return Err(Problem::new(ProblemKind::WrongStatus, detail));
+    }
+    model
+        .resolve(version)
+        .map_err(|why| Problem::new(ProblemKind::NotFound, why))
+}
+
+impl Server {
+    /// Makes the server of a node. It has models once [`run`](Server::run) is given the replica.
+    pub fn new(group: LateGroup, backend: Arc<Backend>, settings: Settings) -> Arc<Server> {
+        let Settings {
+            section,
+            mut runtimes,
+            exact,
+            mutant,
+        } = settings;
+        runtimes.insert(0, Arc::new(exact));
+        let (host, part_bytes) = (backend.host.clone(), section.part_bytes);
+        let (store, mut chance) = (
+            Store {
+                group,
+                backend,
+                part_bytes,
+            },
+            host.rng("models"),
+        );
+        Arc::new(Server {
+            shelf: Arc::new(Shelf::new(store, Runtimes(runtimes), mutant)),
+            journal: Journal::new(chance.next_u64()),
+            chance: Mutex::new(chance),
+            section,
+            host,
+        })
+    }
+
+    pub(crate) fn of(parts: &Parts) -> Result<&Arc<Server>, Problem> {
+        let off = "this node serves no models: its configuration says `models.enabled = false`";
+        parts
+            .get()
+            .ok_or_else(|| Problem::new(ProblemKind::NotFound, off))
+    }
+
+    pub(crate) fn store(&self) -> &Store {
+        &self.shelf.store
+    }
+
+    /// Follows the tables, whose last index `changed` tells, keeps the log, and looks for drift, until the replica stops.
+    pub fn run(&self, changed: watch::Receiver<u64>) -> holdfast_host::BoxFuture<'_, ()> {
+        Box::pin(async {
+            let tasks = both(self.journal.keep(self.store()), self.look_for_drift());
+            first(self.shelf.follow(changed), tasks).await;
+        })
+    }
+
+    /// Stores the predictions that wait for the log, if that is done within `patience`.
+    pub fn flush(&self, patience: Duration) -> holdfast_host::BoxFuture<'_, ()> {
+        Box::pin(async move {
+            drop(
+                self.host
+                    .timeout(patience, self.journal.flush(self.store()))
+                    .await,
+            )
+        })
+    }
+
+    /// Says why models are not served here as the cluster wants.
+    pub fn troubles(&self) -> Vec<String> {
+        self.shelf.troubles()
+    }
+
+    /// Changes a model, and returns when this node serves the change. Also tells whether it had been made before.
+    pub(crate) async fn change(
+        &self,
+        caller: Option<Caller>,
+        name: &str,
+        order: &Order,
+    ) -> Result<(Changed, bool), Problem> {
+        let (mut changed, is_replayed) = self.store().order(caller, name, order).await?;
+        self.serve(&mut changed).await;
+        Ok((changed, is_replayed))
+    }
+
+    async fn serve(&self, changed: &mut Changed) {
+        if let Err(problem) = self.shelf.adopt(changed.model.clone()).await {
+            changed.notes.push(format!(
+                "this node does not serve the change yet: {}",
+                problem.detail
+            ));
+        }
+    }
+
+    /// Checks a file, stores it, and publishes it as a version. It gets `number` if no version has had that or a higher one.
+    pub(crate) async fn add(
+        &self,
+        caller: Caller,
+        name: &str,
+        upload: Upload,
+        place: Placing,
+        number: u64,
+    ) -> Result<(Changed, bool), Problem> {
+        check_name("a model", name)?;
+        let (file, runtimes, store) = (
+            upload.file.clone(),
+            self.shelf.runtimes.clone(),
+            self.store(),
+        );
+        let admitted = self.host.blocking(move |_| runtimes.admit(upload)).await;
+        let Admitted {
+            mut version,
+            model,
+            sample,
+            notes,
+        } = admitted.map_err(Problem::bad_request)?;
+        (version.number, version.added_by) = (number, caller.actor.clone());
+        let blobs = version
+            .sample
+            .clone()
+            .zip(sample)
+            .into_iter()
+            .chain([(version.file.clone(), file)]);
+        let (order, mut caller) = (Order::Publish { version, place }, Some(caller));
+        let mut published = None;
+        if Mutant::PublishedFirst.is_in(self.shelf.mutant) {
+            published = Some(store.order(caller.take(), name, &order).await?);
+        }
+        for (blob, bytes) in blobs {
+            store.put(&blob, &bytes).await?;
+        }
+        let (mut changed, is_replayed) = match published {
+            Some(published) => published,
+            None => store.order(caller, name, &order).await?,
+        };
+        if let Some(version) = changed.version.clone().filter(|_| !is_replayed) {
+            self.shelf.keep(name, version, model);
+        }
+        changed.notes = notes;
+        self.serve(&mut changed).await;
+        Ok((changed, is_replayed))
+    }
+
+    fn draw(&self) -> u32 {
+        lock(&self.chance).next_u32() % BUCKETS
+    }
+
+    /// Returns the version of the canary (0) or the shadow (1), if the request belongs to its share.
+    fn share(&self, served: &Served, role: usize, wishes: &Wishes) -> Option<u64> {
+        let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
+        let bucket = match &wishes.unit {
+            Some(unit) if !Mutant::CanaryByChance.is_in(self.shelf.mutant) => {
+                served.salts[role].bucket(unit, BUCKETS)
+            }
+            _ => self.draw(),
+        };
+        is_within(bucket, percent).then_some(version)
+    }
+
+    /// Refuses a request that could not be read, and counts it for the version that it was meant for.
+    pub(crate) fn unread(&self, name: &str, version: &str, malformed: Malformed) -> Problem {
+        let served = self.shelf.served(name);
+        if let Some(runner) = served
+            .as_ref()
+            .and_then(|served| served.runners.get(&served.model.resolve(version).ok()?))
+        {
+            runner.tally.refused(ProblemKind::BadRequest);
+        }
+        mismatch(malformed)
+    }
+
+    /// Answers a request. An empty `version` leaves the choice to the model's routes.
+    pub(crate) async fn infer(
+        self: &Arc<Self>,
+        name: &str,
+        version: &str,
+        request: Request,
+    ) -> Result<Reply, Problem> {
+        let (began, wishes) = (self.host.now(), Wishes::of(&request, self.section.timeout)?);
+        let wanted = if Mutant::RevisionIgnored.is_in(self.shelf.mutant) {
+            0
+        } else {
+            wishes.min_revision
+        };
+        let served = self
+            .shelf
+            .find(name, |model| {
+                model.revision >= wanted && resolve(model, version).is_ok()
+            })
+            .await?;
+        let is_routed = version.is_empty();
+        let canary = is_routed.then(|| self.share(&served, 0, &wishes)).flatten();
+        let number = resolve(&served.model, version).map(|named| canary.unwrap_or(named))?;
+        let runner = self.shelf.runner(&served, number).await?;
+        let shadow = is_routed.then(|| self.share(&served, 1, &wishes)).flatten();
+        let rows = request.inputs.first().map_or(1, |(_, input)| input.rows());
+        let mut reply = self
+            .predict(&served, &runner, shadow, request, &wishes)
+            .await;
+        match &mut reply {
+            Ok(reply)
+                if is_routed
+                    && canary.is_none()
+                    && Mutant::NamedAfterwards.is_in(self.shelf.mutant) =>
+            {
+                let live = self.shelf.served(name).and_then(|served| served.model.live);
+                reply.model_version = live.unwrap_or(number).to_string();
+            }
+            Ok(_) => {
+                runner
+                    .tally
+                    .answered(rows, self.host.now().since(began), self.host.unix_time())
+            }
+            Err(problem) => runner.tally.refused(problem.kind),
+        }
+        reply
+    }
+
+    async fn predict(
+        self: &Arc<Self>,
+        served: &Arc<Served>,
+        runner: &Arc<Runner>,
+        shadow: Option<u64>,
+        request: Request,
+        wishes: &Wishes,
+    ) -> Result<Reply, Problem> {
+        let (model, signature) = (&served.model, &runner.version.signature);
+        let inputs = Arc::new(signature.arrange(request.inputs).map_err(mismatch)?);
+        let wanted = request
+            .outputs
+            .into_iter()
+            .map(|one| Ok((signature.output(&one.name).map_err(mismatch)?, one)));
+        let wanted = wanted.collect::<Result<Vec<_>, Problem>>()?;
+        if wanted.len() > 2 * signature.outputs.len() {
+            return Err(Problem::bad_request(
+                "outputs are asked for more than twice",
+            ));
+        }
+        if inputs.iter().any(|input| {
+            input.data().is_empty()
+                && input
+                    .shape()
+                    .iter()
+                    .map(|size| *size.max(&1))
+                    .product::<usize>()
+                    > MAX_EMPTY_SIZE
+        }) {
+            return Err(Problem::bad_request(
+                "an input without elements has too large a shape",
+            ));
+        }
+        let outputs = runner
+            .predict(&inputs, &model.tuning, wishes.urgency)
+            .await?;
+        let mut parameters = vec![("revision".to_owned(), Parameter::Int(model.revision as i64))];
+        let tuning = &model.tuning;
+        let is_logged = wishes.is_logged
+            && tuning.log_bytes > 0
+            && (tuning.log_percent >= 100.0 || is_within(self.draw(), tuning.log_percent));
+        if is_logged
+            && let Some(id) = self.log(model, runner, &request.id, [&inputs, &outputs], None)
+        {
+            parameters.push(("prediction".to_owned(), Parameter::Text(id.to_string())));
+        }
+        if let Some(number) =
+            shadow.filter(|number| wishes.is_logged && *number != runner.version.number)
+        {
+            let copy = Shadowed {
+                served: served.clone(),
+                number,
+                first: runner.clone(),
+                request: request.id.clone(),
+                inputs,
+                outputs: outputs.clone(),
+                is_logged,
+            };
+            self.host.spawn("model-shadow", self.clone().shadow(copy));
+        }
+        Ok(Reply {
+            model_name: model.name.clone(),
+            model_version: runner.version.number.to_string(),
+            id: request.id,
+            parameters,
+            outputs: chosen(signature, outputs, &wanted, request.is_binary)?,
+        })
+    }
+
+    fn log(
+        &self,
+        model: &Model,
+        runner: &Runner,
+        request: &str,
+        [inputs, outputs]: [&[Tensor]; 2],
+        beside: Option<(u64, &[Tensor])>,
+    ) -> Option<Id> {
+        let all = inputs
+            .iter()
+            .chain(outputs)
+            .chain(beside.into_iter().flat_map(|(_, outputs)| outputs));
+        let fits = all.map(|tensor| tensor.data().raw_len()).sum::<usize>() <= MAX_ENTRY_BYTES;
+        let entry = fits.then(|| Entry {
+            number: 0,
+            time: self.host.unix_time().as_nanos(),
+            version: runner.version.number,
+            request: request.to_owned(),
+            inputs: Packed::of(inputs),
+            outputs: Packed::of(outputs),
+            beside: beside.map(|(version, outputs)| (version, Packed::of(outputs))),
+        });
+        let id = entry.and_then(|entry| self.journal.write(&model.name, entry));
+        if id.is_none() {
+            lock(&runner.tally.counts).unlogged += 1;
+        }
+        id
+    }
+
+    /// Runs the shadow, after all requests of clients that wait for that version.
+    async fn shadow(self: Arc<Self>, copy: Shadowed) {
+        let Ok(runner) = self.shelf.runner(&copy.served, copy.number).await else {
+            return;
+        };
+        let (began, model) = (self.host.now(), &copy.served.model);
+        let names = copy
+            .first
+            .version
+            .signature
+            .inputs
+            .iter()
+            .map(|spec| spec.name.clone());
+        let Ok(inputs) = runner
+            .version
+            .signature
+            .arrange(names.zip(copy.inputs.iter().cloned()).collect())
+        else {
+            return runner.tally.refused(ProblemKind::BadRequest);
+        };
+        let (inputs, urgency) = (
+            Arc::new(inputs),
+            Urgency {
+                priority: u64::MAX,
+                timeout: self.section.timeout,
+            },
+        );
+        match runner.predict(&inputs, &model.tuning, urgency).await {
+            Ok(outputs) => {
+                let rows = inputs.first().map_or(1, Tensor::rows);
+                runner
+                    .tally
+                    .answered(rows, self.host.now().since(began), self.host.unix_time());
+                if copy.is_logged {
+                    let beside = Some((copy.first.version.number, &copy.outputs[..]));
+                    self.log(model, &runner, &copy.request, [&inputs, &outputs], beside);
+                }
+            }
+            Err(problem) => runner.tally.refused(problem.kind),
+        }
+    }
+}
+
+/// A request that was answered, for the shadow.
+struct Shadowed {
+    served: Arc<Served>,
+    /// The shadow's version.
+    number: u64,
+    /// The version that has answered.
+    first: Arc<Runner>,
+    request: String,
+    inputs: Arc<Vec<Tensor>>,
+    outputs: Vec<Tensor>,
+    is_logged: bool,
+}

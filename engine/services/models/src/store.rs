@@ -1,0 +1,136 @@
+//! The way from a node to the tables and blobs.
+
+use crate::{
+    Blob, Changed, Model, Models, Version,
+    apply::{Command, Order},
+    record::no_model,
+};
+use bytes::Bytes;
+use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind};
+use holdfast_tables::{Caller, Reader, SqlError, params};
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
+
+/// Reaches the group from any node.
+pub(crate) struct Store {
+    pub group: LateGroup,
+    pub backend: Arc<Backend>,
+    pub part_bytes: usize,
+}
+
+impl Blob {
+    pub(crate) fn of(bytes: &[u8]) -> Blob {
+        Blob {
+            sha256: data_encoding::HEXLOWER.encode(&Sha256::digest(bytes)),
+            bytes: bytes.len() as u64,
+        }
+    }
+}
+
+impl Store {
+    /// Reads the tables. Before the first model there are none, and the answer is the default one.
+    pub async fn read<T: Default + Send + 'static>(
+        &self,
+        consistency: Consistency,
+        read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.group
+            .read_tables(&self.backend, consistency, read)
+            .await
+    }
+
+    /// Reads a model as the cluster has it now, also a deleted one.
+    pub async fn model(&self, name: &str) -> Result<Model, Problem> {
+        let own = name.to_owned();
+        let read = self.read(Consistency::Linearizable, move |reader| {
+            Model::find(reader, &own)
+        });
+        read.await?.ok_or_else(|| no_model(name))
+    }
+
+    /// Reads a version that this replica has heard of.
+    pub async fn version(&self, name: &str, number: u64) -> Result<Version, Problem> {
+        let own = name.to_owned();
+        let read = self.read(Consistency::Stale, move |reader| {
+            Version::find(reader, &own, number)
+        });
+        read.await?.ok_or_else(|| {
+            let detail = format!("version {number} of `{name}` was deleted");
+            Problem::new(ProblemKind::NotFound, detail)
+        })
+    }
+
+    /// Replicates a command that has no outcome.
+    pub async fn propose(&self, command: &Command) -> Result<(), Problem> {
+        let proposed = self
+            .group
+            .propose_to::<Models>(&self.backend, None, command);
+        Ok(proposed.await?.outcome.map(drop)?)
+    }
+
+    /// Replicates an order. Also tells whether an earlier request with the same key had carried it out.
+    pub async fn order(
+        &self,
+        caller: Option<Caller>,
+        name: &str,
+        order: &Order,
+    ) -> Result<(Changed, bool), Problem> {
+        // An order for a model that cannot exist must not found the group.
+        if !matches!(order, Order::Publish { .. }) && !self.group.founder.is_founded().await? {
+            return Err(no_model(name));
+        }
+        let command = Command::Order {
+            name: name.to_owned(),
+            order: serde_json::to_string(order).expect("an order encodes"),
+        };
+        let proposed = self
+            .group
+            .propose_to::<Models>(&self.backend, caller, &command)
+            .await?;
+        let changed = serde_json::from_str(&proposed.outcome?);
+        Ok((changed.expect("an order has an outcome"), proposed.replayed))
+    }
+
+    /// Stores the parts of a blob that the cluster lacks.
+    pub async fn put(&self, blob: &Blob, bytes: &Bytes) -> Result<(), Problem> {
+        let hash = blob.sha256.clone();
+        let stored = self.read(Consistency::Linearizable, move |reader| {
+            let sql = "SELECT start FROM model_blobs WHERE hash = ?1 ORDER BY start";
+            reader.all(sql, [hash], |row| row.get::<_, i64>(0))
+        });
+        let stored = stored.await?;
+        for start in (0..bytes.len()).step_by(self.part_bytes) {
+            if stored.binary_search(&(start as i64)).is_err() {
+                let part = Command::Part {
+                    hash: blob.sha256.clone(),
+                    start: start as u64,
+                    bytes: bytes.slice(start..bytes.len().min(start + self.part_bytes)),
+                };
+                self.propose(&part).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a blob from this replica, and checks its hash.
+    pub async fn get(&self, blob: &Blob) -> Result<Vec<u8>, Problem> {
+        let mut all = Vec::with_capacity(blob.bytes as usize);
+        let unusable = |why: &str| {
+            let detail = format!("the file with the SHA-256 {} {why}", blob.sha256);
+            Problem::new(ProblemKind::Unavailable, detail)
+        };
+        while (all.len() as u64) < blob.bytes {
+            let (hash, start) = (blob.sha256.clone(), all.len() as i64);
+            let part = self.read(Consistency::Stale, move |reader| {
+                let sql = "SELECT bytes FROM model_blobs WHERE hash = ?1 AND start = ?2";
+                reader.first(sql, params![hash, start], |row| row.get::<_, Vec<u8>>(0))
+            });
+            all.extend(part.await?.ok_or_else(|| unusable("is not at this node"))?);
+        }
+        let hashed = self.backend.host.blocking(move |_| (Blob::of(&all), all));
+        match hashed.await {
+            (found, all) if found == *blob => Ok(all),
+            _ => Err(unusable("is damaged at this node")),
+        }
+    }
+}

@@ -1,0 +1,507 @@
+//! What the log tells: single predictions, their repetition and explanation, drift, and how a shadow compares.
+
+use crate::{
+    Server, Version,
+    admit::BATCH_TOLERANCE,
+    entry::{Entry, Packed},
+    journal::Id,
+    lock,
+    runner::{Runner, Urgency, join, rows_of},
+    server::{PRIORITY, resolve},
+    shelf::Served,
+};
+use holdfast_api::{Problem, ProblemKind, rfc3339};
+use holdfast_host::{UnixTime, contained};
+use holdfast_inference::rest::tensor_json;
+use holdfast_insight::{DriftReport, DriftVerdict, OutputAgreement, PredictionExplanation, Rows};
+use holdfast_tensor::{Signature, Spec, Tensor};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc, time::Duration};
+
+/// The newest rows that a look at drift takes, unless it is told otherwise, and the most bytes of them.
+pub(crate) const ROWS: usize = 2_000;
+const MAX_BYTES: usize = 64 << 20;
+/// The time between two looks for the metrics.
+const LOOK: Duration = Duration::from_secs(60);
+/// The time that a read waits for the predictions that this node still gathers.
+const FLUSH: Duration = Duration::from_secs(2);
+/// An explanation runs as many rows as take about so many nanoseconds, within the bounds beside it.
+const EXPLAINING: (u64, usize, usize) = (2_000_000_000, 4_000, 200_000);
+
+/// A prediction in the log.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelPrediction")]
+pub struct Prediction {
+    /// Its id.
+    pub id: String,
+    /// The time of the node that made it.
+    pub time: String,
+    /// The version that made it.
+    pub version: u64,
+    /// The id that the client gave its request.
+    pub request: String,
+    /// For the run of a shadow, the version that answered the client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shadow_of: Option<u64>,
+    /// The number of its rows.
+    pub rows: usize,
+    /// Its inputs, as tensors of the Open Inference Protocol.
+    pub inputs: Vec<Value>,
+    /// Its outputs.
+    pub outputs: Vec<Value>,
+}
+
+/// A prediction that was made again.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelRepetition")]
+pub struct Repeated {
+    /// The version that made it first.
+    pub logged_version: u64,
+    /// The version that made it now.
+    pub version: u64,
+    /// True if all outputs have the same bits.
+    pub is_identical: bool,
+    /// True if the same version gave other outputs: other bits from the exact runtime, or numbers beyond 1e-4 from another.
+    pub is_wrong: bool,
+    /// The comparison of each output.
+    pub comparison: Vec<OutputAgreement>,
+    /// The outputs now.
+    pub outputs: Vec<Value>,
+}
+
+/// The newest predictions of a version beside its training sample.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelDrift")]
+pub struct Drift {
+    /// The version.
+    pub version: u64,
+    /// The comparison.
+    #[serde(flatten)]
+    pub report: DriftReport,
+}
+
+/// The newest runs of a shadow beside the answers that clients got.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModelShadowing")]
+pub struct Shadowing {
+    /// The shadow's version.
+    pub version: u64,
+    /// The version that has answered.
+    pub beside: u64,
+    /// The comparison of each output.
+    pub outputs: Vec<OutputAgreement>,
+}
+
+/// Which predictions a list has.
+#[derive(Default)]
+pub(crate) struct Filter {
+    pub version: Option<String>,
+    pub request: Option<String>,
+    pub before: Option<Id>,
+    pub most: usize,
+}
+
+fn not_now(detail: String) -> Problem {
+    Problem::new(ProblemKind::WrongStatus, detail)
+}
+
+/// Writes tensors with the names of their specs; with numbers if their version was deleted.
+fn shown(specs: &[Spec], tensors: &[Tensor]) -> Vec<Value> {
+    let name = |at: usize| {
+        specs
+            .get(at)
+            .map_or_else(|| at.to_string(), |spec| spec.name.clone())
+    };
+    tensors
+        .iter()
+        .enumerate()
+        .map(|(at, tensor)| tensor_json(&name(at), tensor))
+        .collect()
+}
+
+/// Compares the outputs of two versions that have the same name.
+fn compared(
+    first: (&Signature, &[Tensor]),
+    second: (&Signature, &[Tensor]),
+) -> Vec<OutputAgreement> {
+    let (mut both, mut firsts, mut seconds) = (Signature::default(), Vec::new(), Vec::new());
+    for (spec, tensor) in first.0.outputs.iter().zip(first.1) {
+        if let Some(other) = second
+            .0
+            .output(&spec.name)
+            .ok()
+            .and_then(|at| second.1.get(at))
+        {
+            both.outputs.push(spec.clone());
+            firsts.push(tensor.clone());
+            seconds.push(other.clone());
+        }
+    }
+    holdfast_insight::agreement(&both, &firsts, &seconds)
+}
+
+/// Gathers pairs of tensor lists whose rows have the shapes of the first pair.
+#[derive(Default)]
+struct Gathering {
+    pairs: Vec<[Vec<Tensor>; 2]>,
+    rows: usize,
+    bytes: usize,
+}
+
+impl Gathering {
+    fn add(&mut self, pair: [&Packed; 2], most: usize) -> ControlFlow<()> {
+        let pair = pair.map(Packed::tensors);
+        let shapes = |pair: &[Vec<Tensor>; 2]| {
+            Vec::from_iter(pair.iter().flatten().map(|one| one.row_shape().to_vec()))
+        };
+        if self
+            .pairs
+            .first()
+            .is_none_or(|first| shapes(first) == shapes(&pair))
+            && pair.iter().all(|list| !list.is_empty())
+        {
+            self.rows += pair[0][0].rows();
+            self.bytes += pair
+                .iter()
+                .flatten()
+                .map(|one| one.data().raw_len())
+                .sum::<usize>();
+            self.pairs.push(pair);
+        }
+        match self.rows >= most || self.bytes >= MAX_BYTES {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+
+    fn joined(&self, side: usize) -> Option<Vec<Tensor>> {
+        join(self.pairs.iter().map(|pair| &pair[side][..]))
+    }
+}
+
+impl Server {
+    /// Finds a model as the cluster has it now, after this node has stored what it gathers.
+    async fn current(&self, name: &str) -> Result<Arc<Served>, Problem> {
+        self.flush(FLUSH).await;
+        self.shelf.find(name, |_| false).await
+    }
+
+    async fn view(
+        &self,
+        name: &str,
+        id: Id,
+        entry: Entry,
+        signatures: &mut BTreeMap<u64, Signature>,
+    ) -> Prediction {
+        if !signatures.contains_key(&entry.version) {
+            let version = self.store().version(name, entry.version).await;
+            signatures.insert(entry.version, version.unwrap_or_default().signature);
+        }
+        let signature = &signatures[&entry.version];
+        Prediction {
+            id: id.to_string(),
+            time: rfc3339(UnixTime::from_nanos(entry.time)),
+            version: entry.version,
+            shadow_of: entry.beside.map(|(version, _)| version),
+            rows: entry.inputs.rows(),
+            inputs: shown(&signature.inputs, &entry.inputs.tensors()),
+            outputs: shown(&signature.outputs, &entry.outputs.tensors()),
+            request: entry.request,
+        }
+    }
+
+    pub(crate) async fn prediction(&self, name: &str, id: Id) -> Result<Prediction, Problem> {
+        self.current(name).await?;
+        let (_, entry) = self.store().prediction(name, id).await?;
+        Ok(self.view(name, id, entry, &mut BTreeMap::new()).await)
+    }
+
+    /// Lists predictions, the newest page first.
+    pub(crate) async fn predictions(
+        &self,
+        name: &str,
+        filter: Filter,
+    ) -> Result<Vec<Prediction>, Problem> {
+        let served = self.current(name).await?;
+        let version = filter
+            .version
+            .as_ref()
+            .map(|version| served.model.resolve(version));
+        let version = version
+            .transpose()
+            .map_err(|why| Problem::new(ProblemKind::NotFound, why))?;
+        let place = match filter.before {
+            Some(id) => self.store().prediction(name, id).await?.0,
+            None => i64::MAX,
+        };
+        let (mut found, mut bytes, mut skipped_to) = (Vec::new(), 0, filter.before);
+        let search = self.store().search(name, place, |id, entry| {
+            let is_wanted = version.is_none_or(|version| version == entry.version)
+                && filter
+                    .request
+                    .as_ref()
+                    .is_none_or(|id| *id == entry.request);
+            if skipped_to.is_some() {
+                skipped_to.take_if(|last| *last == id);
+            } else if is_wanted {
+                bytes += entry.inputs.bytes() + entry.outputs.bytes();
+                found.push((id, entry));
+            }
+            if found.len() >= filter.most || bytes >= MAX_BYTES / 32 {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
+        search.await?;
+        let (mut all, mut signatures) = (Vec::new(), BTreeMap::new());
+        for (id, entry) in found {
+            all.push(self.view(name, id, entry, &mut signatures).await);
+        }
+        Ok(all)
+    }
+
+    async fn named_runner(&self, served: &Served, version: &str) -> Result<Arc<Runner>, Problem> {
+        self.shelf
+            .runner(served, resolve(&served.model, version)?)
+            .await
+    }
+
+    /// Makes a prediction again, with its own version or another.
+    pub(crate) async fn repeat(
+        &self,
+        name: &str,
+        id: Id,
+        version: Option<String>,
+    ) -> Result<Repeated, Problem> {
+        let served = self.current(name).await?;
+        let (_, entry) = self.store().prediction(name, id).await?;
+        let first = self.store().version(name, entry.version).await?.signature;
+        let runner = self
+            .named_runner(
+                &served,
+                &version.unwrap_or_else(|| entry.version.to_string()),
+            )
+            .await?;
+        let (now, names) = (
+            &runner.version,
+            first.inputs.iter().map(|spec| spec.name.clone()),
+        );
+        let inputs = now
+            .signature
+            .arrange(names.zip(entry.inputs.tensors()).collect());
+        let inputs = Arc::new(inputs.map_err(|why| not_now(why.0))?);
+        let urgency = Urgency {
+            priority: PRIORITY,
+            timeout: self.section.timeout,
+        };
+        let (outputs, logged) = (
+            runner
+                .predict(&inputs, &served.model.tuning, urgency)
+                .await?,
+            entry.outputs.tensors(),
+        );
+        let pairs = || outputs.iter().zip(&logged);
+        let is_identical =
+            outputs.len() == logged.len() && pairs().all(|(now, then)| now.is_identical(then));
+        let is_near = !now.is_exact
+            && pairs().all(|(now, then)| now.difference(then, BATCH_TOLERANCE).is_none());
+        Ok(Repeated {
+            logged_version: entry.version,
+            version: now.number,
+            is_identical,
+            is_wrong: now.number == entry.version && !is_identical && !is_near,
+            comparison: compared((&first, &logged), (&now.signature, &outputs)),
+            outputs: shown(&now.signature.outputs, &outputs),
+        })
+    }
+
+    async fn sample(&self, version: &Version) -> Result<Option<Rows>, Problem> {
+        let Some(blob) = &version.sample else {
+            return Ok(None);
+        };
+        let entry = Entry::all(&self.store().get(blob).await?)
+            .next()
+            .unwrap_or_default();
+        Ok(Some(Rows {
+            inputs: entry.inputs.tensors(),
+            outputs: entry.outputs.tensors(),
+        }))
+    }
+
+    /// The newest rows of a version in the log.
+    async fn observed(
+        &self,
+        name: &str,
+        version: u64,
+        most: usize,
+    ) -> Result<Option<Rows>, Problem> {
+        let mut gathering = Gathering::default();
+        let search =
+            self.store()
+                .search(name, i64::MAX, |_, entry| match entry.version == version {
+                    true => gathering.add([&entry.inputs, &entry.outputs], most),
+                    false => ControlFlow::Continue(()),
+                });
+        search.await?;
+        Ok(gathering
+            .joined(0)
+            .zip(gathering.joined(1))
+            .map(|(inputs, outputs)| Rows { inputs, outputs }))
+    }
+
+    /// Says how much each feature has added to an output of one row, counted from 1. Also tells whether the sample was the background.
+    pub(crate) async fn explain(
+        &self,
+        name: &str,
+        id: Id,
+        row: usize,
+        output: Option<String>,
+    ) -> Result<(PredictionExplanation, bool), Problem> {
+        let served = self.current(name).await?;
+        let (_, entry) = self.store().prediction(name, id).await?;
+        let (runner, inputs) = (
+            self.named_runner(&served, &entry.version.to_string())
+                .await?,
+            entry.inputs.tensors(),
+        );
+        let rows = rows_of(&inputs).filter(|_| runner.version.is_batched);
+        let rows = rows.ok_or_else(|| {
+            not_now("only models that take batches of independent rows can be explained".to_owned())
+        })?;
+        if !(1..=rows).contains(&row) {
+            return Err(Problem::bad_request(format!(
+                "row: this prediction has the rows 1 to {rows}"
+            )));
+        }
+        let sample = self.sample(&runner.version).await?;
+        let has_sample = sample.is_some();
+        let background = match sample {
+            Some(sample) => Some(sample),
+            None => self
+                .observed(name, entry.version, ROWS / 10)
+                .await?
+                .filter(|rows| rows.inputs[0].rows() >= 10),
+        };
+        let background = background.ok_or_else(|| not_now("an explanation compares with other rows: add the model with --sample FILE, or wait for ten rows in its log".to_owned()))?;
+        let counts = lock(&runner.tally.counts).clone();
+        let cost = runner
+            .model
+            .cost()
+            .unwrap_or(counts.run_nanos / counts.rows.max(1));
+        let budget = (EXPLAINING.0.checked_div(cost).unwrap_or(0) as usize)
+            .clamp(EXPLAINING.1, EXPLAINING.2);
+        let explained = self.host.blocking(move |_| {
+            let row = Vec::from_iter(inputs.iter().map(|input| input.slice(row - 1..row)));
+            contained(|| {
+                holdfast_insight::explain(
+                    &*runner.model,
+                    &runner.version.columns,
+                    &row,
+                    &background.inputs,
+                    output.as_deref(),
+                    budget,
+                )
+            })?
+        });
+        Ok((explained.await.map_err(Problem::bad_request)?, has_sample))
+    }
+
+    pub(crate) async fn drift(
+        &self,
+        name: &str,
+        version: &str,
+        most: usize,
+    ) -> Result<Drift, Problem> {
+        let number = self.current(name).await?.model.resolve(version);
+        self.drift_of(
+            name,
+            number.map_err(|why| Problem::new(ProblemKind::NotFound, why))?,
+            most,
+        )
+        .await
+    }
+
+    async fn drift_of(&self, name: &str, number: u64, most: usize) -> Result<Drift, Problem> {
+        let version = self.store().version(name, number).await?;
+        let sample = self.sample(&version).await?.ok_or_else(|| {
+            not_now(format!("version {number} has no training sample to compare with: add its file again with --sample FILE"))
+        })?;
+        let observed = self.observed(name, number, most).await?;
+        let observed = observed
+            .ok_or_else(|| not_now(format!("the log has no predictions of version {number}")))?;
+        let report = self.host.blocking(move |_| {
+            contained(|| {
+                holdfast_insight::drift(&version.signature, &version.columns, &sample, &observed)
+            })?
+        });
+        Ok(Drift {
+            version: number,
+            report: report.await.map_err(not_now)?,
+        })
+    }
+
+    /// Compares the newest runs of the latest shadow with the answers of the version beside it.
+    pub(crate) async fn shadowing(&self, name: &str, most: usize) -> Result<Shadowing, Problem> {
+        let shadow = self.current(name).await?.model.shadow;
+        let (mut gathering, mut versions) = (Gathering::default(), None);
+        let search = self
+            .store()
+            .search(name, i64::MAX, |_, entry| match &entry.beside {
+                Some((beside, answered))
+                    if shadow.is_none_or(|shadow| shadow.version == entry.version)
+                        && *versions.get_or_insert((entry.version, *beside))
+                            == (entry.version, *beside) =>
+                {
+                    gathering.add([answered, &entry.outputs], most)
+                }
+                _ => ControlFlow::Continue(()),
+            });
+        search.await?;
+        let found = versions.zip(gathering.joined(0).zip(gathering.joined(1)));
+        let ((version, beside), (answered, shadowed)) = found.ok_or_else(|| {
+            not_now(format!(
+                "the log has no runs of a shadow: `engine models shadow {name} VERSION` begins them"
+            ))
+        })?;
+        let (first, second) = (
+            self.store().version(name, beside).await?,
+            self.store().version(name, version).await?,
+        );
+        let outputs = compared(
+            (&first.signature, &answered),
+            (&second.signature, &shadowed),
+        );
+        Ok(Shadowing {
+            version,
+            beside,
+            outputs,
+        })
+    }
+
+    /// Measures the drift of the versions that have answered here since the last look. The future never completes.
+    pub(crate) async fn look_for_drift(&self) {
+        let mut seen = BTreeMap::new();
+        loop {
+            self.host.sleep(LOOK).await;
+            let before = std::mem::take(&mut seen);
+            for (stats, tally) in self.shelf.stats() {
+                let key = (stats.name, stats.version);
+                if before.get(&key).copied().unwrap_or(0) != stats.answered
+                    && let Ok(Drift { report, .. }) = self.drift_of(&key.0, key.1, ROWS).await
+                {
+                    let drifted = report
+                        .inputs
+                        .iter()
+                        .chain(&report.outputs)
+                        .filter(|one| one.is_drifted);
+                    lock(&tally.counts).drifted = (report.verdict != DriftVerdict::TooFewRows)
+                        .then(|| drifted.count() as u64);
+                }
+                seen.insert(key, stats.answered);
+            }
+        }
+    }
+}

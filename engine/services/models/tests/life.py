@@ -1,0 +1,148 @@
+"""The life of a model, through the command line and REST."""
+
+import csv
+import json
+import os
+import shutil
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+from node import NodeCase
+
+ROOT = Path(__file__).resolve().parents[4]
+OTHERS = ROOT / "fixtures/models"
+SAMPLE = ["--sample", "customers.csv", "--columns", "months,fee,tickets"]
+
+
+class Case(NodeCase):
+    service = "models"
+
+    def setUp(self):
+        super().setUp()
+        shutil.copytree(ROOT / "fixtures/churn", self.folder, dirs_exist_ok=True)
+        with open(self.folder / "customers.csv") as file:
+            self.customers = [list(map(float, row[1:])) for row in list(csv.reader(file))[1:]]
+
+    def get(self, path, body=None, status=200):
+        try:
+            answer = urllib.request.urlopen(f"http://{self.address}{path}", body and json.dumps(body).encode())
+        except urllib.error.HTTPError as refusal:
+            answer = refusal
+        with answer:
+            content = answer.read().decode()
+        self.assertEqual(answer.status, status, content)
+        return content
+
+    def infer(self, rows=((2, 49, 3),), version="", status=200, id="", **parameters):
+        body = {"id": id, "parameters": parameters, "inputs": [{"name": "X", "datatype": "FP32", "data": rows}]}
+        return json.loads(self.get(f"/v2/models/churn{version and f'/versions/{version}'}/infer", body, status))
+
+    def told(self, *arguments):
+        return json.loads(self.say(*arguments, "--json"))
+
+
+class Life(Case):
+    def test_the_manual(self):
+        self.follow(ROOT / "engine/services/models/README.md")
+        with open(self.folder / "predictions.csv") as file:
+            rows = list(csv.DictReader(file))
+        self.assertEqual([row["output_label"] for row in rows], self.infer(self.customers)["outputs"][0]["data"])
+        self.assertEqual((rows[6]["customer"], {row["model_version"] for row in rows}), ("0007", {"1"}))
+
+    def test_unfit_files_become_no_version(self):
+        self.serve()
+        (self.folder / "odd.onnx").write_bytes((self.folder / "forest.onnx").read_bytes().replace(b"TreeEnsembleClassifier", b"TreeAssemblyClassifier"))
+        self.refuses("operator `ai.onnx.ml.TreeAssemblyClassifier` of node `TreeAssemblyClassifier`", "add", "m", "odd.onnx")
+        self.refuses("ONNX", "add", "m", "customers.csv")
+        self.refuses("the name of a model", "add", "a b", "forest.onnx")
+        self.refuses("needs a live version", "add", "m", "forest.onnx", "--canary", 5)
+        self.refuses("but the golden one has", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", self.changed_golden())
+        self.assertEqual(self.say("list"), "")
+        self.assertIn("golden outputs are met", self.say("add", "m", OTHERS / "xgb_binary.onnx", "--golden", OTHERS / "xgb_binary.json"))
+        self.refuses("--force", "add", "m", "forest.onnx")
+        self.refuses("cannot take the live one's requests", "add", "m", "forest.onnx", "--shadow")
+        self.assertIn("version 2 is live", self.say("add", "m", "forest.onnx", "--force", *SAMPLE))
+        self.refuses("the feature `fee` where version 2 has `months`", "add", "m", "boosted.onnx", "--columns", "fee,months,tickets")
+
+    def changed_golden(self):
+        golden = json.loads((OTHERS / "xgb_binary.json").read_text())
+        golden["outputs"][1]["data"][3] += 0.001
+        (self.folder / "golden.json").write_text(json.dumps(golden))
+        return "golden.json"
+
+    def test_canary_alias_rollback_and_deletion(self):
+        self.serve()
+        self.say("add", "churn", "forest.onnx")
+        self.assertIn("was there already", self.say("add", "churn", "forest.onnx"))
+        self.say("add", "churn", "boosted.onnx", "--canary", "10%")
+        canaries = lambda: {unit for unit in range(400) if self.infer(unit=unit)["model_version"] == "2"}
+        few = canaries()
+        self.say("canary", "churn", 2, "--percent", 50)
+        many = canaries()
+        self.assertTrue(20 < len(few) < 60 and 160 < len(many) < 240 and few < many, (len(few), len(many)))
+        self.say("alias", "churn", "staging", "canary")
+        self.say("rollback", "churn")
+        self.assertEqual((canaries(), self.infer(version="staging")["model_version"]), (set(), "2"))
+        self.refuses("no version that was live before", "rollback", "churn")
+        self.refuses("in use (staging)", "delete", "churn", "--version", 2)
+        self.say("delete", "churn")
+        self.assertIn("there is no model", self.infer(status=404)["error"])
+        self.assertIn("version 3 is live", self.say("add", "churn", "boosted.onnx"))
+
+    def test_the_log_explains_repeats_compares_and_finds_drift(self):
+        self.serve()
+        self.say("add", "churn", "forest.onnx", *SAMPLE)
+        self.say("add", "churn", "boosted.onnx", "--shadow")
+        reply = self.infer(id="order-7")
+        prediction, chance = reply["parameters"]["prediction"], reply["outputs"][1]["data"][0]
+        self.assertEqual(self.told("log", "churn", "--request", "order-7", "--version", 1)["id"], prediction)
+        self.assertIn("the same bits", self.say("repeat", "churn", prediction))
+        self.assertFalse(self.told("repeat", "churn", prediction, "--version", 2)["is_identical"])
+        explained = self.told("explain", "churn", prediction)
+        self.assertAlmostEqual(explained["base"] + sum(one["contribution"] for one in explained["contributions"]), chance, 5)
+        self.assertEqual((explained["contributions"][0]["name"], explained["is_exact"]), ("months", True))
+        self.infer(self.customers)
+        self.assertEqual(self.told("drift", "churn")["verdict"], "stable")
+        label = self.until(lambda: [one for one in self.told("compare", "churn")["outputs"] if one["rows"] == 401])[0]
+        self.assertTrue(300 < label["equal_rows"] < 401, label)
+        self.infer([[months, fee * 100, tickets] for months, fee, tickets in self.customers])
+        drift = json.loads(self.engine("models", "drift", "churn", "--rows", 400, "--json", code=1).stdout)
+        self.assertEqual([one["name"] for one in drift["inputs"] if one["is_drifted"]], ["fee"])
+        self.infer([[1]], status=400)
+        metrics = self.get("/metrics")
+        for result, count in ("answered", 3), ("invalid", 1):
+            self.assertIn(f'holdfast_model_requests_total{{model="churn",version="1",result="{result}"}} {count}\n', metrics)
+        self.assertNotIn("prediction", self.infer(log=False)["parameters"])
+        self.say("set", "churn", "--log-size", 0)
+        self.assertNotIn("prediction", self.infer()["parameters"])
+        self.assertEqual(self.say("log", "churn"), "")
+
+    def test_models_and_their_log_outlast_a_crash_and_a_restore(self):
+        self.serve()
+        self.say("add", "churn", "forest.onnx")
+        before = self.infer()
+        self.say("prediction", "churn", before["parameters"]["prediction"])
+        self.engine("backup", "all.backup")
+        self.engine("restore", "all.backup", "--data", "restored")
+        for data in "data", "restored":
+            self.serve(data=data)
+            self.assertEqual(self.infer()["outputs"], before["outputs"])
+            self.assertIn("the same bits", self.say("repeat", "churn", before["parameters"]["prediction"]))
+            self.assertIn("version 2 is live", self.say("add", "churn", "boosted.onnx"))
+            self.assertEqual(self.infer()["model_version"], "2")
+
+
+class Runtimes(Case):
+    def test_a_version_keeps_its_runtime(self):
+        (library,) = Path(os.environ["HOLDFAST_ONNXRUNTIME"]).glob("lib/*/site-packages/onnxruntime")
+        self.serve(f"models.onnxruntime={library}")
+        self.say("add", "churn", "forest.onnx")
+        self.assertEqual(self.told("add", "churn", "forest.onnx", "--runtime", "onnxruntime")["version"]["runtime"], "onnxruntime")
+        self.assertEqual(self.infer(self.customers)["outputs"][0], self.infer(self.customers, version=1)["outputs"][0])
+        self.serve()
+        self.assertIn("no runtime `onnxruntime`", self.infer(status=503)["error"])
+        self.until(lambda: "models-stuck" in self.get("/v1/status"))
+        self.say("rollback", "churn")
+        self.assertEqual(self.infer()["model_version"], "1")
+        self.until(lambda: "models-stuck" not in self.get("/v1/status"))

@@ -1,0 +1,193 @@
+//! `models`: versions switch under load while nodes fail. Every reply names the one version that has computed it, repeating it gives
+//! the same bytes, and each request is answered once.
+
+mod files;
+mod history;
+mod people;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster,
+    info::lane,
+    person::Person,
+    record::{full_plan, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use history::{History, Routes};
+use holdfast_models::Mutant;
+use holdfast_node::{Rig, http as api};
+use holdfast_onnx::Mutant as Evaluator;
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::{
+    full::{Settings, World},
+    plan::FaultPlan,
+};
+use people::{Operator, lock, use_model};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+/// The scenario.
+pub struct Models;
+
+const NAME: &str = "models";
+const SECOND: u64 = 1_000_000_000;
+const PROGRAMS: u64 = 3;
+
+/// The last four are the world's own.
+const MARKS: &[&str] = &[
+    "canary-answered",
+    "shadow-ran",
+    "rolled-back",
+    "one-request-failed",
+    "queue-full",
+    "repeated",
+    "sent-again",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const MUTANTS: [Mutant; 11] = [
+    Mutant::ScatteredByArrival,
+    Mutant::OverflowLost,
+    Mutant::BatchFailsTogether,
+    Mutant::NamedAfterwards,
+    Mutant::CanaryByChance,
+    Mutant::CanaryKept,
+    Mutant::PublishedFirst,
+    Mutant::NumberReused,
+    Mutant::RevisionIgnored,
+    Mutant::PageStoredTwice,
+    Mutant::OlderRoutesInstalled,
+];
+const OF_EVALUATOR: [Evaluator; 3] = [
+    Evaluator::BinaryForestLabelledZero,
+    Evaluator::StrictSplit,
+    Evaluator::SumDependsOnBatch,
+];
+
+/// The switch of a bug in the evaluator. They follow those of the service.
+const fn in_evaluator(bug: Evaluator) -> u8 {
+    MUTANTS.len() as u8 + bug as u8
+}
+
+const BUGS: &[Planted] = zoo! {
+    "models" Full {
+        "N1" "scattered-by-arrival" "holdfast-models" OfScenario(Mutant::ScatteredByArrival as u8),
+            "Triton, issue 4133: wrong results with dynamic batching",
+            "a request gets the rows of another one in its batch";
+        "N2" "overflow-lost" "holdfast-models" OfScenario(Mutant::OverflowLost as u8),
+            "a classic of batching: the item that did not fit",
+            "the request behind a full batch is never run";
+        "N3" "batch-fails-together" "holdfast-models" OfScenario(Mutant::BatchFailsTogether as u8),
+            "a classic of batching: the poison pill",
+            "one bad request makes those of other clients fail";
+        "N4" "named-afterwards" "holdfast-models" OfScenario(Mutant::NamedAfterwards as u8),
+            "a classic of hot reloads: the version is read twice",
+            "a reply names a version that has not computed it";
+        "N5" "canary-by-chance" "holdfast-models" OfScenario(Mutant::CanaryByChance as u8),
+            "a classic of traffic splits in load balancers",
+            "a user changes between the live version and the canary";
+        "N6" "canary-kept" "holdfast-models" OfScenario(Mutant::CanaryKept as u8),
+            "KServe, issue 2130: the route of an earlier canary stays",
+            "a canary still answers after its rollback";
+        "N7" "published-first" "holdfast-models" OfScenario(Mutant::PublishedFirst as u8),
+            "a classic of model folders that are polled while a file is copied",
+            "a version is published whose file is not there";
+        "N8" "number-reused" "holdfast-models" OfScenario(Mutant::NumberReused as u8),
+            "a classic of ids that are the highest one plus one",
+            "two files have had the same version number";
+        "N9" "revision-ignored" "holdfast-models" OfScenario(Mutant::RevisionIgnored as u8),
+            "a classic of caches: no reading of one's own writes",
+            "a client that knows of a switch still gets the version before";
+        "N10" "page-stored-twice" "holdfast-models" OfScenario(Mutant::PageStoredTwice as u8),
+            "a classic of delivery at least once",
+            "predictions stand twice in the log after a leader's failure";
+        "N11" "older-routes-installed" "holdfast-models" OfScenario(Mutant::OlderRoutesInstalled as u8),
+            "a classic of reloads that overtake each other",
+            "a slow load undoes the rollback that came after it";
+        "N12" "binary-forest-labelled-zero" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::BinaryForestLabelledZero)),
+            "tract 0.23, with forests of two classes from scikit-learn",
+            "the probabilities are right, and every label is 0";
+        "N13" "strict-split" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::StrictSplit)),
+            "a classic of converters: XGBoost splits by <, scikit-learn by <=",
+            "a row exactly on a split takes the wrong branch";
+        "N14" "sum-depends-on-batch" "holdfast-onnx" OfScenario(in_evaluator(Evaluator::SumDependsOnBatch)),
+            "a classic of BLAS: one kernel for a vector, another for a matrix",
+            "a row gets other bits when other requests share its batch";
+    }
+};
+
+impl Scenario for Models {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "model serving: each reply is of the one version that it names, whatever is switched or fails".to_owned(),
+            finds: ["replies of another version or request", "requests that are lost in a batch", "predictions that cannot be repeated"].map(str::to_owned).to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let planted = api::Planted::default()
+            .with(own_bug(run, &MUTANTS, |bug| bug as u8))
+            .with(own_bug(run, &OF_EVALUATOR, in_evaluator));
+        let plan = full_plan(run, |seed| {
+            FaultPlan::draw(seed, &cluster::menu(NAME, 25 * SECOND, 150 * SECOND))
+        });
+        in_full_lane(
+            NAME,
+            run,
+            Settings::new(plan, 1 + PROGRAMS as u32),
+            MARKS,
+            move |world| simulate(world, planted.clone()),
+        )
+    }
+}
+
+async fn simulate(world: World, planted: api::Planted) -> u64 {
+    let rig = Rig {
+        planted,
+        ..Rig::default()
+    };
+    // Files are stored in about ten parts, between which a node can fail.
+    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
+        (config.models.enabled, config.models.part_bytes) = (true, 100)
+    });
+    let history = Arc::new(Mutex::new(History::default()));
+    let program = |number| {
+        let (own, history) = (world.clone(), history.clone());
+        world.client(&format!("program-{number}"), move |host| async move {
+            let mut person = Person::new(own, host, number);
+            use_model(&mut person, &history, number).await;
+            person.requests
+        })
+    };
+    let (programs, own) = (Vec::from_iter((1..=PROGRAMS).map(program)), world.clone());
+    let operator = world.client("operator", move |host| async move {
+        let mut operator = Operator {
+            person: Person::new(own, host, 0),
+            history: &history,
+            routes: Routes::default(),
+            earlier: Vec::new(),
+        };
+        let (has_ended, mut requests) = (operator.run().await, 0);
+        lock(&history).has_ended = true;
+        for program in programs {
+            requests += program.await.unwrap_or(0);
+        }
+        if has_ended.is_some() {
+            history::audit(&mut operator.person, &history).await;
+        }
+        requests + operator.person.requests
+    });
+    operator.await.unwrap_or(0)
+}

@@ -1,0 +1,345 @@
+//! An operator who switches versions, and programs that ask for predictions.
+
+use super::{
+    files::{FEATURES, PICKS, SPLIT, file},
+    history::{Asked, History, Routes, Seen},
+};
+use crate::person::Person;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use holdfast_inference::{
+    Parameter, Request,
+    rest::{read_reply, write_request},
+};
+use holdfast_models::Changed;
+use holdfast_node::{
+    client::{Call, Effect},
+    http::ProblemKind,
+};
+use holdfast_tensor::{Data, Tensor};
+use http::{HeaderName, Method, header::CONTENT_TYPE};
+use serde_json::{Value, json};
+use std::{sync::Mutex, time::Duration};
+
+pub(super) const MODEL: &str = "m";
+/// The time that a request may wait at a node.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) fn lock(history: &Mutex<History>) -> std::sync::MutexGuard<'_, History> {
+    history.lock().expect("no panic under this lock")
+}
+
+/// Makes one change after the other, each until its outcome is known, and keeps the routes that they should give.
+pub(super) struct Operator<'a> {
+    pub person: Person,
+    pub history: &'a Mutex<History>,
+    pub routes: Routes,
+    /// The versions that were live before.
+    pub earlier: Vec<u64>,
+}
+
+impl Operator<'_> {
+    async fn change(&mut self, method: Method, path: &str, body: Vec<u8>) -> Option<Changed> {
+        let key = (
+            HeaderName::from_static("idempotency-key"),
+            format!("\"{:032x}\"", self.person.requests),
+        );
+        let json = body
+            .starts_with(b"{")
+            .then(|| (CONTENT_TYPE, "application/json".to_owned()));
+        let call = Call {
+            headers: json.into_iter().chain([key]).collect(),
+            body: Bytes::from(body).into(),
+            ..Call::new(method, format!("/v1/models/{MODEL}{path}"), Effect::Command)
+        };
+        let answer = self.person.insist(None, &call).await?;
+        Some(serde_json::from_slice(&answer).expect("it is a change"))
+    }
+
+    async fn order(&mut self, verb: &str, body: Value) -> Option<Changed> {
+        self.change(Method::POST, verb, body.to_string().into())
+            .await
+    }
+
+    fn go_live(&mut self, version: u64) {
+        self.earlier
+            .extend(Some(self.routes.live).filter(|live| *live != version && *live > 0));
+        (self.routes.live, self.routes.canary) = (version, None);
+        self.routes.shadow.take_if(|shadow| *shadow == version);
+    }
+
+    async fn add(&mut self) -> Option<Changed> {
+        let mark = lock(self.history).marks.len() as u32 + 1;
+        let (role, percent) = (
+            self.person.draws.range(0, 4) * u64::from(mark > 1),
+            self.person.draws.range(20, 80),
+        );
+        let query = [
+            String::new(),
+            format!("?role=canary&percent={percent}"),
+            "?role=shadow".to_owned(),
+            "?role=none".to_owned(),
+        ];
+        let changed = self
+            .change(
+                Method::POST,
+                &format!("/versions{}", query[role as usize]),
+                file(mark),
+            )
+            .await?;
+        let number = changed.version.as_ref()?.number;
+        let before = lock(self.history).marks.insert(number, mark);
+        self.person.check(before.is_none(), "one-version", || {
+            format!("the number {number} is given to a second file")
+        })?;
+        match role {
+            0 => self.go_live(number),
+            1 => self.routes.canary = Some((number, percent)),
+            2 => self.routes.shadow = Some(number),
+            _ => {}
+        }
+        self.routes.versions.push(number);
+        Some(changed)
+    }
+
+    async fn step(&mut self) -> Option<Changed> {
+        let Routes {
+            live,
+            canary,
+            shadow,
+            alias,
+            versions,
+        } = self.routes.clone();
+        // The newest versions are the likeliest.
+        let back = self.person.draws.range(0, versions.len().min(3) as u64) as usize;
+        let version = versions[versions.len() - 1 - back];
+        let is_free = ![
+            Some(live),
+            canary.map(|(version, _)| version),
+            shadow,
+            alias,
+        ]
+        .contains(&Some(version));
+        match self.person.draws.range(0, 10) {
+            0 => {
+                self.go_live(version);
+                self.order("/deploy", json!({"version": version})).await
+            }
+            1 if version != live => {
+                let percent = self.person.draws.range(20, 80);
+                self.routes.canary = Some((version, percent));
+                self.order("/canary", json!({"version": version, "percent": percent}))
+                    .await
+            }
+            2 => {
+                self.routes.alias = Some(version);
+                self.order("/alias", json!({"alias": "staging", "version": version}))
+                    .await
+            }
+            3..=5 if canary.is_some() || self.earlier.iter().any(|earlier| *earlier != live) => {
+                if self.routes.canary.take().is_none() {
+                    self.routes.live = std::iter::from_fn(|| self.earlier.pop())
+                        .find(|earlier| *earlier != live)?;
+                    self.routes
+                        .shadow
+                        .take_if(|shadow| *shadow == self.routes.live);
+                }
+                self.person.world.mark("rolled-back");
+                self.change(Method::POST, "/rollback", Vec::new()).await
+            }
+            6 | 7 if is_free => {
+                self.routes.versions.retain(|other| *other != version);
+                self.earlier.retain(|other| *other != version);
+                self.change(Method::DELETE, &format!("?version={version}"), Vec::new())
+                    .await
+            }
+            _ => self.add().await,
+        }
+    }
+
+    fn note(&self, changed: &Changed) {
+        lock(self.history)
+            .routes
+            .insert(changed.model.revision, self.routes.clone());
+    }
+
+    pub async fn run(&mut self) -> Option<()> {
+        let changed = self.add().await?;
+        self.note(&changed);
+        let draws = &mut self.person.draws;
+        let delay = format!("{}ms", [0, 20, 150, 150][draws.range(0, 4) as usize]);
+        let tuning = json!({"delay": delay, "batch_rows": draws.range(3, 9), "queue": draws.range(3, 12), "instances": draws.range(1, 3)});
+        let changed = self
+            .change(Method::PATCH, "", tuning.to_string().into())
+            .await?;
+        self.note(&changed);
+        // Where faults have kept the first version back, there are still some switches.
+        while self.person.world.now() < self.person.world.horizon()
+            || lock(self.history).routes.len() < 8
+        {
+            let longest = if self.person.draws.range(0, 2) == 0 {
+                2
+            } else {
+                1_500
+            };
+            self.person.pause(longest).await;
+            let changed = self.step().await?;
+            self.note(&changed);
+        }
+        Some(())
+    }
+}
+
+/// Draws a request. Some of its first features sit exactly on the split.
+pub(super) fn draw(person: &mut Person, history: &Mutex<History>, id: String) -> Asked {
+    let (draws, history) = (&mut person.draws, lock(history));
+    let rows = draws.range(1, 4) as usize;
+    let feature = |_| {
+        if draws.range(0, 8) == 0 {
+            SPLIT
+        } else {
+            draws.range(0, 1_000) as f32 / 997.0
+        }
+    };
+    let x = Data::F32((0..rows * FEATURES).map(feature).collect());
+    let picks = Data::I64(
+        (0..rows)
+            .map(|_| draws.range(0, PICKS as u64 + 1) as i64)
+            .collect(),
+    );
+    let tensors = [(vec![rows, FEATURES], x), (vec![rows], picks)];
+    let newest = history
+        .marks
+        .last_key_value()
+        .map_or(0, |(number, _)| *number);
+    Asked {
+        id,
+        inputs: tensors
+            .map(|(shape, data)| Tensor::new(shape, data).expect("the shape fits"))
+            .into(),
+        version: match draws.range(0, 8) {
+            0 => "staging".to_owned(),
+            1 => draws.range(1, newest + 2).to_string(),
+            2 => (newest + 1).to_string(),
+            _ => String::new(),
+        },
+        unit: format!("user-{}", draws.range(0, 30)),
+        priority: draws.range(1, 4),
+        min_revision: history
+            .routes
+            .last_key_value()
+            .filter(|_| draws.range(0, 3) == 0)
+            .map_or(0, |(revision, _)| *revision),
+    }
+}
+
+impl Asked {
+    pub(super) fn is_valid(&self) -> bool {
+        matches!(self.inputs[1].data(), Data::I64(picks) if picks.iter().all(|pick| *pick < PICKS))
+    }
+
+    pub(super) fn call(&self) -> Call {
+        let numbers = [
+            ("priority", self.priority),
+            ("min_revision", self.min_revision),
+            ("timeout", TIMEOUT.as_micros() as u64),
+        ];
+        let numbers = numbers.map(|(name, value)| (name.to_owned(), Parameter::Int(value as i64)));
+        let request = Request {
+            id: self.id.clone(),
+            parameters: numbers
+                .into_iter()
+                .chain([("unit".to_owned(), Parameter::Text(self.unit.clone()))])
+                .collect(),
+            inputs: ["x", "pick"]
+                .map(str::to_owned)
+                .into_iter()
+                .zip(self.inputs.clone())
+                .collect(),
+            ..Request::default()
+        };
+        let version = if self.version.is_empty() {
+            String::new()
+        } else {
+            format!("/versions/{}", self.version)
+        };
+        Call {
+            body: Bytes::from(write_request(&request).bytes).into(),
+            ..Call::new(
+                Method::POST,
+                format!("/v2/models/{MODEL}{version}/infer"),
+                Effect::Read,
+            )
+        }
+    }
+}
+
+/// Sends a request once. Returns what a reply says.
+async fn ask(person: &Person, history: &Mutex<History>, node: usize, asked: Asked) -> Option<Seen> {
+    let (began, call) = (person.world.now(), asked.call());
+    let error = match person.clients[node].send(&call).await {
+        Ok(answer) => {
+            return Some(Seen::of(
+                asked,
+                read_reply(&answer.body, None).expect("it is a reply"),
+            ));
+        }
+        Err(error) => error,
+    };
+    let (told, took) = (error.to_string(), person.world.now() - began);
+    match error.refusal()? {
+        ProblemKind::BadRequest => {
+            person.world.mark("one-request-failed");
+            person.check(!asked.is_valid(), "answered-once", || {
+                format!("a valid request is refused: {told}")
+            })?;
+        }
+        ProblemKind::ReadTimeout if told.contains("its timeout") => {
+            person.check(took > TIMEOUT / 2, "answered-once", || {
+                format!("a request is dropped after {took:?}: {told}")
+            })?;
+        }
+        ProblemKind::Overloaded => person.world.mark("queue-full"),
+        ProblemKind::Unavailable if told.contains("SHA-256") => {
+            lock(history).without_file.push(told)
+        }
+        _ => {}
+    }
+    None
+}
+
+/// Sends a few requests at once to one node, again and again, until the operator has ended.
+pub(super) async fn use_model(
+    person: &mut Person,
+    history: &Mutex<History>,
+    name: u64,
+) -> Option<()> {
+    let mut newest = vec![0; person.clients.len()];
+    while !lock(history).has_ended {
+        person.pause(900).await;
+        let node = person.draws.range(0, newest.len() as u64) as usize;
+        let mut burst = Vec::new();
+        for _ in 0..person.draws.range(1, 6) {
+            person.requests += 1;
+            burst.push(draw(person, history, format!("{name}-{}", person.requests)));
+        }
+        let before = newest[node];
+        for seen in join_all(
+            burst
+                .into_iter()
+                .map(|asked| ask(person, history, node, asked)),
+        )
+        .await
+        .into_iter()
+        .flatten()
+        {
+            let (revision, least) = (seen.revision, before.max(seen.asked.min_revision));
+            person.check(revision >= least, "no-way-back", || {
+                format!("node {node} answers from revision {revision} where {least} was known")
+            })?;
+            newest[node] = newest[node].max(revision);
+            lock(history).seen.push(seen);
+        }
+    }
+    Some(())
+}

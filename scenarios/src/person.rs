@@ -1,0 +1,130 @@
+//! A client of whole nodes, which tries again until it has an answer.
+
+use crate::cluster::endpoints;
+use bytes::Bytes;
+use holdfast_host::Host;
+use holdfast_node::{
+    client::{Call, Client, ClientConfig, Effect},
+    http::ProblemKind,
+};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::World,
+};
+use http::{Method, header::CONTENT_TYPE};
+use std::time::Duration;
+
+/// The longest time that one request may take, and the longest after the last fault until all are answered.
+const ATTEMPT: Duration = Duration::from_secs(4);
+const SETTLING: Duration = Duration::from_secs(80);
+/// The entities of [`Domain::Workload`] that draw what people do.
+const SOMEBODY: u64 = 1 << 36;
+
+/// Somebody who uses the cluster. A function that returns `None` has failed the run.
+pub(crate) struct Person {
+    pub world: World,
+    pub host: Host,
+    pub draws: Draws,
+    /// One for each node.
+    pub clients: Vec<Client>,
+    pub requests: u64,
+}
+
+impl Person {
+    pub fn new(world: World, host: Host, number: u64) -> Person {
+        let client = |endpoint| {
+            let mut config = ClientConfig::single_attempt(vec![endpoint]);
+            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+            Client::new(&host, config)
+        };
+        let clients = endpoints(world.plan().nodes)
+            .into_iter()
+            .map(client)
+            .collect();
+        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + number);
+        Person {
+            world,
+            host,
+            draws,
+            clients,
+            requests: 0,
+        }
+    }
+
+    pub fn check(
+        &self,
+        holds: bool,
+        property: &'static str,
+        message: impl FnOnce() -> String,
+    ) -> Option<()> {
+        if !holds {
+            self.world.fail(property, message(), None);
+        }
+        holds.then_some(())
+    }
+
+    pub async fn pause(&mut self, most_ms: u64) {
+        self.host
+            .sleep(Duration::from_millis(self.draws.range(1, most_ms)))
+            .await;
+    }
+
+    /// Sends a request until it is answered: to this node, or else to any.
+    pub async fn send(
+        &mut self,
+        node: Option<usize>,
+        method: Method,
+        target: &str,
+        body: String,
+    ) -> Option<Bytes> {
+        let effect = if method == Method::GET {
+            Effect::Read
+        } else {
+            Effect::Command
+        };
+        let headers = Vec::from_iter(
+            body.starts_with('{')
+                .then(|| (CONTENT_TYPE, "application/json".to_owned())),
+        );
+        let call = Call {
+            headers,
+            body: Bytes::from(body).into(),
+            ..Call::new(method, target, effect)
+        };
+        self.insist(node, &call).await
+    }
+
+    /// The same for any call.
+    pub async fn insist(&mut self, node: Option<usize>, call: &Call) -> Option<Bytes> {
+        self.requests += 1;
+        let target = &call.target;
+        loop {
+            let node =
+                node.unwrap_or_else(|| self.draws.range(0, self.clients.len() as u64) as usize);
+            let error = match self.clients[node].send(call).await {
+                Ok(answer) => return Some(answer.body),
+                Err(error) => error,
+            };
+            // A cluster founds a group and takes new commands only while it hears of all members.
+            let passes = |kind: ProblemKind| {
+                !kind.status().is_client_error()
+                    || matches!(kind, ProblemKind::WrongStatus | ProblemKind::RequestTimeout)
+            };
+            self.check(error.refusal().is_none_or(passes), "refusal", || {
+                format!("{target}: {error}")
+            })?;
+            self.check(self.is_early(), "liveness", || {
+                format!("no answer long after the last fault: {target}: {error}")
+            })?;
+            if !error.is_definite() {
+                self.world.mark("sent-again");
+            }
+            self.pause(400).await;
+        }
+    }
+
+    /// Tells whether the cluster may still be recovering from its faults.
+    pub fn is_early(&self) -> bool {
+        self.world.now() < self.world.horizon() + SETTLING
+    }
+}
