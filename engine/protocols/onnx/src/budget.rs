@@ -1,6 +1,6 @@
 //! Bounds on the time and memory of a run, and the ways in which it fails.
 
-use holdfast_tensor::Tensor;
+use holdfast_tensor::{Data, Tensor};
 use std::cell::Cell;
 
 /// The most elements of one tensor, and the most bytes of its texts.
@@ -42,6 +42,7 @@ impl Fault {
 }
 
 /// Returns the number of elements of a shape within the limits. A dimension of zero does not excuse the others.
+#[inline]
 pub fn count(shape: &[usize]) -> Result<usize, Fault> {
     if shape.len() > MAX_RANK {
         let why = format!("a tensor has more than {MAX_RANK} dimensions");
@@ -72,6 +73,7 @@ impl Budget {
     }
 
     /// Pays for `times` pieces of work of `steps` each, before they are done.
+    #[inline]
     pub fn spend(&self, times: usize, steps: usize) -> Result<(), Fault> {
         let price = (times as u64).saturating_mul(steps as u64);
         let left = self.steps.get().checked_sub(price).ok_or_else(|| {
@@ -110,10 +112,11 @@ impl Budget {
 pub const TEXT_OVERHEAD: usize = 32;
 
 /// Returns roughly the bytes that a tensor's elements take in memory.
+#[inline]
 pub fn weight(tensor: &Tensor) -> usize {
-    let data = tensor.data();
-    match data.datatype().width() {
-        Some(width) => data.len() * width,
-        None => data.raw_len() + data.len() * TEXT_OVERHEAD,
+    match tensor.data() {
+        Data::F32(all) => size_of_val(&all[..]),
+        texts @ Data::Bytes(all) => texts.raw_len() + all.len() * TEXT_OVERHEAD,
+        other => other.raw_len(),
     }
 }

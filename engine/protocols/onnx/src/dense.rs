@@ -34,8 +34,6 @@ pub struct Dense {
     is_rectified: bool,
     /// The fewest dimensions of the result; a bias may broadcast it to more than the input has.
     least_rank: usize,
-    /// Whether the input must have two dimensions.
-    pub wants_matrix: bool,
     setting: Setting,
 }
 
@@ -62,7 +60,6 @@ impl Dense {
             bias: Vec::new(),
             is_rectified: false,
             least_rank: 0,
-            wants_matrix: false,
             setting,
         })
     }
@@ -105,7 +102,7 @@ impl Dense {
     /// Multiplies a tensor whose last dimension holds the inputs.
     pub fn apply(&self, x: &Tensor, budget: &Budget) -> Result<Tensor, Fault> {
         let (shape, inputs) = (x.shape(), self.inputs);
-        if shape.last() != Some(&inputs) || self.wants_matrix && shape.len() != 2 {
+        if shape.last() != Some(&inputs) {
             let why = format!("the shape {shape:?} does not fit weights for {inputs} columns");
             return Err(Fault::Shape(why));
         }
@@ -121,12 +118,28 @@ impl Dense {
 
     /// Multiplies `rows` rows of inputs.
     pub fn multiply(&self, x: &[f32], rows: usize, budget: &Budget) -> Result<Vec<f32>, Fault> {
-        budget.spend(rows, self.cost())?;
-        let mut y = vec![0.0; budget.reserve(&[rows, self.outputs])?];
+        budget.spend(rows, 1 + self.cost())?;
+        let (count, panels) = (
+            budget.reserve(&[rows, self.outputs])?,
+            self.outputs.div_ceil(LANES),
+        );
         if rows > 1 && Mutant::SumDependsOnBatch.is_in(self.setting.mutant) {
+            let mut y = vec![0.0; count];
             self.multiply_backwards(x, &mut y);
-        } else {
-            dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut y, rows));
+            return Ok(y);
+        }
+        // Tiles write whole lines, so rows are padded at first and moved together afterwards.
+        let mut lines = vec![[0.0; LANES]; budget.reserve(&[rows, panels, LANES])? / LANES];
+        dispatch!(self.setting.level, simd => self.blocks(simd, x, &mut lines, rows));
+        let (mut y, padded) = (lines.into_flattened(), panels * LANES);
+        if padded != self.outputs {
+            for row in 1..rows {
+                y.copy_within(
+                    row * padded..row * padded + self.outputs,
+                    row * self.outputs,
+                );
+            }
+            y.truncate(count);
         }
         Ok(y)
     }
@@ -148,7 +161,7 @@ impl Dense {
 
     /// Covers the result with the largest tiles whose sums fit into the registers.
     #[inline(always)]
-    fn blocks<S: Simd>(&self, simd: S, x: &[f32], y: &mut [f32], rows: usize) {
+    fn blocks<S: Simd>(&self, simd: S, x: &[f32], y: &mut [[f32; LANES]], rows: usize) {
         let panels = self.outputs.div_ceil(LANES);
         let fours = panels / 4 * 4;
         for first in (0..rows).step_by(BLOCK_ROWS) {
@@ -173,18 +186,19 @@ impl Dense {
         &self,
         simd: S,
         x: &[f32],
-        y: &mut [f32],
+        y: &mut [[f32; LANES]],
         rows: Range<usize>,
         panels: Range<usize>,
     ) -> Range<usize> {
-        let end = rows.end - rows.len() % R;
+        let (end, width) = (rows.end - rows.len() % R, self.outputs.div_ceil(LANES));
         for panel in panels.step_by(P) {
             for row in (rows.start..end).step_by(R) {
                 let sums = self.tile::<S, R, P>(simd, &x[row * self.inputs..], panel);
-                for (r, sums) in sums.into_iter().enumerate() {
-                    let y = &mut y[(row + r) * self.outputs..][..self.outputs];
-                    for (p, sum) in sums.into_iter().enumerate() {
-                        self.finish(simd, sum, panel + p, y);
+                let sums = self.finish(simd, sums, panel);
+                for (r, sums) in sums.iter().enumerate() {
+                    let lines = &mut y[(row + r) * width + panel..][..P];
+                    for p in 0..P {
+                        lines[p] = sums[p].to_array();
                     }
                 }
             }
@@ -210,7 +224,7 @@ impl Dense {
         let mut sums = [[f32x16::splat(simd, 0.0); P]; R];
         for input in 0..inputs {
             for p in 0..P {
-                let weights = f32x16::load_array_ref(simd, &panels[p][input].0);
+                let weights = f32x16::load_array(simd, panels[p][input].0);
                 for r in 0..R {
                     let value = f32x16::splat(simd, rows[r][input]);
                     sums[r][p] = simd.mul_add_precise_f32x16(value, weights, sums[r][p]);
@@ -220,21 +234,30 @@ impl Dense {
         sums
     }
 
-    /// Adds the bias, rectifies, and writes a panel's part of a row.
+    /// Adds the bias and rectifies.
     #[inline(always)]
-    fn finish<S: Simd>(&self, simd: S, mut sum: f32x16<S>, panel: usize, row: &mut [f32]) {
-        if let Some(bias) = self.bias.get(panel) {
-            sum += f32x16::load_array_ref(simd, &bias.0);
+    fn finish<S: Simd, const R: usize, const P: usize>(
+        &self,
+        simd: S,
+        mut sums: [[f32x16<S>; P]; R],
+        panel: usize,
+    ) -> [[f32x16<S>; P]; R] {
+        if let Some(bias) = self.bias.get(panel..panel + P) {
+            for row in &mut sums {
+                for p in 0..P {
+                    row[p] += f32x16::load_array(simd, bias[p].0);
+                }
+            }
         }
         if self.is_rectified {
             let zero = f32x16::splat(simd, 0.0);
-            sum = sum.simd_lt(zero).select(zero, sum);
+            for row in &mut sums {
+                for sum in row {
+                    *sum = sum.simd_lt(zero).select(zero, *sum);
+                }
+            }
         }
-        let rest = &mut row[panel * LANES..];
-        match rest.first_chunk_mut() {
-            Some(whole) => sum.store_array(whole),
-            None => rest.copy_from_slice(&sum.to_array()[..rest.len()]),
-        }
+        sums
     }
 }
 

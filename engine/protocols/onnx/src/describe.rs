@@ -18,6 +18,7 @@ const MAX_DECLARED_RANK: usize = 32;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Description {
     /// Its inputs and outputs. Where the operators contradict what the file declares, the operators win.
+    /// A loaded model may know the shapes of its outputs better, since it has been run.
     pub signature: Signature,
     /// The program that wrote it, with its version.
     pub producer: String,
@@ -93,7 +94,9 @@ fn declared(value: Message) -> Result<Known, Unfit> {
 }
 
 /// Returns what a node's outputs are, for the operators that converters put at the end of a model.
-fn infer(node: &Node, input: Known) -> Result<Vec<Known>, Unfit> {
+///
+/// `counts` has the number of elements of each initializer.
+fn infer(node: &Node, input: Known, counts: &BTreeMap<&str, i64>) -> Result<Vec<Known>, Unfit> {
     const FLOAT: Option<DataType> = Some(DataType::F32);
     let rows = match input.shape.as_deref() {
         Some([_]) => 1,
@@ -128,6 +131,10 @@ fn infer(node: &Node, input: Known) -> Result<Vec<Known>, Unfit> {
             let label = Known::new(Some(classes.datatype()), &[rows]);
             vec![label, table(FLOAT, Some(scores as i64))]
         }
+        (ML, "ArrayFeatureExtractor") if matches!(input.shape.as_deref(), Some([_, _])) => {
+            let count = node.inputs.get(1).and_then(|name| counts.get(name));
+            vec![table(input.datatype, count.copied())]
+        }
         (ML, "TreeEnsembleRegressor") => vec![table(FLOAT, node.int("n_targets"))],
         (ML, "TreeEnsemble") => vec![table(input.datatype, node.int("n_targets"))],
         (ML, "LinearRegressor") => vec![table(FLOAT, node.int("targets").or(Some(1)))],
@@ -158,9 +165,19 @@ pub(crate) fn signature(graph: &Graph) -> Result<Signature, Unfit> {
         signature.inputs.push(input.clone().spec(name)?);
         known.insert(name, input);
     }
+    let count = |stored: &Message| {
+        stored
+            .ints(1)
+            .ok()?
+            .into_iter()
+            .try_fold(1, i64::checked_mul)
+    };
+    let counts = (graph.initializers.iter())
+        .filter_map(|(name, stored)| Some((*name, count(stored)?)))
+        .collect();
     for node in &graph.nodes {
         let input = node.inputs.first().and_then(|name| known.get(name));
-        let outputs = infer(node, input.cloned().unwrap_or_default()).unwrap_or_default();
+        let outputs = infer(node, input.cloned().unwrap_or_default(), &counts).unwrap_or_default();
         known.extend(node.outputs.iter().copied().zip(outputs));
     }
     let (has_rows, mut label_bytes) = (signature.inputs.iter().any(Spec::has_rows), 0);

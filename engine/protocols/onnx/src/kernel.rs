@@ -148,6 +148,7 @@ pub struct Store<'a> {
 
 impl<'a> Store<'a> {
     /// Returns a value, unless it is not computed yet or no longer kept.
+    #[inline]
     pub fn get(self, source: Source) -> Option<&'a Tensor> {
         match source {
             Source::Input(at) => self.inputs.get(at),

@@ -14,6 +14,7 @@ pub fn axis(axis: i64, rank: usize) -> Result<usize, Fault> {
 }
 
 /// Returns the place of an element that may count from the end.
+#[inline]
 pub fn index(index: i64, size: usize) -> Result<usize, Fault> {
     let place = if index < 0 {
         index + size as i64

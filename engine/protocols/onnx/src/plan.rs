@@ -36,9 +36,10 @@ impl Step {
             computed,
         };
         let (inputs, first) = (&self.inputs[..], computed.len());
-        let read = inputs.iter().filter_map(|one| store.get((*one)?.source));
-        let read: usize = read.map(|one| budget::weight(one) / 4).sum();
-        budget.spend(1, STEP_COST + inputs.len() + read)?;
+        budget.spend(1, STEP_COST + inputs.len())?;
+        for input in inputs.iter().filter_map(|one| store.get((*one)?.source)) {
+            budget.spend(1, budget::weight(input) / 4)?;
+        }
         let call = Call {
             store,
             inputs,
@@ -235,11 +236,8 @@ impl<'a> Planner<'a> {
             constants: &self.plan.constants,
             budget: self.budget,
         })?;
-        let extra = node.outputs.iter().skip(kernel.types.len());
-        if extra
-            .into_iter()
-            .any(|name| self.reads.contains_key(name) && !name.is_empty())
-        {
+        let mut extra = node.outputs.iter().skip(kernel.types.len());
+        if extra.any(|name| self.reads.contains_key(name) && !name.is_empty()) {
             return unsupported(&format!("a form with {} outputs", node.outputs.len()));
         }
         let outputs = match (&kernel.work, self.fuse(node, &inputs)) {

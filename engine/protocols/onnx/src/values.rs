@@ -10,6 +10,7 @@ use holdfast_tensor::{
 use std::borrow::Cow;
 
 /// Makes a tensor.
+#[inline]
 pub fn tensor(shape: Vec<usize>, data: Data) -> Result<Tensor, Fault> {
     Tensor::new(shape, data).map_err(|why| Fault::Shape(why.0))
 }
@@ -43,6 +44,7 @@ pub fn ints(data: &Data) -> Cow<'_, [i64]> {
 }
 
 /// Returns an integer that sorts as the number does. Both zeros are equal, and NaN is the greatest.
+#[inline]
 pub fn order(value: f64) -> i64 {
     let bits = (value + 0.0).to_bits() as i64;
     match value.is_nan() {
@@ -53,9 +55,10 @@ pub fn order(value: f64) -> i64 {
 
 /// Returns integers that sort as the elements do.
 pub fn orders(data: &Data) -> Cow<'_, [i64]> {
-    match data.datatype().is_float() {
-        true => floats(data).iter().map(|one| order(*one)).collect(),
-        false => ints(data),
+    match data {
+        Data::F32(all) => all.iter().map(|one| order(f64::from(*one))).collect(),
+        _ if data.datatype().is_float() => floats(data).iter().map(|one| order(*one)).collect(),
+        _ => ints(data),
     }
 }
 

@@ -335,16 +335,22 @@ impl Forest {
         let mut scores = vec![start; budget.reserve(&[rows, targets])?];
         let (keys, width) = (self.keys(x, rows, columns), self.features.len().max(1));
         let is_backwards = rows > 1 && Mutant::SumDependsOnBatch.is_in(self.mutant);
-        let blocks = scores.chunks_mut(BLOCK_ROWS * targets);
-        for (scores, keys) in blocks.zip(keys.chunks(BLOCK_ROWS * width)) {
+        for first in (0..rows).step_by(BLOCK_ROWS) {
             for at in 0..self.groups.len() {
                 let group = &self.groups[if is_backwards {
                     self.groups.len() - 1 - at
                 } else {
                     at
                 }];
-                for (scores, keys) in scores.chunks_mut(targets).zip(keys.chunks(width)) {
-                    self.count(&self.walk(group, keys)[..group.trees], scores);
+                for row in first..rows.min(first + BLOCK_ROWS) {
+                    let mut leaves = self.walk(group, &keys[row * width..][..width]);
+                    if is_backwards {
+                        leaves[..group.trees].reverse();
+                    }
+                    self.count(
+                        &leaves[..group.trees],
+                        &mut scores[row * targets..][..targets],
+                    );
                 }
             }
         }
@@ -404,7 +410,10 @@ impl Forest {
             (left, levels) = (left.saturating_sub(levels), LATER_LEVELS);
             let has_ended = |all, place: &u32| all & (nodes[*place as usize].next == *place);
             if left == 0 || places.iter().fold(true, has_ended) {
-                return places.map(|place| nodes[place as usize].first);
+                for place in &mut places {
+                    *place = nodes[*place as usize].first;
+                }
+                return places;
             }
         }
     }

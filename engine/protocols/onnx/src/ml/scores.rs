@@ -29,7 +29,7 @@ fn softmax_zero(row: &mut [f64]) {
     let is_zero = |x: &f64| x.abs() <= 1e-7;
     if !row.iter().all(is_zero) {
         (row.iter_mut().filter(|x| is_zero(x))).for_each(|x| *x = f64::NEG_INFINITY);
-        ops::softmax(row);
+        ops::softmax(row, row.len(), DataType::F64);
     }
 }
 
@@ -61,7 +61,7 @@ impl Transform {
     pub fn apply(self, mut all: Vec<f64>, width: usize, to: DataType) -> Result<Tensor, Fault> {
         match self {
             Transform::None => {}
-            Transform::Softmax => all.chunks_mut(width).for_each(ops::softmax),
+            Transform::Softmax => ops::softmax(&mut all, width, to),
             Transform::SoftmaxZero => all.chunks_mut(width).for_each(softmax_zero),
             Transform::Logistic => all.iter_mut().for_each(|x| *x = logistic(*x)),
             Transform::Probit => all.iter_mut().for_each(|x| *x = probit(*x)),

@@ -241,7 +241,8 @@ pub fn classifier(site: &Site) -> Built {
     let (slopes, offsets) = (node.floats("prob_a")?, node.floats("prob_b")?);
     let (weights, rho) = (node.floats("coefficients")?, node.floats("rho")?);
     let pairs = count * (count - 1) / 2;
-    if (starts.len(), weights.len(), rho.len()) != (count + 1, (count - 1) * total, pairs.max(1))
+    if pairs == 0
+        || (starts.len(), weights.len(), rho.len()) != (count + 1, (count - 1) * total, pairs)
         || ![(0, 0), (pairs, pairs)].contains(&(slopes.len(), offsets.len()))
     {
         return malformed(format!("its attributes do not fit {count} classes"));

@@ -257,7 +257,9 @@ pub fn classifier(site: &Site) -> Built {
     }
     // Two classes share one score. It speaks for the second class, although converters file it under the first.
     draft.votes.iter_mut().for_each(|(_, vote)| vote.target = 0);
-    draft.base = draft.base.pop().into_iter().collect();
+    if draft.base.len() == 2 {
+        draft.base = vec![draft.base[first.unwrap_or(0) as usize]];
+    }
     // A forest's score is a probability, and that of boosted trees a margin around zero.
     let is_probability = match classes.transform {
         Transform::None => draft.votes.iter().all(|(_, vote)| vote.weight >= 0.0),

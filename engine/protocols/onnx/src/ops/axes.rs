@@ -18,7 +18,7 @@ fn sum(all: &[f64], term: impl Fn(f64) -> f64) -> f64 {
 }
 
 /// Returns the greatest number, or NaN if there is one.
-pub fn greatest(all: &[f64]) -> f64 {
+fn greatest(all: &[f64]) -> f64 {
     all.iter().copied().fold(f64::NEG_INFINITY, greater)
 }
 
@@ -117,8 +117,8 @@ pub fn arg(site: &Site) -> Built {
         for block in keys.chunks((size * inner).max(1)) {
             for lane in 0..inner {
                 let (mut best, mut top) = (0, i64::MIN);
-                for at in 0..size {
-                    let key = block[at * inner + lane] ^ flip;
+                for (at, key) in block[lane..].iter().step_by(inner).enumerate() {
+                    let key = key ^ flip;
                     let wins = (key > top) | (takes_last & (key == top));
                     (best, top) = std::hint::select_unpredictable(wins, (at, key), (best, top));
                 }

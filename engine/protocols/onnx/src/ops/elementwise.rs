@@ -44,11 +44,13 @@ fn softplus(x: f64) -> f64 {
 }
 
 /// Returns the greater number, the first of equal ones, or NaN if there is one.
+#[inline]
 pub fn greater(a: f64, b: f64) -> f64 {
     if b > a || b.is_nan() { b } else { a }
 }
 
 /// Returns the lesser number, the first of equal ones, or NaN if there is one.
+#[inline]
 pub fn lesser(a: f64, b: f64) -> f64 {
     if b < a || b.is_nan() { b } else { a }
 }

@@ -139,7 +139,6 @@ pub fn gemm(site: &Site) -> Built {
     if (alpha, is_transposed[0]) == (1.0, false)
         && let Some(mut dense) = packed(site)?
     {
-        dense.wants_matrix = true;
         let bias = site.constant(2).filter(|_| beta == 1.0);
         if !has_bias || bias.and_then(|bias| dense.take_bias(bias)).is_some() {
             return Ok(dense_kernel(dense));
@@ -148,9 +147,9 @@ pub fn gemm(site: &Site) -> Built {
     Ok(Kernel::one(datatype, move |call| {
         let budget = call.budget;
         let matrix = |at: usize| match call.input(at)? {
-            x if x.shape().len() != 2 => Err(Fault::Shape(format!("input {at} is no matrix"))),
-            x if is_transposed[at] => layout::transpose(x, &[1, 0], budget),
-            x => Ok(Cow::Borrowed(x)),
+            x if !is_transposed[at] => Ok(Cow::Borrowed(x)),
+            x if x.shape().len() == 2 => layout::transpose(x, &[1, 0], budget),
+            _ => Err(Fault::Shape(format!("input {at} is no matrix"))),
         };
         let scale = |x: &Tensor, factor| {
             MULTIPLY.apply(x, &tensor(Vec::new(), Data::F64(vec![factor]))?, budget)

@@ -1,7 +1,7 @@
 //! Softmax and the normalizations.
 
 use super::{
-    axes::{greatest, log_sum_exp},
+    axes::log_sum_exp,
     elementwise::{ADD, MULTIPLY},
 };
 use crate::{
@@ -10,14 +10,23 @@ use crate::{
     layout::{self, around, swap_last},
     values::{floats, from_floats, tensor},
 };
+use holdfast_tensor::DataType;
 use std::borrow::Cow;
 
-/// Turns scores into probabilities.
-pub fn softmax(lane: &mut [f64]) {
-    let top = greatest(lane);
-    lane.iter_mut().for_each(|x| *x = libm::exp(*x - top));
-    let sum: f64 = lane.iter().sum();
-    lane.iter_mut().for_each(|x| *x /= sum);
+/// Turns lanes of `width` scores into probabilities, as precise as the type `to` needs them.
+pub fn softmax(all: &mut [f64], width: usize, to: DataType) {
+    for lane in all.chunks_mut(width) {
+        let top = (lane.iter()).fold(f64::NEG_INFINITY, |top, x| if *x > top { *x } else { top });
+        lane.iter_mut().for_each(|x| *x -= top);
+    }
+    match to {
+        DataType::F64 => all.iter_mut().for_each(|x| *x = libm::exp(*x)),
+        _ => (all.iter_mut()).for_each(|x| *x = libm::expf(*x as f32).into()),
+    }
+    for lane in all.chunks_mut(width) {
+        let share = 1.0 / lane.iter().sum::<f64>();
+        lane.iter_mut().for_each(|x| *x *= share);
+    }
 }
 
 fn log_softmax(lane: &mut [f64]) {
@@ -33,11 +42,11 @@ fn divide(lane: &mut [f64], norm: f64) {
 
 pub fn along_axis(site: &Site) -> Built {
     let (node, datatype) = (site.node, site.input(0, Types::Floats)?);
-    let run: fn(&mut [f64]) = match (node.operator, node.int("p").unwrap_or(2)) {
-        ("Softmax", _) => softmax,
-        ("LogSoftmax", _) => log_softmax,
-        (_, 1) => |lane| divide(lane, lane.iter().map(|x| x.abs()).sum()),
-        (_, 2) => |lane| divide(lane, lane.iter().map(|x| x * x).sum::<f64>().sqrt()),
+    let run: Option<fn(&mut [f64])> = match (node.operator, node.int("p").unwrap_or(2)) {
+        ("Softmax", _) => None,
+        ("LogSoftmax", _) => Some(log_softmax),
+        (_, 1) => Some(|lane| divide(lane, lane.iter().map(|x| x.abs()).sum())),
+        (_, 2) => Some(|lane| divide(lane, lane.iter().map(|x| x * x).sum::<f64>().sqrt())),
         (_, p) => return unsupported(&format!("the norm {p}")),
     };
     // Before operator set 13, a softmax spans its axis and all axes after it.
@@ -53,7 +62,10 @@ pub fn along_axis(site: &Site) -> Built {
         call.budget.spend(x.data().len(), 8)?;
         let x = swap_last(Cow::Borrowed(x), axis, call.budget)?;
         let mut all = floats(x.data()).into_owned();
-        all.chunks_mut(width.max(1)).for_each(run);
+        match run {
+            Some(run) => all.chunks_mut(width.max(1)).for_each(run),
+            None => softmax(&mut all, width.max(1), datatype),
+        }
         let y = tensor(x.shape().to_vec(), from_floats(datatype, all))?;
         Ok(swap_last(Cow::Owned(y), axis, call.budget)?.into_owned())
     }))

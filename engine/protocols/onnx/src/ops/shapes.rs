@@ -4,13 +4,13 @@ use crate::{
     budget::{self, Fault, MAX_RANK},
     kernel::{Built, Call, Kernel, Site, Types, Work, malformed, unsupported},
     layout,
-    values::{self, tensor},
+    values::tensor,
 };
 use holdfast_tensor::{Data, DataType, Tensor};
 
 pub fn identity(site: &Site) -> Built {
     let datatype = site.input(0, Types::Any)?;
-    let is_off = |mode: &Tensor| values::ints(mode.data()).iter().all(|on| *on == 0);
+    let is_off = |mode: &Tensor| matches!(mode.data(), Data::Bool(mode) if mode == &[false]);
     if site.optional(2, Types::Any)?.is_some() && !site.constant(2).is_some_and(is_off) {
         return unsupported("training mode");
     }

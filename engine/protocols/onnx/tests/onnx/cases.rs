@@ -1,6 +1,7 @@
 //! Models on the disk, with their inputs and the outputs of onnxruntime.
 
-use holdfast_tensor::{Data, DataType, Named, Tensor};
+use holdfast_onnx::{Exact, Mutant};
+use holdfast_tensor::{Data, DataType, Model, Named, Runtime, Tensor};
 use serde_json::Value;
 use std::{fs, path::Path};
 
@@ -12,6 +13,23 @@ pub struct Case {
     pub file: Vec<u8>,
     pub inputs: Vec<Named>,
     pub outputs: Vec<Value>,
+}
+
+impl Case {
+    /// Loads the model.
+    pub fn load(&self, mutant: Option<Mutant>) -> Box<dyn Model> {
+        Exact { mutant }.load(&self.file).unwrap()
+    }
+
+    /// Returns the inputs in the order of the model's signature.
+    pub fn arranged(&self, model: &dyn Model) -> Vec<Tensor> {
+        model.signature().arrange(self.inputs.clone()).unwrap()
+    }
+}
+
+/// Returns one of the converted models.
+pub fn named(name: &str) -> Case {
+    own().into_iter().find(|case| case.name == name).unwrap()
 }
 
 fn number(value: &Value) -> f64 {

@@ -1,5 +1,9 @@
 //! Tests of the evaluator through its public interface.
 #![allow(clippy::disallowed_methods, reason = "tests read files")]
 
+mod bits;
 mod cases;
+mod damage;
+mod files;
 mod references;
+mod writer;

@@ -1,0 +1,95 @@
+//! The bits of a result depend on nothing but the model and the row, unless a bug is planted.
+
+use crate::cases::{self, Case};
+use holdfast_onnx::Mutant;
+use holdfast_tensor::{Data, Tensor};
+
+/// Runs a case's rows, repeated until they fill several blocks, in batches of one size.
+fn run(case: &Case, mutant: Option<Mutant>, batch: usize) -> Vec<Tensor> {
+    let model = case.load(mutant);
+    let repeat = |input: &Tensor| Tensor::join([input; 9]).unwrap().slice(0..141);
+    let inputs: Vec<Tensor> = case.arranged(&*model).iter().map(repeat).collect();
+    let run = |first: usize| {
+        let part = |input: &Tensor| input.slice(first..input.rows().min(first + batch));
+        (model.run(&inputs.iter().map(part).collect::<Vec<_>>())).unwrap()
+    };
+    let parts: Vec<Vec<Tensor>> = (0..inputs[0].rows()).step_by(batch).map(run).collect();
+    let join = |at: usize| Tensor::join(parts.iter().map(|part| &part[at])).unwrap();
+    (0..case.outputs.len()).map(join).collect()
+}
+
+fn raw(outputs: &[Tensor]) -> Vec<u8> {
+    let mut raw = Vec::new();
+    outputs
+        .iter()
+        .for_each(|one| one.data().write_raw(&mut raw));
+    raw
+}
+
+/// Checks that all batches agree, and returns FNV-1a of all results.
+fn hash(cases: &[Case]) -> u64 {
+    let mut all = Vec::new();
+    for case in cases {
+        let alone = raw(&run(case, None, 1));
+        for batch in [2, 7, 32, 141] {
+            assert!(
+                raw(&run(case, None, batch)) == alone,
+                "{} by {batch}",
+                case.name
+            );
+        }
+        all.extend(alone);
+    }
+    let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+    all.into_iter().fold(0xcbf2_9ce4_8422_2325, mix)
+}
+
+#[test]
+fn converted_models_keep_their_bits() {
+    assert_eq!(hash(&cases::own()), 0x7bb6_f428_0ab7_e8e6);
+}
+
+#[test]
+fn public_models_keep_their_bits() {
+    let cases = cases::public();
+    if !cases.is_empty() {
+        assert_eq!((cases.len(), hash(&cases)), (11, 0xe93f_b5ff_1ff2_d001));
+    }
+}
+
+#[test]
+fn every_nan_has_the_same_bits() {
+    let model = cases::named("network").load(None);
+    let x = Data::F32(vec![
+        f32::from_bits(0xffc0_1234),
+        0.0,
+        1.0,
+        f32::INFINITY,
+        2.0,
+    ]);
+    let outputs = model.run(&[Tensor::new(vec![1, 5], x).unwrap()]).unwrap();
+    assert_eq!(raw(&outputs[..1]), [0, 0, 0xc0, 0x7f].repeat(3));
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_show() {
+    let forest = cases::named("forest_binary_double");
+    let labels = &run(&forest, Some(Mutant::BinaryForestLabelledZero), 1)[0];
+    assert_eq!(labels.data(), &Data::I64(vec![0; 141]));
+    assert_ne!(labels, &run(&forest, None, 1)[0]);
+
+    let modes = cases::named("every_mode");
+    assert_ne!(
+        run(&modes, Some(Mutant::StrictSplit), 1),
+        run(&modes, None, 1)
+    );
+
+    for case in ["network", "xgb_multi", "xgb_binary"].map(cases::named) {
+        let (planted, right) = (Some(Mutant::SumDependsOnBatch), run(&case, None, 1));
+        assert_eq!(run(&case, planted, 1), right);
+        let batched = run(&case, planted, 8);
+        assert!(batched != right, "{}", case.name);
+        assert_eq!(batched[1].difference(&right[1], 1e-4), None);
+    }
+}

@@ -1,0 +1,169 @@
+//! What is said about a file: its description, or why it is refused.
+
+use crate::{cases, writer::*};
+use holdfast_onnx::{Exact, describe};
+use holdfast_tensor::{Data, Runtime, Tensor, Unfit};
+
+fn refusal(file: &[u8]) -> Unfit {
+    Exact::default().load(file).err().expect("a refusal")
+}
+
+#[test]
+fn other_files_are_named() {
+    let whole = cases::named("xgb_binary").file;
+    for (file, told) in [
+        (&b""[..], "empty"),
+        (&whole[..whole.len() / 2], "cut off"),
+        (b"\x80\x04\x95\x10\x02sklearn", "pickle"),
+        (b"PK\x03\x04....archive/data.pkl", "zip file of PyTorch"),
+        (b"PK\x03\x04....model.weights.h5", "zip file of Keras"),
+        (b"\x89HDF\r\n", "HDF5"),
+        (b" {\"learner\":{}}", "XGBoost"),
+        (b"tree\nversion=v4\n", "LightGBM"),
+        (b"\x02\0\0\0\0\0\0\0{}", "safetensors"),
+        (b"version https://git-lfs.github.com/spec/v1\n", "Git LFS"),
+        (b"a,b\n1,2\n", "not an ONNX model"),
+    ] {
+        let Err(Unfit::Malformed(why)) = describe(file) else {
+            panic!("{told} is not refused as malformed");
+        };
+        assert!(
+            why.contains(told) && why.contains("converted to ONNX"),
+            "{why}"
+        );
+        assert_eq!(refusal(file), Unfit::Malformed(why));
+    }
+    assert!((0..whole.len()).all(|end| describe(&whole[..end]).is_err()));
+}
+
+#[test]
+fn a_model_that_cannot_run_is_described() {
+    let branch = attribute("then_branch", bytes(6, node("ml.CastMap x > z", &[])));
+    let file = [
+        model(&[
+            list("w", &[1]),
+            value(11, "w", &[1]),
+            node("If x > y", &[branch, bytes(3, "choice")]),
+        ]),
+        bytes(2, "pen"),
+        bytes(14, [bytes(1, "owner"), bytes(2, "Ada")].concat()),
+    ];
+    let said = describe(&file.concat()).unwrap();
+    assert_eq!((&*said.producer, &*said.metadata["owner"]), ("pen", "Ada"));
+    assert_eq!(said.signature.inputs.len(), 1);
+    assert_eq!(said.signature.inputs[0].to_string(), "`x` FP32 [-1, 2]");
+    assert_eq!(said.operators[1], ("ai.onnx.ml.CastMap".into(), "0".into()));
+    let (operator, node) = said.operators[0].clone();
+    assert_eq!((&*operator, &*node), ("If", "`choice`"));
+    assert_eq!(refusal(&file.concat()), Unfit::Operator { operator, node });
+}
+
+#[test]
+fn deep_networks_are_left_to_another_runtime() {
+    let Some(folder) = holdfast_fixtures::public("models") else {
+        return;
+    };
+    for name in cases::FOREIGN {
+        let file = std::fs::read(folder.join(format!("{name}.onnx"))).unwrap();
+        let Unfit::Operator { operator, node } = refusal(&file) else {
+            panic!("{name} is not refused for an operator");
+        };
+        assert!(
+            describe(&file)
+                .unwrap()
+                .operators
+                .contains(&(operator, node))
+        );
+    }
+}
+
+#[test]
+fn signatures_follow_the_operators() {
+    let outputs = describe(&cases::named("lgb_words").file)
+        .unwrap()
+        .signature
+        .outputs;
+    assert_eq!(outputs[0].to_string(), "`label` BYTES [-1]");
+    assert_eq!(outputs[1].to_string(), "`probabilities` FP32 [-1, 3]");
+    assert_eq!(outputs[1].labels, ["low", "mid", "top"]);
+
+    let zip = node("ml.ZipMap x > z", &[ints("classlabels_int64s", &[7, 3])]);
+    let said = describe(&model(&[zip, node("Identity z > y", &[])])).unwrap();
+    assert_eq!(said.signature.outputs[0].labels, ["7", "3"]);
+
+    let loaded = Exact::default()
+        .load(&model(&[node("Concat x x > y", &[])]))
+        .unwrap();
+    assert_eq!(
+        loaded.signature().outputs[0].to_string(),
+        "`y` FP32 [-1, 4]"
+    );
+}
+
+/// A tree whose two branches lead to these nodes when their tests hold, and else to its leaf.
+fn tree(yes: [i64; 2], feature: i64) -> Vec<u8> {
+    let modes = ["BRANCH_LEQ", "BRANCH_LEQ", "LEAF"].map(|mode| bytes(9, mode));
+    let attributes = [
+        ints("nodes_treeids", &[0; 3]),
+        ints("nodes_nodeids", &[0, 1, 2]),
+        ints("nodes_featureids", &[feature; 3]),
+        floats("nodes_values", &[0.0; 3]),
+        attribute("nodes_modes", modes.concat()),
+        ints("nodes_truenodeids", &[yes[0], yes[1], 0]),
+        ints("nodes_falsenodeids", &[2, 2, 0]),
+    ];
+    node("ml.TreeEnsembleRegressor x > y", &attributes)
+}
+
+#[test]
+fn what_cannot_run_is_refused_at_load() {
+    let nest = |inner, _| node("Scan x > y", &[attribute("body", bytes(6, inner))]);
+    let fill = |size| vec![list("s", &[size, size]), node("ConstantOfShape s > y", &[])];
+    for (parts, told) in [
+        (vec![tree([1, 0], 0)], "a tree has a cycle"),
+        (vec![tree([1, 9], 0)], "tree 0 has no node 9"),
+        (vec![tree([1, 2], 2)], "it reads feature 2"),
+        (
+            vec![list("k", &[1]), node("Add x k > y", &[])],
+            "the type INT64",
+        ),
+        (vec![node("Add x y > y", &[])], "`y` is read before"),
+        (vec![node("Add x > y", &[])], "input 1 is missing"),
+        (vec![node("Dropout x > z y", &[])], "2 outputs"),
+        (fill(1 << 20), "more than 268435456 elements"),
+        (fill(1 << 14), "more work"),
+        (vec![(0..2000).fold(Vec::new(), nest)], "nests graphs"),
+        (
+            vec![bytes(5, [bytes(8, "w"), int(14, 1)].concat())],
+            "in one file",
+        ),
+    ] {
+        let why = refusal(&model(&parts)).to_string();
+        assert!(why.contains(told), "{why}");
+    }
+}
+
+#[test]
+fn wrong_elements_fail_a_run() {
+    let cast = node("Cast x > i", &[attribute("to", int(3, 7))]);
+    for (last, element, told) in [
+        (
+            "Gather k i > y",
+            2.0,
+            "node 1 (Gather): the index 2 is out of range",
+        ),
+        ("Div k i > y", 0.0, "divided by zero"),
+        ("ConstantOfShape i > y", -1.0, "is not a shape"),
+        ("ConstantOfShape i > y", 1e4, "more work"),
+    ] {
+        let file = model(&[list("k", &[5, 6]), cast.clone(), node(last, &[])]);
+        let x = Tensor::new(vec![1, 2], Data::F32(vec![element; 2])).unwrap();
+        let why = Exact::default()
+            .load(&file)
+            .unwrap()
+            .run(&[x])
+            .unwrap_err()
+            .0;
+        assert!(why.contains(told), "{why}");
+    }
+}
