@@ -161,6 +161,38 @@ impl Upload {
         }
     }
 
+    /// The length that the client has announced; 0 without one.
+    pub fn announced(&self) -> u64 {
+        self.body.size_hint().lower()
+    }
+
+    /// Reads all of a body whose length is announced. Each mebibyte of it must arrive within `patience`.
+    pub async fn read_long(
+        &mut self,
+        host: &Host,
+        limit: usize,
+        patience: Duration,
+    ) -> Result<Bytes, Problem> {
+        let (mut all, mut since) = (Vec::new(), host.now());
+        while let Some(piece) = self
+            .piece(
+                host,
+                limit as u64,
+                patience.saturating_sub(host.now().since(since)),
+            )
+            .await?
+        {
+            if (all.len() + piece.len()) >> 20 > all.len() >> 20 {
+                since = host.now();
+            }
+            all.extend_from_slice(&piece);
+            if all.len() > limit {
+                return Err(too_large(limit));
+            }
+        }
+        Ok(all.into())
+    }
+
     /// The next piece of it, which must come within `patience`; `None` at the end. What all pieces together may be is
     /// for the caller to bound; `limit` is what an announced length is refused above.
     pub async fn piece(

@@ -52,7 +52,8 @@ impl GrpcServices {
         self
     }
 
-    /// Adds a service whose calls a function answers, with [`unary`], [`stream`] or [`duplex`].
+    /// Adds a service whose calls a function answers, with [`unary`], [`stream`] or [`duplex`]. A name such as
+    /// `Service/Method` gives one method an access of its own.
     #[must_use]
     pub fn with_calls(
         mut self,
@@ -70,14 +71,20 @@ impl GrpcServices {
     /// When there is none of this name.
     pub(crate) fn find(&self, path: &str) -> Result<Found<'_>, Problem> {
         let name = path.split('/').nth(1).unwrap_or_default();
-        let found = self.0.get(name);
+        let own = self.0.get(path.trim_start_matches('/'));
+        let found = own.or_else(|| self.0.get(name));
         found
             .map(|(access, run)| Found {
                 access: *access,
                 run,
             })
             .ok_or_else(|| {
-                let known: Vec<&str> = self.0.keys().copied().collect();
+                let known: Vec<&str> = self
+                    .0
+                    .keys()
+                    .copied()
+                    .filter(|name| !name.contains('/'))
+                    .collect();
                 let detail = format!("no gRPC service `{name}`; there are {}", known.join(", "));
                 Problem::new(ProblemKind::UnknownRoute, detail)
             })

@@ -16,11 +16,6 @@ const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
 
 /// Gives a cluster a group when it is first needed.
 pub trait Founder: Send + Sync {
-    /// Tells whether this node has heard of the group. It asks nobody.
-    fn is_known(&self) -> bool {
-        true
-    }
-
     /// Tells whether the cluster has the group.
     fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
 

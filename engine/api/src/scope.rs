@@ -198,7 +198,7 @@ impl Grant {
         };
         match self.parts().0.split_once(':') {
             Some((area, verb)) => {
-                let is_verb = ["read", "write", "*"].contains(&verb);
+                let is_verb = ["read", "write", "infer", "*"].contains(&verb);
                 is_area(area) && area != verb && is_verb && self.has_plain_prefix()
             }
             None => self.0 == "*" || self.0 == Scope::ADMIN.0,

@@ -23,6 +23,15 @@ impl Founding {
         founded.await.is_ok()
     }
 
+    fn is_known(&self) -> bool {
+        self.starter
+            .first
+            .cluster()
+            .borrow()
+            .groups
+            .contains_key(self.name)
+    }
+
     /// Returns the members that answer. Others join the group when they are back.
     async fn founders(&self) -> Result<Vec<u64>, String> {
         let Starter {
@@ -64,15 +73,6 @@ impl Founding {
 }
 
 impl Founder for Founding {
-    fn is_known(&self) -> bool {
-        self.starter
-            .first
-            .cluster()
-            .borrow()
-            .groups
-            .contains_key(self.name)
-    }
-
     fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>> {
         Box::pin(async {
             Ok(self.is_known()

@@ -22,9 +22,10 @@ pub(crate) fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>,
     use holdfast_runtimes::{OnnxRuntime, Rten};
     let mut all: Vec<Arc<dyn Runtime>> = vec![Arc::new(Rten::new(section.threads))];
     if let Some(library) = section.onnxruntime.as_ref().filter(|_| section.enabled) {
-        all.push(Arc::new(
-            OnnxRuntime::open(library, section.threads).map_err(NodeError::Models)?,
-        ));
+        all.insert(
+            0,
+            Arc::new(OnnxRuntime::open(library, section.threads).map_err(NodeError::Models)?),
+        );
     }
     Ok(all)
 }

@@ -61,6 +61,14 @@ mod tests {
     }
 
     #[test]
+    fn every_scope_can_be_read_back_from_a_stored_key() {
+        for scope in crate::http::table::scopes(OFFERED) {
+            let grant = scope.as_str().parse::<crate::http::Grant>();
+            assert!(grant.is_ok_and(|grant| grant.covers(scope)), "{scope:?}");
+        }
+    }
+
+    #[test]
     fn only_reads_take_head_and_probes_read() {
         let paths = OFFERED.iter().flat_map(|service| service.paths);
         for operation in paths.flat_map(|path| path.operations) {

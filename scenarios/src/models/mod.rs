@@ -158,9 +158,10 @@ async fn simulate(world: World, planted: api::Planted) -> u64 {
         planted,
         ..Rig::default()
     };
-    // Files are stored in about ten parts, between which a node can fail.
-    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
-        (config.models.enabled, config.models.part_bytes) = (true, 100)
+    // Files are stored in about ten parts, between which a node can fail. Nodes load them at different speeds.
+    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
+        (config.models.enabled, config.models.part_bytes) = (true, 100);
+        config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
     });
     let history = Arc::new(Mutex::new(History::default()));
     let program = |number| {

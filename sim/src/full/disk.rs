@@ -22,10 +22,7 @@ pub(super) struct NodeDisk<'a> {
 impl NodeDisk<'_> {
     /// Runs `job` and says at which instant the device will be done with it; `None` when the node lost power in it.
     pub(super) fn run(world: &World, gate: &Gate, job: Job) -> Option<u64> {
-        let disk = world.with(|core| {
-            let node = &core.nodes[gate.node as usize];
-            (!node.power_failing).then(|| node.disk.clone())
-        })?;
+        let disk = world.with(|core| core.nodes[gate.node as usize].disk.clone());
         let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
         let mut view = NodeDisk {
             world,

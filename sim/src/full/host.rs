@@ -191,7 +191,8 @@ impl Tasks for Process {
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()> {
         let (world, gate) = (self.world.clone(), self.gate.clone());
         Box::pin(async move {
-            if !gate.is_alive() {
+            // The job stays as it is: other tasks would notice if it were dropped before the process ends.
+            if !gate.is_alive() || world.with(|core| core.nodes[gate.node as usize].power_failing) {
                 pending::<()>().await;
             }
             match NodeDisk::run(&world, &gate, job) {

@@ -44,6 +44,12 @@ fn push_text(data: &mut Data, text: &str, mark: Mark) -> Result<(), String> {
     if is_plain && let Some(pushed) = push_plain(data, text) {
         return pushed;
     }
+    if text.starts_with('#') && text.ends_with(['!', '?']) {
+        return Err(format!(
+            "\"{}\" is the error of a spreadsheet's formula",
+            excerpt(text)
+        ));
+    }
     if is_blank(text) || text == "\\N" {
         return push_missing(data);
     }

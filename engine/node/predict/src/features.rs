@@ -39,6 +39,13 @@ pub(crate) fn expected(signature: &Signature, chosen: &[String], known: &[String
     inputs.chain(chosen).chain(known).cloned().collect()
 }
 
+/// Spells a name without what converters and people change: its case, and signs other than letters and digits.
+fn loose(name: &str) -> String {
+    name.trim()
+        .to_lowercase()
+        .replace(|sign: char| !sign.is_alphanumeric(), "_")
+}
+
 fn list<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
     let more = names.len().saturating_sub(MAX_SHOWN);
     let mut shown: Vec<String> = names.take(MAX_SHOWN).map(|name| excerpt(name)).collect();
@@ -47,7 +54,7 @@ fn list<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
 }
 
 impl Survey {
-    /// Finds a column by its exact name, or else whatever its case and surrounding blanks.
+    /// Finds a column by its exact name, or else by its [`loose`] one.
     fn find(&self, name: &str) -> Result<Option<&Column>, String> {
         let mut found: Vec<&Column> = self
             .columns
@@ -55,10 +62,8 @@ impl Survey {
             .filter(|column| column.name == name)
             .collect();
         if found.is_empty() {
-            let loose = name.trim().to_lowercase();
-            found.extend(
-                (self.columns.iter()).filter(|column| column.name.trim().to_lowercase() == loose),
-            );
+            let wanted = loose(name);
+            found.extend((self.columns.iter()).filter(|column| loose(&column.name) == wanted));
         }
         match found[..] {
             [_, _, ..] => Err(format!(
@@ -112,7 +117,7 @@ impl Survey {
     ) -> Result<Vec<Feed<'a>>, String> {
         check_inputs(specs)?;
         let chosen = self.find_all(chosen, "--columns")?;
-        if let Some(feeds) = share(&specs.iter().collect::<Vec<_>>(), &chosen) {
+        if let Some(feeds) = share_by_name(specs, &chosen) {
             return Ok(feeds);
         }
         let (mut feeds, mut open) = (Vec::new(), Vec::new());
@@ -159,7 +164,7 @@ impl Survey {
         let is_taken = |name: &String| {
             specs
                 .iter()
-                .any(|spec| spec.name.eq_ignore_ascii_case(name.trim()) && !open.contains(&spec))
+                .any(|spec| loose(&spec.name) == loose(name) && !open.contains(&spec))
         };
         let (mut present, mut absent) = (Vec::new(), Vec::new());
         for name in known.iter().filter(|name| !is_taken(name)) {
@@ -168,7 +173,7 @@ impl Survey {
                 None => absent.push(name),
             }
         }
-        if !present.is_empty() && !absent.is_empty() {
+        if !absent.is_empty() && (self.has_names || !present.is_empty()) {
             return Err(refuse(&format!(
                 ", but lacks the features {}",
                 list(absent.into_iter())
@@ -195,13 +200,7 @@ impl Survey {
             |feeds: &Vec<Feed<'_>>| width(spec).is_some() || feeds[0].has_lists || !self.has_names;
         share(open, &all)
             .filter(is_certain)
-            .ok_or_else(|| match absent.is_empty() {
-                true => refuse(""),
-                false => refuse(&format!(
-                    ", but lacks the features {}",
-                    list(absent.into_iter())
-                )),
-            })
+            .ok_or_else(|| refuse(""))
     }
 }
 
@@ -246,6 +245,24 @@ fn alone<'a>(spec: &'a Spec, column: &'a Column) -> Option<Feed<'a>> {
         columns,
         has_lists,
     })
+}
+
+/// Hands out all these columns: to an input that has the name of one, that one, and the others in order.
+fn share_by_name<'a>(specs: &'a [Spec], columns: &[&'a Column]) -> Option<Vec<Feed<'a>>> {
+    let (mut rest, mut open, mut feeds) = (columns.to_vec(), Vec::new(), Vec::new());
+    for spec in specs {
+        let at = rest
+            .iter()
+            .position(|column| loose(&column.name) == loose(&spec.name));
+        let at = at.filter(|_| specs.len() > 1 && width(spec) == Some(1));
+        open.extend(at.is_none().then_some(spec));
+        feeds.push(at.and_then(|at| alone(spec, rest.remove(at))));
+    }
+    let mut rest = share(&open, &rest)?.into_iter();
+    feeds
+        .into_iter()
+        .map(|feed| feed.or_else(|| rest.next()))
+        .collect()
 }
 
 /// Hands out all these columns to the inputs, in order. `None` if their number does not fit.

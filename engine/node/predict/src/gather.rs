@@ -4,7 +4,7 @@ use crate::{
     At, Error, Result,
     elements::{push, push_list},
     features::{self, Feed, row_shape},
-    source::{Cell, Source},
+    source::{Cell, Rows, Source},
     survey::Survey,
 };
 use holdfast_tensor::{Data, Signature, Spec, Tensor};
@@ -101,6 +101,16 @@ impl<'a> Gatherer<'a> {
     pub fn read(&mut self, source: &Source) -> Result<(), String> {
         if let Some(fault) = source.fault() {
             return Err(fault.to_owned());
+        }
+        // In a table of one column, an empty line is a missing value.
+        let has_several = self
+            .feeds
+            .iter()
+            .flat_map(|feed| &feed.columns)
+            .nth(1)
+            .is_some();
+        if has_several && matches!(&source.rows, Rows::Text(rows) if rows.is_empty()) {
+            return Err("it is empty".to_owned());
         }
         (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
     }

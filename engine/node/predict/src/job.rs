@@ -10,7 +10,7 @@ use crate::{
     source::changed,
     survey::Survey,
 };
-use holdfast_tensor::{Spec, Tensor};
+use holdfast_tensor::{Data, Spec, Tensor};
 use std::path::{Path, PathBuf};
 
 /// The most bytes of elements in a call. The rest of 4 MiB is for names and shapes.
@@ -35,7 +35,19 @@ impl Tally {
         }
     }
 
-    fn add(&mut self, answer: &Answer) {
+    fn add(&mut self, answer: &Answer, model: &Served) {
+        let mut has_nan = vec![false; answer.rows];
+        for (spec, (width, raw)) in model.signature.outputs.iter().zip(&answer.outputs) {
+            let floats = spec
+                .datatype
+                .is_float()
+                .then(|| Data::from_raw(spec.datatype, raw));
+            if let Some(data) = floats.flatten() {
+                let places = (0..data.len()).filter(|at| data.number(*at).is_some_and(f64::is_nan));
+                places.for_each(|at| has_nan[(at / width).min(answer.rows - 1)] = true);
+            }
+        }
+        self.progress.nan_rows += has_nan.iter().filter(|has| **has).count() as u64;
         self.progress.rows += answer.rows as u64;
         self.progress.bad_rows += answer.bad.len() as u64;
         for (seen, (width, _)) in self.widths.iter_mut().zip(&answer.outputs) {
@@ -171,6 +183,8 @@ impl Run<'_> {
             features::expected(&model.signature, &job.columns, &model.columns),
         )?;
         let feeds = survey.feeds(&model.signature, &job.columns, &model.columns)?;
+        let features = feeds.iter().flat_map(|feed| &feed.columns);
+        self.tally.progress.features = features.map(|column| column.name.clone()).collect();
         let kept = match &job.keep {
             Some(names) => survey.find_all(names, "--keep").at(&job.input)?,
             None => survey.columns.iter().collect(),
@@ -248,7 +262,7 @@ impl Run<'_> {
         let mut is_written = false;
         while let Some(entry) = entries.next()? {
             match entry {
-                Entry::Answer(answer) => self.tally.add(&answer),
+                Entry::Answer(answer) => self.tally.add(&answer, self.model),
                 Entry::Job(_) | Entry::Written => is_written = true,
             }
         }
@@ -325,7 +339,7 @@ impl Run<'_> {
             .map_err(|why| format!("{place}: {why}"))
             .at(&self.job.input)?;
         }
-        self.tally.add(&answer);
+        self.tally.add(&answer, self.model);
         self.checkpoint.append(&Entry::Answer(answer))?;
         self.is_resumable = true;
         Ok(&self.tally.progress)

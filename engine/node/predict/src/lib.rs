@@ -59,7 +59,7 @@ pub struct Job {
 }
 
 /// How far a job is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The rows that are done, including resumed and bad ones.
     pub rows: u64,
@@ -67,6 +67,10 @@ pub struct Progress {
     pub resumed_rows: u64,
     /// The rows that the model could not take.
     pub bad_rows: u64,
+    /// The rows that have a NaN among their outputs.
+    pub nan_rows: u64,
+    /// The columns that go to the model, in order.
+    pub features: Vec<String>,
 }
 
 /// Why a job stopped. The text names the file, the place in it, and what to do.

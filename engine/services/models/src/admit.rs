@@ -37,6 +37,40 @@ pub(crate) struct Upload {
     pub columns: Vec<String>,
 }
 
+/// The live version with the inputs of its sample. A new version that takes the same inputs inherits what its upload does not say.
+pub(crate) struct Heritage {
+    pub version: Version,
+    pub sample: Option<Vec<Tensor>>,
+}
+
+impl Upload {
+    fn inherit(&mut self, heritage: Heritage, inputs: &[Spec]) -> Option<String> {
+        let Heritage { version, sample } = heritage;
+        if version.signature.inputs != inputs
+            || !(self.columns.is_empty() || self.columns == version.columns)
+        {
+            return None;
+        }
+        let mut kept = Vec::new();
+        if self.columns.is_empty() && !version.columns.is_empty() {
+            self.columns = version.columns;
+            kept.push("columns");
+        }
+        if let Some(sample) = sample.filter(|_| self.sample.is_none()) {
+            self.sample = Some(
+                inputs
+                    .iter()
+                    .map(|spec| spec.name.clone())
+                    .zip(sample)
+                    .collect(),
+            );
+            kept.push("sample");
+        }
+        let (number, kept) = (version.number, kept.join(" and the "));
+        (!kept.is_empty()).then(|| format!("it has the {kept} of version {number}"))
+    }
+}
+
 /// A file that has passed.
 pub(crate) struct Admitted {
     /// It has no number yet.
@@ -51,7 +85,7 @@ pub(crate) struct Admitted {
 pub(crate) struct Runtimes(pub Vec<Arc<dyn Runtime>>);
 
 impl Runtimes {
-    fn named(&self, name: &str) -> Result<&dyn Runtime, String> {
+    pub fn named(&self, name: &str) -> Result<&dyn Runtime, String> {
         let found = self.0.iter().find(|runtime| runtime.name() == name);
         found.map(|runtime| &**runtime).ok_or_else(|| {
             let known = Vec::from_iter(self.0.iter().map(|runtime| runtime.name())).join(", ");
@@ -79,6 +113,12 @@ impl Runtimes {
                 Err(unfit) => reasons.push(format!("{}: {unfit}", runtime.name())),
             }
         }
+        if upload.runtime.is_none() && self.named("onnxruntime").is_err() {
+            reasons.push(
+                "ONNX Runtime may have what is missing: start all nodes with `models.onnxruntime`"
+                    .to_owned(),
+            );
+        }
         Err(format!(
             "no runtime can run the file. {}",
             reasons.join(". ")
@@ -86,11 +126,24 @@ impl Runtimes {
     }
 
     /// Checks a file: that it is readable, that a runtime knows all its operators, and that it gives its golden outputs.
-    pub fn admit(&self, upload: Upload) -> Result<Admitted, String> {
+    pub fn admit(
+        &self,
+        mut upload: Upload,
+        heritage: Option<Heritage>,
+    ) -> Result<Admitted, String> {
         let description =
             holdfast_onnx::describe(&upload.file).map_err(|unfit| unfit.to_string())?;
         let (runtime, model) = self.choose(&upload)?;
         let (signature, mut notes) = (model.signature().clone(), Vec::new());
+        if let Some(names) = description
+            .metadata
+            .get("feature_names")
+            .filter(|_| upload.columns.is_empty())
+        {
+            upload.columns = serde_json::from_str(names).unwrap_or_default();
+        }
+        let has_sample = upload.sample.is_some();
+        notes.extend(heritage.and_then(|heritage| upload.inherit(heritage, &signature.inputs)));
         let mut tried = None;
         if let Some((inputs, outputs)) = upload.golden {
             let inputs = signature
@@ -109,8 +162,14 @@ impl Runtimes {
             let inputs = signature
                 .arrange(inputs)
                 .map_err(|why| format!("sample: {why}"))?;
-            sample = Some(pack_sample(&*model, &inputs)?);
-            notes.push(format!("{} rows are kept as its sample", inputs[0].rows()));
+            match pack_sample(&*model, &inputs) {
+                Ok(packed) => sample = Some(packed),
+                Err(why) if has_sample => return Err(why),
+                Err(why) => notes.push(format!("but it cannot keep that sample: {why}")),
+            }
+            notes.extend(
+                has_sample.then(|| format!("{} rows are kept as its sample", inputs[0].rows())),
+            );
             tried = Some(inputs)
                 .filter(|inputs| rows_of(inputs) > Some(1))
                 .or(tried);
@@ -128,13 +187,7 @@ impl Runtimes {
                 .err()
                 .map(|why| format!("requests are not joined into batches: {why}")),
         );
-        let named = description
-            .metadata
-            .get("feature_names")
-            .filter(|_| upload.columns.is_empty());
-        let columns = named
-            .and_then(|names| serde_json::from_str(names).ok())
-            .unwrap_or(upload.columns);
+        let columns = upload.columns;
         if columns.iter().map(|name| name.len() + 3).sum::<usize>() > MAX_COLUMN_BYTES {
             return Err(format!(
                 "the names of the columns have more than {MAX_COLUMN_BYTES} bytes"
@@ -172,9 +225,7 @@ fn check_golden(
 ) -> Result<String, String> {
     let outputs = run(model, inputs).map_err(|why| format!("the golden inputs fail: {why}"))?;
     if golden.is_empty() {
-        return Ok(
-            "the golden inputs run; they come without outputs, so nothing was compared".to_owned(),
-        );
+        return Err("the golden file has no `outputs`, so nothing could be compared".to_owned());
     }
     for (name, wanted) in golden {
         let at = model

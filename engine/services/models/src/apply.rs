@@ -147,7 +147,7 @@ impl Service for Models {
         match command {
             Command::Part { hash, start, bytes } => {
                 change.execute(
-                    "INSERT INTO model_blobs VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET stored = ?3",
+                    "INSERT INTO model_blobs VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET stored = ?3, bytes = ?4",
                     params![hash, start as i64, seconds(change), &bytes[..]],
                 )?;
             }

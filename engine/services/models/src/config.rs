@@ -24,6 +24,9 @@ pub struct ModelsSection {
     /// The bytes of a file in one entry of the log. Only simulations set it.
     #[serde(skip)]
     pub part_bytes: usize,
+    /// A pause for each load. Only simulations set it, since their computations take no time.
+    #[serde(skip)]
+    pub load_time: Duration,
 }
 
 impl Default for ModelsSection {
@@ -36,6 +39,7 @@ impl Default for ModelsSection {
             threads: 1,
             onnxruntime: None,
             part_bytes: 512 << 10,
+            load_time: Duration::ZERO,
         }
     }
 }

@@ -289,9 +289,6 @@ impl Version {
             same.any(|other| {
                 (other.datatype, sizes(other)) == (spec.datatype, sizes(spec))
                     && (other.has_rows() || !spec.has_rows())
-                    && (other.labels == spec.labels
-                        || other.labels.is_empty()
-                        || spec.labels.is_empty())
             })
         };
         let number = self.number;
@@ -306,6 +303,18 @@ impl Version {
             return Some(format!(
                 "it gives {new}, which lacks {lost} as version {number} gives it"
             ));
+        }
+        for spec in old.outputs.iter().filter(|spec| !spec.labels.is_empty()) {
+            let mut same = new
+                .outputs
+                .iter()
+                .filter(|other| other.name == spec.name && !other.labels.is_empty());
+            if let Some(other) = same.find(|other| other.labels != spec.labels) {
+                let (new, old) = (other.labels.join(", "), spec.labels.join(", "));
+                return Some(format!(
+                    "its classes are {new:.300}, but those of version {number} are {old:.300}"
+                ));
+            }
         }
         let mut pairs = self.columns.iter().zip(&next.columns);
         let moved = pairs.find(|(old, new)| old != new && next.columns.contains(old));

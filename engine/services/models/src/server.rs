@@ -2,7 +2,7 @@
 
 use crate::{
     Changed, Model, ModelsSection, Mutant, Share,
-    admit::{Admitted, Runtimes, Upload},
+    admit::{Admitted, Heritage, Runtimes, Upload},
     apply::{Order, Placing},
     entry::{Entry, Packed},
     journal::{Id, Journal, MAX_ENTRY_BYTES},
@@ -175,7 +175,12 @@ impl Server {
             host.rng("models"),
         );
         Arc::new(Server {
-            shelf: Arc::new(Shelf::new(store, Runtimes(runtimes), mutant)),
+            shelf: Arc::new(Shelf::new(
+                store,
+                Runtimes(runtimes),
+                section.load_time,
+                mutant,
+            )),
             journal: Journal::new(chance.next_u64()),
             chance: Mutex::new(chance),
             section,
@@ -231,12 +236,42 @@ impl Server {
     }
 
     async fn serve(&self, changed: &mut Changed) {
-        if let Err(problem) = self.shelf.adopt(changed.model.clone()).await {
-            changed.notes.push(format!(
-                "this node does not serve the change yet: {}",
-                problem.detail
-            ));
-        }
+        changed
+            .notes
+            .extend(match self.shelf.adopt(changed.model.clone()).await {
+                Ok(served) => served
+                    .faults
+                    .values()
+                    .map(|fault| format!("at this node, {fault}"))
+                    .collect(),
+                Err(problem) => vec![format!(
+                    "this node does not serve the change yet: {}",
+                    problem.detail
+                )],
+            });
+    }
+
+    async fn heritage(&self, name: &str) -> Result<Option<Heritage>, Problem> {
+        let model = self.store().model(name).await.map(|model| model.live);
+        let live = model.or_else(|problem| {
+            if problem.kind == ProblemKind::NotFound {
+                Ok(None)
+            } else {
+                Err(problem)
+            }
+        });
+        let Some(live) = live? else { return Ok(None) };
+        let version = self.store().version(name, live).await?;
+        // A damaged sample must not keep a new version out.
+        let sample = self.sample(&version).await.or_else(|problem| {
+            if problem.kind == ProblemKind::WrongStatus {
+                Ok(None)
+            } else {
+                Err(problem)
+            }
+        });
+        let sample = sample?.map(|rows| rows.inputs);
+        Ok(Some(Heritage { version, sample }))
     }
 
     /// Checks a file, stores it, and publishes it as a version. It gets `number` if no version has had that or a higher one.
@@ -249,12 +284,16 @@ impl Server {
         number: u64,
     ) -> Result<(Changed, bool), Problem> {
         check_name("a model", name)?;
+        let heritage = self.heritage(name).await?;
         let (file, runtimes, store) = (
             upload.file.clone(),
             self.shelf.runtimes.clone(),
             self.store(),
         );
-        let admitted = self.host.blocking(move |_| runtimes.admit(upload)).await;
+        let admitted = self
+            .host
+            .blocking(move |_| runtimes.admit(upload, heritage))
+            .await;
         let Admitted {
             mut version,
             model,
@@ -292,7 +331,7 @@ impl Server {
         lock(&self.chance).next_u32() % BUCKETS
     }
 
-    /// Returns the version of the canary (0) or the shadow (1), if the request belongs to its share.
+    /// Returns the version of the canary (0) or the shadow (1), if the request belongs to its share and this node can run it.
     fn share(&self, served: &Served, role: usize, wishes: &Wishes) -> Option<u64> {
         let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
         let bucket = match &wishes.unit {
@@ -301,7 +340,7 @@ impl Server {
             }
             _ => self.draw(),
         };
-        is_within(bucket, percent).then_some(version)
+        (is_within(bucket, percent) && !served.faults.contains_key(&version)).then_some(version)
     }
 
     /// Refuses a request that could not be read, and counts it for the version that it was meant for.

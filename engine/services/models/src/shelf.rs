@@ -22,8 +22,28 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 pub(crate) struct Served {
     pub model: Model,
     pub runners: BTreeMap<u64, Arc<Runner>>,
+    /// The routed versions that this node cannot load, and why.
+    pub faults: BTreeMap<u64, String>,
     /// Place units for the canary and for the shadow. Each version draws anew, so the same units do not try them all.
     pub salts: [Salted; 2],
+}
+
+/// Why a version is not in memory.
+enum Unloaded {
+    /// This node lacks its runtime, or has a damaged copy.
+    Unfit(String),
+    /// The tables could not be read, or the version was deleted.
+    Unread(Problem),
+}
+
+impl From<Problem> for Unloaded {
+    fn from(problem: Problem) -> Self {
+        Unloaded::Unread(problem)
+    }
+}
+
+fn unavailable(why: String) -> Problem {
+    Problem::new(ProblemKind::Unavailable, why)
 }
 
 #[derive(Default)]
@@ -42,21 +62,30 @@ struct State {
     /// The revisions that are yet to be served, and why the last try has failed.
     pending: BTreeMap<String, (u64, Option<String>)>,
     has_read: bool,
+    /// True once the models that were there at the start have been loaded.
+    has_started: bool,
 }
 
 pub(crate) struct Shelf {
     pub store: Store,
     pub runtimes: Runtimes,
     pub mutant: Option<Mutant>,
+    load_time: Duration,
     state: Mutex<State>,
 }
 
 impl Shelf {
-    pub fn new(store: Store, runtimes: Runtimes, mutant: Option<Mutant>) -> Shelf {
+    pub fn new(
+        store: Store,
+        runtimes: Runtimes,
+        load_time: Duration,
+        mutant: Option<Mutant>,
+    ) -> Shelf {
         Shelf {
             store,
             runtimes,
             mutant,
+            load_time,
             state: Mutex::default(),
         }
     }
@@ -90,9 +119,29 @@ impl Shelf {
         if let Some(runner) = served.runners.get(&number) {
             return Ok(runner.clone());
         }
-        let runner = Box::pin(self.load(&served.model.name, number)).await;
-        lock(&self.state).evict();
-        runner
+        let name = &served.model.name;
+        let why = match served.faults.get(&number) {
+            Some(why) => why.clone(),
+            None => {
+                let loaded = Box::pin(self.load(name, number)).await;
+                lock(&self.state).evict();
+                match loaded {
+                    Ok(runner) => return Ok(runner),
+                    Err(Unloaded::Unread(problem)) => return Err(problem),
+                    Err(Unloaded::Unfit(why)) => why,
+                }
+            }
+        };
+        self.tally(name, number).refused(ProblemKind::Unavailable);
+        Err(unavailable(why))
+    }
+
+    fn tally(&self, name: &str, number: u64) -> Arc<Tally> {
+        let tallies = &mut lock(&self.state).tallies;
+        tallies
+            .entry((name.to_owned(), number))
+            .or_default()
+            .clone()
     }
 
     fn slot(&self, name: &str, number: u64) -> Arc<OnceCell<Arc<Runner>>> {
@@ -109,8 +158,7 @@ impl Shelf {
         version: Version,
         model: Box<dyn holdfast_tensor::Model>,
     ) -> Arc<Runner> {
-        let key = (name.to_owned(), version.number);
-        let tally = lock(&self.state).tallies.entry(key).or_default().clone();
+        let tally = self.tally(name, version.number);
         Arc::new(Runner::new(
             &self.store.backend.host,
             version,
@@ -128,38 +176,58 @@ impl Shelf {
             .set(self.ready(name, version, model));
     }
 
-    async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Problem> {
-        let slot = self.slot(name, number);
+    async fn load(&self, name: &str, number: u64) -> Result<Arc<Runner>, Unloaded> {
+        let (slot, host) = (self.slot(name, number), &self.store.backend.host);
+        let unfit = |why: &str| {
+            Unloaded::Unfit(format!(
+                "version {number} of `{name}` cannot be loaded: {why}"
+            ))
+        };
         let loaded = slot.get_or_try_init(async || {
-            let version = self.store.version(name, number).await?;
-            let (file, runtimes) = (self.store.get(&version.file).await?, self.runtimes.clone());
-            let warmed = self
-                .store
-                .backend
-                .host
-                .blocking(move |_| (runtimes.warm(&version, &file), version));
-            match warmed.await {
-                (Ok(model), version) => Ok(self.ready(name, version, model)),
-                (Err(why), _) => Err(Problem::new(
-                    ProblemKind::Unavailable,
-                    format!("version {number} of `{name}` cannot be loaded: {why}"),
-                )),
+            let (began, version) = (host.now(), self.store.version(name, number).await?);
+            self.runtimes.named(&version.runtime).map_err(|why| unfit(&why))?;
+            let file = self.store.get(&version.file).await?;
+            let file = file.ok_or_else(|| unfit("this node's copy of its file is damaged; add the same file again, with --no-traffic"))?;
+            if !self.load_time.is_zero() {
+                host.sleep(self.load_time).await;
             }
+            let runtimes = self.runtimes.clone();
+            let (model, version) = host.blocking(move |_| (runtimes.warm(&version, &file), version)).await;
+            let model = model.map_err(|why| unfit(&why))?;
+            tracing::info!(model = name, version = number, took = ?host.now().since(began), "a version is loaded");
+            Ok(self.ready(name, version, model))
         });
         loaded.await.cloned()
     }
 
     /// Loads and warms up the versions that a revision routes to, and then switches to it in one step. Returns that revision or a newer one.
+    ///
+    /// It switches without the versions that this node cannot load, unless that would end a live version that still exists.
     pub async fn adopt(&self, model: Model) -> Result<Arc<Served>, Problem> {
-        if let Some(served) = self
-            .served(&model.name)
-            .filter(|served| served.model.revision >= model.revision)
-        {
-            return Ok(served);
+        let old = self.served(&model.name);
+        let is_done = |old: &&Arc<Served>| {
+            old.model.revision > model.revision
+                || (old.model.revision == model.revision && old.faults.is_empty())
+        };
+        if let Some(old) = old.as_ref().filter(is_done) {
+            return Ok(old.clone());
         }
-        let mut runners = BTreeMap::new();
+        let (mut runners, mut faults) = (BTreeMap::new(), BTreeMap::new());
         for number in model.routed().into_iter().filter(|_| !model.is_unloaded) {
-            runners.insert(number, self.load(&model.name, number).await?);
+            match self.load(&model.name, number).await {
+                Ok(runner) => drop(runners.insert(number, runner)),
+                Err(Unloaded::Unfit(why)) => drop(faults.insert(number, why)),
+                Err(Unloaded::Unread(problem)) => return Err(problem),
+            }
+        }
+        let working =
+            old.and_then(|old| old.model.live.filter(|live| old.runners.contains_key(live)));
+        if let (Some(working), Some(why)) = (working, model.live.and_then(|live| faults.get(&live)))
+            && model.versions.contains(&working)
+        {
+            return Err(unavailable(format!(
+                "{why}. This node goes on with version {working}"
+            )));
         }
         let salts = [model.canary, model.shadow].map(|share| {
             let salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
@@ -170,24 +238,30 @@ impl Shelf {
             Arc::new(Served {
                 model,
                 runners,
+                faults,
                 salts,
             }),
         );
         let mut state = lock(&self.state);
-        let served = state
-            .served
-            .entry(name.clone())
-            .or_insert_with(|| new.clone());
-        if served.model.revision < new.model.revision
-            || Mutant::OlderRoutesInstalled.is_in(self.mutant)
-        {
-            *served = new;
+        let is_newer = state.served.get(&name).is_none_or(|old| {
+            (old.model.revision, old.runners.len()) < (new.model.revision, new.runners.len())
+                || Mutant::OlderRoutesInstalled.is_in(self.mutant)
+        });
+        if is_newer {
+            tracing::info!(
+                model = name,
+                revision = new.model.revision,
+                live = new.model.live,
+                "this node has switched"
+            );
+            state.served.insert(name.clone(), new);
         }
-        let served = served.clone();
-        if state
-            .pending
-            .get(&name)
-            .is_some_and(|(wanted, _)| *wanted <= served.model.revision)
+        let served = state.served[&name].clone();
+        if served.faults.is_empty()
+            && state
+                .pending
+                .get(&name)
+                .is_some_and(|(wanted, _)| *wanted <= served.model.revision)
         {
             state.pending.remove(&name);
         }
@@ -198,15 +272,26 @@ impl Shelf {
     /// Serves each change of the tables. The future completes when the replica stops.
     pub async fn follow(self: &Arc<Self>, mut changed: watch::Receiver<u64>) {
         let (host, mut seen) = (&self.store.backend.host, 0);
+        let mut consistency = Consistency::Stale;
         loop {
             changed.mark_unchanged();
-            let read = self.store.read(Consistency::Stale, move |reader| {
+            let read = self.store.read(consistency, move |reader| {
                 Model::changed_after(reader, seen)
             });
             let Ok(models) = read.await else {
                 host.sleep(RETRY.0).await;
                 continue;
             };
+            // A replica without any model may have an empty disk, so it asks the others.
+            if seen == 0
+                && models.is_empty()
+                && consistency == Consistency::Stale
+                && !lock(&self.state).has_read
+            {
+                consistency = Consistency::Linearizable;
+                continue;
+            }
+            consistency = Consistency::Stale;
             if models.is_empty() {
                 lock(&self.state).has_read = true;
                 if changed.changed().await.is_err() {
@@ -234,9 +319,13 @@ impl Shelf {
                 let own = pending
                     .get_mut(&model.name)
                     .filter(|(wanted, _)| *wanted == model.revision);
-                match (own, adopted) {
-                    (Some((_, fault)), Err(problem)) => *fault = Some(problem.detail),
-                    (Some(_), Ok(_)) => return drop(pending.remove(&model.name)),
+                let failure = adopted.map_or_else(
+                    |problem| Some(problem.detail),
+                    |served| served.faults.values().next().cloned(),
+                );
+                match (own, failure) {
+                    (Some((_, fault)), Some(failure)) => *fault = Some(failure),
+                    (Some(_), None) => return drop(pending.remove(&model.name)),
                     (None, _) => return,
                 }
             }
@@ -247,23 +336,39 @@ impl Shelf {
 
     /// Says why models are not served here as the cluster wants.
     pub fn troubles(&self) -> Vec<String> {
-        let state = lock(&self.state);
-        let told = state.pending.iter().filter_map(|(name, (_, fault))| {
-            let then = match state.served.get(name).and_then(|served| served.model.live) {
-                Some(live) => format!("this node goes on with version {live} of `{name}`"),
-                None => format!("this node cannot serve `{name}`"),
-            };
-            Some(format!("{then}: {}", fault.as_ref()?))
-        });
-        told.collect()
+        let pending = &lock(&self.state).pending;
+        pending
+            .values()
+            .filter_map(|(_, fault)| fault.clone())
+            .collect()
     }
 
-    /// True once each model of this replica has been loaded or has failed to.
-    pub fn is_ready(&self) -> bool {
-        let state = lock(&self.state);
-        let mut pending = state.pending.iter();
-        state.has_read
-            && pending.all(|(name, (_, fault))| fault.is_some() || state.served.contains_key(name))
+    /// Tells whether each model can be answered for. `None` until the node knows which there are.
+    pub fn is_ready(&self) -> Option<bool> {
+        let mut state = lock(&self.state);
+        let has_live = |served: &Arc<Served>| {
+            served
+                .model
+                .live
+                .is_none_or(|live| !served.faults.contains_key(&live))
+        };
+        // A new model that all nodes load at once must not take them all out of service.
+        state.has_started |= state.has_read
+            && state
+                .pending
+                .keys()
+                .all(|name| state.served.contains_key(name));
+        state
+            .has_read
+            .then(|| state.has_started && state.served.values().all(has_live))
+    }
+
+    pub fn live_versions(&self) -> Vec<(String, u64)> {
+        let served = &lock(&self.state).served;
+        served
+            .iter()
+            .filter_map(|(name, served)| Some((name.clone(), served.model.live?)))
+            .collect()
     }
 
     /// The counters of the versions that this node has loaded since its start.
@@ -301,10 +406,11 @@ impl State {
             !is_deleted(key) && !model(&key.0).is_some_and(|model| model.is_unloaded)
         });
         let is_spare = |(name, number): &(String, u64)| {
-            let served = self
-                .served
+            let is_loading = self
+                .pending
                 .get(name)
-                .filter(|_| !self.pending.contains_key(name));
+                .is_some_and(|(_, fault)| fault.is_none());
+            let served = self.served.get(name).filter(|_| !is_loading);
             served.is_some_and(|served| !served.runners.contains_key(number))
         };
         let spare = self.slots.iter().filter(|(key, _)| is_spare(key));

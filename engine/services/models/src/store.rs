@@ -79,6 +79,9 @@ impl Store {
         if !matches!(order, Order::Publish { .. }) && !self.group.founder.is_founded().await? {
             return Err(no_model(name));
         }
+        let who = caller
+            .as_ref()
+            .map(|caller| (caller.actor.clone(), caller.operation.clone()));
         let command = Command::Order {
             name: name.to_owned(),
             order: serde_json::to_string(order).expect("an order encodes"),
@@ -87,36 +90,40 @@ impl Store {
             .group
             .propose_to::<Models>(&self.backend, caller, &command)
             .await?;
-        let changed = serde_json::from_str(&proposed.outcome?);
-        Ok((changed.expect("an order has an outcome"), proposed.replayed))
+        let changed: Changed =
+            serde_json::from_str(&proposed.outcome?).expect("an order has an outcome");
+        let (actor, operation) = who.unwrap_or_default();
+        tracing::info!(
+            actor,
+            operation,
+            revision = changed.model.revision,
+            "{}",
+            changed.done
+        );
+        Ok((changed, proposed.replayed))
     }
 
-    /// Stores the parts of a blob that the cluster lacks.
+    /// Stores a blob. Parts that are there are written again, which mends a replica's damaged copy.
     pub async fn put(&self, blob: &Blob, bytes: &Bytes) -> Result<(), Problem> {
-        let hash = blob.sha256.clone();
-        let stored = self.read(Consistency::Linearizable, move |reader| {
-            let sql = "SELECT start FROM model_blobs WHERE hash = ?1 ORDER BY start";
-            reader.all(sql, [hash], |row| row.get::<_, i64>(0))
-        });
-        let stored = stored.await?;
         for start in (0..bytes.len()).step_by(self.part_bytes) {
-            if stored.binary_search(&(start as i64)).is_err() {
-                let part = Command::Part {
-                    hash: blob.sha256.clone(),
-                    start: start as u64,
-                    bytes: bytes.slice(start..bytes.len().min(start + self.part_bytes)),
-                };
-                self.propose(&part).await?;
-            }
+            let part = Command::Part {
+                hash: blob.sha256.clone(),
+                start: start as u64,
+                bytes: bytes.slice(start..bytes.len().min(start + self.part_bytes)),
+            };
+            self.propose(&part).await?;
         }
         Ok(())
     }
 
-    /// Reads a blob from this replica, and checks its hash.
-    pub async fn get(&self, blob: &Blob) -> Result<Vec<u8>, Problem> {
+    /// Reads a blob from this replica, and checks its hash. Returns `None` if it is damaged.
+    pub async fn get(&self, blob: &Blob) -> Result<Option<Vec<u8>>, Problem> {
         let mut all = Vec::with_capacity(blob.bytes as usize);
-        let unusable = |why: &str| {
-            let detail = format!("the file with the SHA-256 {} {why}", blob.sha256);
+        let absent = || {
+            let detail = format!(
+                "the file with the SHA-256 {} is not at this node",
+                blob.sha256
+            );
             Problem::new(ProblemKind::Unavailable, detail)
         };
         while (all.len() as u64) < blob.bytes {
@@ -125,12 +132,10 @@ impl Store {
                 let sql = "SELECT bytes FROM model_blobs WHERE hash = ?1 AND start = ?2";
                 reader.first(sql, params![hash, start], |row| row.get::<_, Vec<u8>>(0))
             });
-            all.extend(part.await?.ok_or_else(|| unusable("is not at this node"))?);
+            all.extend(part.await?.ok_or_else(absent)?);
         }
         let hashed = self.backend.host.blocking(move |_| (Blob::of(&all), all));
-        match hashed.await {
-            (found, all) if found == *blob => Ok(all),
-            _ => Err(unusable("is damaged at this node")),
-        }
+        let (found, all) = hashed.await;
+        Ok((found == *blob).then_some(all))
     }
 }

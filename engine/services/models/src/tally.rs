@@ -26,6 +26,8 @@ pub struct VersionStats {
     pub overloaded: u64,
     /// Requests whose timeout has passed.
     pub late: u64,
+    /// Requests that came while the node could not load the version.
+    pub unavailable: u64,
     /// The rows of the answered requests.
     pub rows: u64,
     /// Runs of the model, each with one request or a batch.
@@ -67,6 +69,7 @@ impl Tally {
         match kind {
             ProblemKind::Overloaded => counts.overloaded += 1,
             ProblemKind::ReadTimeout => counts.late += 1,
+            ProblemKind::Unavailable => counts.unavailable += 1,
             _ => counts.invalid += 1,
         }
     }
@@ -156,6 +159,7 @@ impl Server {
                 ("invalid", one.invalid),
                 ("overloaded", one.overloaded),
                 ("late", one.late),
+                ("unavailable", one.unavailable),
             ];
             for (result, count) in results {
                 page.sample(&[model, version, ("result", result)], count as f64);
@@ -168,6 +172,14 @@ impl Server {
         );
         for (labels, _, tally) in labelled() {
             page.histogram_with(&labels, &tally.latencies);
+        }
+        page.family(
+            "holdfast_model_live_version",
+            Kind::Gauge,
+            "The version that this node takes for the live one.",
+        );
+        for (name, live) in self.shelf.live_versions() {
+            page.sample(&[("model", &name)], live as f64);
         }
         for (name, kind, help, value) in METRICS {
             page.family(name, kind, help);

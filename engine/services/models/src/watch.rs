@@ -18,7 +18,12 @@ use holdfast_tensor::{Signature, Spec, Tensor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, btree_map},
+    ops::ControlFlow,
+    sync::Arc,
+    time::Duration,
+};
 
 /// The newest rows that a look at drift takes, unless it is told otherwise, and the most bytes of them.
 pub(crate) const ROWS: usize = 2_000;
@@ -142,6 +147,20 @@ fn compared(
     holdfast_insight::agreement(&both, &firsts, &seconds)
 }
 
+/// The inputs of the rows whose outputs are all finite; all inputs if there are none.
+fn complete(rows: &Rows) -> Vec<Tensor> {
+    let is_finite = |output: &Tensor, row: usize| {
+        let mut places = row * output.row_len()..(row + 1) * output.row_len();
+        row >= output.rows() || places.all(|at| output.data().number(at).is_none_or(f64::is_finite))
+    };
+    let kept = (0..rows_of(&rows.inputs).unwrap_or(0))
+        .filter(|row| rows.outputs.iter().all(|output| is_finite(output, *row)));
+    let kept = Vec::from_iter(
+        kept.map(|row| Vec::from_iter(rows.inputs.iter().map(|input| input.slice(row..row + 1)))),
+    );
+    join(kept.iter().map(Vec::as_slice)).unwrap_or_else(|| rows.inputs.clone())
+}
+
 /// Gathers pairs of tensor lists whose rows have the shapes of the first pair.
 #[derive(Default)]
 struct Gathering {
@@ -195,9 +214,9 @@ impl Server {
         entry: Entry,
         signatures: &mut BTreeMap<u64, Signature>,
     ) -> Prediction {
-        if !signatures.contains_key(&entry.version) {
+        if let btree_map::Entry::Vacant(place) = signatures.entry(entry.version) {
             let version = self.store().version(name, entry.version).await;
-            signatures.insert(entry.version, version.unwrap_or_default().signature);
+            place.insert(version.unwrap_or_default().signature);
         }
         let signature = &signatures[&entry.version];
         Prediction {
@@ -318,13 +337,18 @@ impl Server {
         })
     }
 
-    async fn sample(&self, version: &Version) -> Result<Option<Rows>, Problem> {
+    pub(crate) async fn sample(&self, version: &Version) -> Result<Option<Rows>, Problem> {
         let Some(blob) = &version.sample else {
             return Ok(None);
         };
-        let entry = Entry::all(&self.store().get(blob).await?)
-            .next()
-            .unwrap_or_default();
+        let damaged =
+            "the sample is damaged at this node; add the model's file with its sample again";
+        let bytes = self
+            .store()
+            .get(blob)
+            .await?
+            .ok_or_else(|| not_now(damaged.to_owned()))?;
+        let entry = Entry::all(&bytes).next().unwrap_or_default();
         Ok(Some(Rows {
             inputs: entry.inputs.tensors(),
             outputs: entry.outputs.tensors(),
@@ -400,7 +424,7 @@ impl Server {
                     &*runner.model,
                     &runner.version.columns,
                     &row,
-                    &background.inputs,
+                    &complete(&background),
                     output.as_deref(),
                     budget,
                 )

@@ -176,8 +176,10 @@ class Triton(Case):
         key, headers = made["key"], {"authorization": f"Bearer {made['key']}"}
         self.serve(config="keys.toml", key=key)
         for client in self.clients():
+            self.assertTrue(client.is_server_live())
+            self.until(client.is_server_ready)
             self.refused("key", self.infer, "churn", {"X": ROWS})
-            self.infer("churn", {"X": ROWS}, headers=headers)
-            self.refused("models:write", client.unload_model, "churn", headers=headers)
-            self.refused("models:write", client.load_model, "churn", headers=headers)
+            self.infer("churn", {"X": ROWS}, headers=dict(headers))
+            self.refused("models:write", client.unload_model, "churn", headers=dict(headers))
+            self.refused("models:write", client.load_model, "churn", headers=dict(headers))
         self.assertIn("models:read", self.engine("models", "log", "churn", key=key, code=1).stderr)

@@ -1,9 +1,11 @@
 """The life of a model, through the command line and REST."""
 
+import contextlib
 import csv
 import json
 import os
 import shutil
+import sqlite3
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -58,12 +60,18 @@ class Life(Case):
         self.refuses("the name of a model", "add", "a b", "forest.onnx")
         self.refuses("needs a live version", "add", "m", "forest.onnx", "--canary", 5)
         self.refuses("but the golden one has", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", self.changed_golden())
+        (self.folder / "typo.json").write_text((OTHERS / "xgb_binary.json").read_text().replace('"outputs"', '"output"'))
+        self.refuses("no `outputs`", "add", "m", OTHERS / "xgb_binary.onnx", "--golden", "typo.json")
         self.assertEqual(self.say("list"), "")
         self.assertIn("golden outputs are met", self.say("add", "m", OTHERS / "xgb_binary.onnx", "--golden", OTHERS / "xgb_binary.json"))
         self.refuses("--force", "add", "m", "forest.onnx")
         self.refuses("cannot take the live one's requests", "add", "m", "forest.onnx", "--shadow")
         self.assertIn("version 2 is live", self.say("add", "m", "forest.onnx", "--force", *SAMPLE))
-        self.refuses("the feature `fee` where version 2 has `months`", "add", "m", "boosted.onnx", "--columns", "fee,months,tickets")
+        self.assertIn("has the columns and the sample of version 2", self.say("add", "m", "boosted.onnx"))
+        self.refuses("the feature `fee` where version 3 has `months`", "add", "m", "boosted.onnx", "--columns", "fee,months,tickets")
+        self.assertIn("400 rows are kept", self.say("add", "m", "boosted.onnx", "--sample", "customers.csv"))
+        (self.folder / "renamed.onnx").write_bytes((self.folder / "forest.onnx").read_bytes().replace(b"stays", b"waits"))
+        self.refuses("its classes are leaves, waits", "add", "m", "renamed.onnx")
 
     def changed_golden(self):
         golden = json.loads((OTHERS / "xgb_binary.json").read_text())
@@ -132,6 +140,18 @@ class Life(Case):
             self.assertIn("version 2 is live", self.say("add", "churn", "boosted.onnx"))
             self.assertEqual(self.infer()["model_version"], "2")
 
+    def test_the_same_file_mends_a_damaged_copy(self):
+        self.serve()
+        self.say("add", "churn", "forest.onnx")
+        self.stop()
+        with contextlib.closing(sqlite3.connect(self.folder / "data/groups/models/tables/models.db")) as tables, tables:
+            tables.execute("UPDATE model_blobs SET bytes = zeroblob(length(bytes))")
+        self.serve()
+        self.assertIn("add the same file again", self.infer(status=503)["error"])
+        self.say("add", "churn", "forest.onnx", "--no-traffic")
+        self.serve()
+        self.assertEqual(self.infer()["model_version"], "1")
+
 
 class Runtimes(Case):
     def test_a_version_keeps_its_runtime(self):
@@ -142,7 +162,17 @@ class Runtimes(Case):
         self.assertEqual(self.infer(self.customers)["outputs"][0], self.infer(self.customers, version=1)["outputs"][0])
         self.serve()
         self.assertIn("no runtime `onnxruntime`", self.infer(status=503)["error"])
+        self.assertEqual(self.infer(version=1)["model_version"], "1")
+        self.get("/v2/health/ready", status=503)
         self.until(lambda: "models-stuck" in self.get("/v1/status"))
         self.say("rollback", "churn")
         self.assertEqual(self.infer()["model_version"], "1")
         self.until(lambda: "models-stuck" not in self.get("/v1/status"))
+        # Neither a canary nor a shadow that cannot be loaded holds up the live version.
+        self.assertIn("cannot be loaded", self.say("shadow", "churn", 2))
+        self.say("add", "churn", "boosted.onnx")
+        self.say("canary", "churn", 2, "--percent", 100)
+        self.assertEqual(self.infer()["model_version"], "3")
+        self.get("/v2/health/ready")
+        self.assertIn("goes on with version 3", self.say("deploy", "churn", 2))
+        self.assertEqual(self.infer()["model_version"], "3")

@@ -76,7 +76,7 @@ fn files_without_rows_give_a_clear_result() {
     let header = "a,b,row,y_0,y_1,model,model_version\n";
     assert_eq!(Case::new("a,b\n", "out.csv").text(&pair()), header);
     let case = Case::new("a,b\n", "out.parquet");
-    assert_eq!(case.run(&pair()), Ok(Progress::default()));
+    assert_eq!(case.run(&pair()).map(|done| done.rows), Ok(0));
     let mut again = Case::new(fs::read(&case.job.output).unwrap(), "out.csv");
     (again.job.columns, again.job.keep) = (names(&["a", "b"]), Some(names(&["a", "b"])));
     assert_eq!(again.text(&pair()), header);

@@ -44,7 +44,7 @@ fn no_row_with_missing_values_is_lost() {
         (",2\n3,4\n", "NaN,2 3,4"),
         ("1950,2000\n3,4\n", "1950,2000 3,4"),
         ("True,inf\nFalse,4\n", "1,Infinity 0,4"),
-        ("a,b\n,\n3,4\n", "NaN,NaN 3,4"),
+        ("a,b\nNA,-\n3,4\n", "NaN,NaN 3,4"),
     ] {
         assert_eq!(Case::bare(file).values(&pair()), values, "{file}");
     }
@@ -120,7 +120,32 @@ fn columns_are_chosen_by_option_or_by_the_models_names() {
     assert_eq!(Case::bare(rows).values(&model), "1,2");
     assert_eq!(Case::bare("5,6\n").values(&model), "5,6");
     Case::bare("id,a\n7,1\n").refuses(&model, &["lacks the features b"]);
+    Case::bare("c,d\n7,1\n").refuses(&model, &["lacks the features a, b"]);
     Case::bare("a,a,b\n1,2,3\n").refuses(&model, &["2 columns are called `a`"]);
+}
+
+#[test]
+fn inputs_keep_their_own_columns_as_converters_have_renamed_them() {
+    let model = echo(
+        ["age", "Monthly_Fee"]
+            .map(|name| spec(name, DataType::F32, &[-1, 1]))
+            .into(),
+    );
+    for columns in [&[][..], &["Monthly Fee", "age"], &["Monthly Fee", "years"]] {
+        let mut case = Case::bare("Monthly Fee,age,years\n9.5,40,40\n");
+        case.job.columns = names(columns);
+        assert_eq!(case.values(&model), "40,9.5");
+    }
+}
+
+#[test]
+fn rows_without_meaning_are_told() {
+    Case::bare("a,b\n1,#DIV/0!\n").refuses(&pair(), &["row 1", "error of a spreadsheet"]);
+    Case::bare("a,b\n,\n3,4\n").refuses(&pair(), &["row 1", "it is empty"]);
+    let done = Case::bare("a,b\n1,\nNA,NA\n3,4\n").run(&pair()).unwrap();
+    assert_eq!((done.nan_rows, done.features), (2, names(&["a", "b"])));
+    let triple = echo(vec![spec("x", DataType::F32, &[-1, 3])]);
+    assert_eq!(Case::bare("0,1,2\n7,8,9.5\n").values(&triple), "7,8,9.5");
 }
 
 #[test]

@@ -52,7 +52,8 @@ fn a_run_goes_on_after_any_call() {
                 Progress {
                     rows: 9,
                     resumed_rows,
-                    bad_rows: 1
+                    bad_rows: 1,
+                    ..done.clone()
                 }
             );
             assert_eq!(asked, [1.0, 2.0, 3.0, 5.0, 6.0, 7.0, 8.0, 9.0]);

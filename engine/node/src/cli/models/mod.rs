@@ -14,7 +14,7 @@ use holdfast_host::Host;
 use holdfast_inference::rest::{read_examples, tensor_json};
 use holdfast_models::{
     Changed,
-    api::{Package, versions_path},
+    api::{self, Package, versions_path},
 };
 use holdfast_tensor::Named;
 use serde_json::value::RawValue;
@@ -48,9 +48,10 @@ pub struct Add {
     #[arg(long, value_name = "NUMBER", requires = "golden")]
     tolerance: Option<String>,
     /// Training data for drift and explanations: CSV, JSON lines, Parquet, or JSON with `inputs`. Up to 1,000 rows are kept
+    /// [default: that of the live version]
     #[arg(long, value_name = "FILE")]
     sample: Option<PathBuf>,
-    /// The names of the model's features in order [default: those of the sample]
+    /// The names of the model's features in order [default: those of the sample, else those of the live version]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     columns: Vec<String>,
     /// Let it answer only this share of the requests
@@ -66,7 +67,7 @@ pub struct Add {
     #[arg(long, group = "role")]
     force: bool,
     /// The runtime [default: the first of these that can run the file]
-    #[arg(long, value_parser = ["exact", "rten", "onnxruntime"])]
+    #[arg(long, value_parser = ["exact", "onnxruntime", "rten"])]
     runtime: Option<String>,
 }
 
@@ -94,8 +95,8 @@ fn examples(inputs: &[Named], outputs: &[Named]) -> Box<RawValue> {
 }
 
 impl Add {
-    /// Puts the file together with what belongs to it.
-    fn package(&self, onnx: &[u8]) -> Result<Package, Failure> {
+    /// Puts the file together with what belongs to it. `known` are the columns of the live version.
+    fn package(&self, onnx: &[u8], known: &[String]) -> Result<Package, Failure> {
         let mut package = Package {
             onnx: BASE64.encode(onnx),
             golden: None,
@@ -116,7 +117,14 @@ impl Add {
                 .and_then(|bytes| read_examples(&bytes).ok());
             let inputs = match given {
                 Some((inputs, _)) => inputs,
-                None => self.table(onnx, file, &mut package.columns)?,
+                None => self
+                    .table(onnx, file, &mut package.columns)
+                    .or_else(|failure| {
+                        package.columns = known.to_vec();
+                        let again = (!known.is_empty())
+                            .then(|| self.table(onnx, file, &mut package.columns));
+                        again.and_then(Result::ok).ok_or(failure)
+                    })?,
             };
             package.sample = Some(examples(&inputs, &[]));
         }
@@ -153,6 +161,30 @@ impl Add {
         ))
     }
 
+    /// Asks for the columns of the live version, if they can help to read the sample.
+    async fn live_columns(
+        &self,
+        host: &Host,
+        connection: &Connection,
+    ) -> Result<Vec<String>, Failure> {
+        if self.sample.is_none() || !self.columns.is_empty() {
+            return Ok(Vec::new());
+        }
+        let named = api::Named {
+            name: self.name.clone(),
+        };
+        match connection.client(host).await?.ask::<api::Get>(&named).await {
+            Ok(shown) => Ok(shown
+                .versions
+                .into_iter()
+                .filter(|one| Some(one.number) == shown.model.live)
+                .flat_map(|live| live.columns)
+                .collect()),
+            Err(error) if error.refusal().is_some() => Ok(Vec::new()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
         let role = match (&self.canary, &self.shadow) {
             (Some(_), _) => Some("canary"),
@@ -168,7 +200,8 @@ impl Add {
         ];
         let (mut body, mut media_type) = (read(&self.file)?, None);
         if self.golden.is_some() || self.sample.is_some() || !self.columns.is_empty() {
-            body = serde_json::to_vec(&self.package(&body)?).expect("a package encodes");
+            let known = self.live_columns(host, connection).await?;
+            body = serde_json::to_vec(&self.package(&body, &known)?).expect("a package encodes");
             media_type = Some("application/json");
         }
         let changed: Changed = post(

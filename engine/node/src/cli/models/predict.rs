@@ -153,6 +153,7 @@ impl Predict {
         if connection.json {
             return Ok(print_json(&serde_json::json!({
                 "model": served.name, "version": number, "output": output, "rows": done.rows, "resumed_rows": done.resumed_rows, "bad_rows": done.bad_rows,
+                "nan_rows": done.nan_rows, "features": done.features,
             }))?);
         }
         let part = |count: u64, what: &str| {
@@ -166,12 +167,20 @@ impl Predict {
             part(done.resumed_rows, "were done by an earlier run"),
             part(done.bad_rows, "have an error"),
         );
-        Ok(writeln!(
-            io::stdout(),
-            "{}: {} rows by version {number} of {}{resumed}{bad}",
+        let nan = part(
+            done.nan_rows,
+            "have NaN among their outputs, so their labels mean nothing; does the model take missing values?",
+        );
+        let (output, rows, name, features) = (
             output.display(),
             done.rows,
-            served.name
+            served.name,
+            done.features.join(", "),
+        );
+        Ok(writeln!(
+            io::stdout(),
+            "{output}: {rows} rows by version {number} of {name}{resumed}{bad}{nan}
+features: {features:.400}"
         )?)
     }
 }

@@ -137,9 +137,7 @@ fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<
         .zip(0..)
         .all(|(name, at): (_, usize)| name == at.to_string())
         && match index {
-            0 => {
-                first.len() > 2 && second.len() > 2 && second.iter().all(|cell| cell.contains('.'))
-            }
+            0 => first.len() > 2 && second.len() > 2,
             _ => first.len() > 1 && second.first().is_some_and(|cell| !cell.is_empty()),
         };
     if is_numbered || names().any(|name| !is_value(name) && is_expected(name)) {

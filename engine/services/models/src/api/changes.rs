@@ -240,7 +240,10 @@ fn set(request: SetRequest) -> Made {
     let delay = delay
         .transpose()
         .map_err(|why| Problem::bad_request(format!("delay: {why}")))?;
-    let size = request.log_size.as_deref().map(parse_bytes).transpose();
+    let size = request
+        .log_size
+        .map(|text| text.parse().or_else(|_| parse_bytes(&text)))
+        .transpose();
     let retuning = Retuning {
         batch_rows: request.batch_rows,
         delay_micros: delay.map(|delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX)),

@@ -67,6 +67,9 @@ pub(crate) const OF_CHANGES: &[&[P]] = &[
     COMMAND,
 ];
 
+/// A body from this size on may take as long as it needs, if it keeps coming.
+const LONG_BYTES: u64 = 1 << 20;
+
 /// Reads a body of at most `limit` bytes, which `key` of the configuration sets, and undoes its compression.
 pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Bytes, Problem> {
     let (backend, limit) = (call.backend, limit as usize);
@@ -77,10 +80,12 @@ pub(crate) async fn body(call: &mut Call<'_>, limit: u64, key: &str) -> Result<B
         )
         .with("limit", limit)
     };
-    let read = call
-        .body
-        .read(&backend.host, limit, backend.limits.body_timeout)
-        .await;
+    let is_long = call.body.announced() > LONG_BYTES;
+    let (host, patience) = (&backend.host, backend.limits.body_timeout);
+    let read = match is_long {
+        true => Box::pin(call.body.read_long(host, limit, patience)).await,
+        false => call.body.read(host, limit, patience).await,
+    };
     let bytes = read.map_err(|problem| {
         if problem.kind == P::TooLarge {
             too_large()

@@ -74,7 +74,7 @@ pub struct ExplainRequest {
     pub prediction: String,
     /// Its row, counted from 1; without it, the first.
     pub row: Option<usize>,
-    /// The output or the class; without it, the likeliest class or the first number.
+    /// The output or the class; without it, the largest number of the first output of floats, such as the likeliest class.
     pub output: Option<String>,
 }
 

@@ -62,6 +62,8 @@ pub struct Shown {
 pub struct StatsReply {
     /// The revision that the node serves.
     pub revision: u64,
+    /// The live version of that revision.
+    pub live: Option<u64>,
     /// The versions that it has loaded since its start.
     pub versions: Vec<VersionStats>,
 }
@@ -200,10 +202,11 @@ fn shown(Shown { model, versions }: &Shown) -> String {
 }
 
 async fn stats(server: &Server, Named { name }: Named) -> Result<StatsReply, Problem> {
-    let revision = server.shelf.find(&name, |_| true).await?.model.revision;
+    let Model { revision, live, .. } = server.shelf.find(&name, |_| true).await?.model;
     let all = server.shelf.stats().into_iter().map(|(one, _)| one);
     Ok(StatsReply {
         revision,
+        live,
         versions: all.filter(|one| one.name == name).collect(),
     })
 }
@@ -213,11 +216,15 @@ fn counted(reply: &StatsReply) -> String {
         let mean = format_duration(Duration::from_nanos(one.answer_nanos / one.answered.max(1)));
         let drifted = one.drifted.map(|count| format!("; {count} drifted")).unwrap_or_default();
         format!(
-            "version {}: {} answered in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} late, {} not logged, {} waiting{drifted}\n",
-            one.version, one.answered, one.rows, one.runs, one.invalid, one.overloaded, one.late, one.unlogged, one.waiting
+            "version {}: {} answered in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} late, {} unavailable, {} not logged, {} waiting{drifted}\n",
+            one.version, one.answered, one.rows, one.runs, one.invalid, one.overloaded, one.late, one.unavailable, one.unlogged, one.waiting
         )
     });
-    lines.collect()
+    let live = reply
+        .live
+        .map(|live| format!(", in which version {live} is live"))
+        .unwrap_or_default();
+    format!("this node serves revision {}{live}\n", reply.revision) + &lines.collect::<String>()
 }
 
 read!(List, "/v1/models" "modelsList", "List the models", ListRequest => Page<Model>, "list" &[], list,

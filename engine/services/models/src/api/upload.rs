@@ -76,7 +76,7 @@ pub(super) const PATHS: &[Path] = &[Path {
             Parameter::query(
                 "runtime",
                 Kind::Text,
-                "`exact`, `rten` or `onnxruntime`; without it, the first of these that can run the file.",
+                "`exact`, `onnxruntime` or `rten`; without it, the first of these that can run the file.",
             ),
             Parameter::query(
                 "tolerance",

@@ -31,12 +31,19 @@ type Answer = http::Response<Body>;
 
 /// Adds the service `inference.GRPCInferenceService`.
 pub fn with_grpc(services: GrpcServices, server: &Arc<Server>) -> GrpcServices {
-    let server = server.clone();
-    services.with_calls(
-        "inference.GRPCInferenceService",
-        Access::Scope(INFERS),
-        move |request| Box::pin(answer(server.clone(), request)),
-    )
+    let calls = [
+        ("inference.GRPCInferenceService", Access::Scope(INFERS)),
+        ("inference.GRPCInferenceService/ServerLive", Access::Probe),
+        ("inference.GRPCInferenceService/ServerReady", Access::Probe),
+    ];
+    calls
+        .into_iter()
+        .fold(services, |services, (name, access)| {
+            let server = server.clone();
+            services.with_calls(name, access, move |request| {
+                Box::pin(answer(server.clone(), request))
+            })
+        })
 }
 
 fn status(problem: Problem) -> Status {
@@ -84,7 +91,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         "ServerReady" => {
             one(request, SMALL_BYTES, |_: ServerReadyRequest| async {
                 Ok(ServerReadyResponse {
-                    ready: server.is_ready(),
+                    ready: server.readiness().await.is_ok(),
                 })
             })
             .await
@@ -281,23 +288,11 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
         Ok(caller) => caller,
         Err(problem) => return status(problem).into_http(),
     };
-    let caller = |model: &str| {
-        tracing::info!(
-            actor = caller.actor,
-            operation = caller.operation,
-            model,
-            "a change over gRPC"
-        );
-        caller.clone()
-    };
+    let caller = &caller;
     if !is_load {
         let unload = |asked: RepositoryModelUnloadRequest| async move {
             server
-                .change(
-                    Some(caller(&asked.model_name)),
-                    &asked.model_name,
-                    &Order::Unload,
-                )
+                .change(Some(caller.clone()), &asked.model_name, &Order::Unload)
                 .await?;
             Ok(RepositoryModelUnloadResponse {})
         };
@@ -322,12 +317,7 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
             }
         }
         server
-            .load(
-                caller(&asked.model_name),
-                &asked.model_name,
-                config.as_deref(),
-                files,
-            )
+            .load(caller.clone(), &asked.model_name, config.as_deref(), files)
             .await?;
         Ok(RepositoryModelLoadResponse {})
     };

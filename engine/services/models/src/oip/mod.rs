@@ -11,6 +11,7 @@ use crate::{
     admit::Upload,
     apply::{Order, Placing, Retuning},
     server::{PRIORITY, resolve},
+    store::Store,
 };
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem};
@@ -21,9 +22,11 @@ use holdfast_inference::grpc::{
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
 use serde_json::Value;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 const PLATFORM: &str = "onnx_onnxv1";
+/// The longest time that a probe waits for the cluster.
+const PROBE: Duration = Duration::from_secs(1);
 
 fn server_metadata() -> ServerMetadataResponse {
     let extensions = [
@@ -101,7 +104,7 @@ fn statistics(one: VersionStats) -> ModelStatistics {
         execution_count: one.runs,
         inference_stats: Some(InferStatistics {
             success: time(one.answered, one.answer_nanos),
-            fail: time(one.invalid + one.overloaded + one.late, 0),
+            fail: time(one.invalid + one.overloaded + one.late + one.unavailable, 0),
             queue: time(one.answered, one.queue_nanos),
             compute_infer: time(one.answered, one.run_nanos),
         }),
@@ -132,10 +135,20 @@ fn retuning(config: &str) -> Result<Retuning, Problem> {
 }
 
 impl Server {
-    fn is_ready(&self) -> bool {
-        let store = self.store();
-        !store.backend.listeners.are_closing()
-            && (self.shelf.is_ready() || !store.group.founder.is_known())
+    /// Says why this node should get no requests. Anybody may ask, so it names no model.
+    async fn readiness(&self) -> Result<(), &'static str> {
+        let Store { backend, group, .. } = self.store();
+        if backend.listeners.are_closing() {
+            return Err("this node is stopping");
+        }
+        match self.shelf.is_ready() {
+            Some(true) => Ok(()),
+            Some(false) => Err("this node has not loaded the live version of every model"),
+            None => match self.host.timeout(PROBE, group.founder.is_founded()).await {
+                Ok(Ok(false)) => Ok(()),
+                _ => Err("this node does not know the cluster's models yet"),
+            },
+        }
     }
 
     /// Loads a version if need be, so a model that is described is also ready.
@@ -177,21 +190,27 @@ impl Server {
             })
             .await?;
         let mut all = Vec::new();
-        for model in models
-            .iter()
-            .filter(|model| !(only_ready && model.is_unloaded))
-        {
-            let (state, reason) = if model.is_unloaded {
-                ("UNAVAILABLE", "unloaded")
-            } else {
-                ("READY", "")
-            };
-            all.extend(model.versions.iter().map(|version| ModelIndex {
-                name: model.name.clone(),
-                version: version.to_string(),
-                state: state.to_owned(),
-                reason: reason.to_owned(),
-            }));
+        for model in &models {
+            let served = self.shelf.served(&model.name);
+            for version in &model.versions {
+                let fault = served
+                    .as_ref()
+                    .and_then(|served| served.faults.get(version).cloned());
+                let reason = model.is_unloaded.then(|| "unloaded".to_owned()).or(fault);
+                all.extend((reason.is_none() || !only_ready).then(|| {
+                    ModelIndex {
+                        name: model.name.clone(),
+                        version: version.to_string(),
+                        state: if reason.is_some() {
+                            "UNAVAILABLE"
+                        } else {
+                            "READY"
+                        }
+                        .to_owned(),
+                        reason: reason.unwrap_or_default(),
+                    }
+                }));
+            }
         }
         Ok(all)
     }

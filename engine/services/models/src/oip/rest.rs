@@ -132,13 +132,9 @@ async fn live(_: Call<'_>) -> Answer {
 }
 
 async fn ready(call: Call<'_>) -> Answer {
-    match Server::of(call.parts)?.is_ready() {
-        true => Ok(json_reply(&json!({"ready": true}))),
-        false => Err(Problem::new(
-            ProblemKind::Unavailable,
-            "this node is loading its models, or is stopping",
-        )),
-    }
+    let readiness = Server::of(call.parts)?.readiness().await;
+    readiness.map_err(|why| Problem::new(ProblemKind::Unavailable, why))?;
+    Ok(json_reply(&json!({"ready": true})))
 }
 
 async fn model_ready(mut call: Call<'_>, names: Names) -> Answer {
