@@ -13,6 +13,7 @@ import subprocess
 import tempfile
 import time
 import urllib.request
+from functools import partial
 from pathlib import Path
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
@@ -128,16 +129,17 @@ def given(name, rows):
     return [{tensor["name"]: every[CHANCE.integers(0, len(every), rows)]} for _ in range(200)]
 
 
-def speed(node, name, label, feeds, call, *options):
+def speed(node, name, label, feeds, idle, *options):
     file, served = (MODELS / f"{name}.onnx").read_bytes(), f"{name}-{len(label)}-{len(options)}"
     node.command("add", served, "-", *options, file=file)
     node.command("set", served, "--batch-rows", 1, "--log-size", 0)
-    timed, requests, ours, theirs = rival(file), [request(served, feed) for feed in feeds], [], []
+    timed, requests, ours, theirs, calls = rival(file), [request(served, feed) for feed in feeds], [], [], []
     for _ in range(ROUNDS):
         grown = node.load(served, requests, 8, 0.3)
         ours.append(grown["run_nanos"] / grown["runs"] / 1e3)
         theirs.append(timed(feeds))
-    ours, theirs = statistics.median(ours), statistics.median(theirs)
+        calls.append(idle())
+    ours, theirs, call = statistics.median(ours), statistics.median(theirs), min(calls)
     note = f"{theirs / ours:.2f} times the speed of ONNX Runtime ({theirs:.1f} µs); {(theirs - call) / ours:.2f} without Python's call"
     return row(f"{name}, {label}", ours, "µs", note)
 
@@ -170,7 +172,7 @@ def batching(node):
 
 def main():
     assert MODELS.is_dir(), f"this needs {MODELS}"
-    call = min(rival(network([1]))([{"x": np.zeros((1, 1), np.float32)}] * 100) for _ in range(ROUNDS))
+    idle = partial(rival(network([1])), [{"x": np.zeros((1, 1), np.float32)}] * 100)
     noise = lambda *shape: CHANCE.standard_normal(shape).astype(np.float32) / 4
     foreign = {"silero_vad_16k": [{"input": noise(1, 576), "state": noise(2, 1, 128)}], "text_direction": [{"x": noise(1, 3, 48, 192)}]}
     with tempfile.TemporaryDirectory() as folder:
@@ -178,10 +180,10 @@ def main():
         try:
             for name in TREES + NETWORKS:
                 for rows, label in (1, "1 row"), (32, "32 rows"):
-                    yield speed(node, name, label, given(name, rows), call)
+                    yield speed(node, name, label, given(name, rows), idle)
             for name, feeds in foreign.items():
-                yield speed(node, name, "rten", feeds, call)
-                yield speed(node, name, "ONNX Runtime in the node", feeds, call, "--runtime", "onnxruntime")
+                yield speed(node, name, "rten", feeds, idle)
+                yield speed(node, name, "ONNX Runtime in the node", feeds, idle, "--runtime", "onnxruntime")
             yield from overhead(node)
             yield from batching(node)
         finally:

@@ -99,12 +99,24 @@ impl Router {
         self.patterns.push((segments, path));
     }
 
+    /// The patterns that begin with the first segment of `path`, and then those that begin with a parameter.
+    fn candidates(&self, path: &str) -> impl Iterator<Item = &(Vec<Segment>, &'static Path)> {
+        let first = path.split('/').nth(1).unwrap_or_default();
+        let end = |is_before: &dyn Fn(&str) -> bool| {
+            self.patterns.partition_point(
+                |(segments, _)| matches!(segments[0], Segment::Literal(text) if is_before(text)),
+            )
+        };
+        let own = &self.patterns[end(&|text| text < first)..end(&|text| text <= first)];
+        own.iter().chain(&self.patterns[end(&|_| true)..])
+    }
+
     /// The path that `path` names, and what stands for its parameters.
     pub fn find(&self, path: &str) -> Result<(&'static Path, PathValues), Problem> {
         if let Some(found) = self.exact.get(path) {
             return Ok((found, PathValues::default()));
         }
-        for (segments, found) in &self.patterns {
+        for (segments, found) in self.candidates(path) {
             let Some(values) = matched(segments, path) else {
                 continue;
             };

@@ -255,6 +255,10 @@ pub fn stop_on_panic(format: LogFormat) {
         if format == LogFormat::Text {
             report(panic);
         }
+        #[cfg(feature = "neural")]
+        if holdfast_runtimes::is_on_own_thread() {
+            return tracing::error!(%panic, "a model failed");
+        }
         if holdfast_host::is_contained() {
             return tracing::error!(%panic, "a request failed");
         }

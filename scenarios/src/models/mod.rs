@@ -162,6 +162,10 @@ async fn simulate(world: World, planted: api::Planted) -> u64 {
     cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
         (config.models.enabled, config.models.part_bytes) = (true, 100);
         config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
+        // Proposals that time out, and are carried out all the same, are sent again.
+        if node % 2 == 0 {
+            config.limits.request_timeout = Duration::from_millis(300);
+        }
     });
     let history = Arc::new(Mutex::new(History::default()));
     let program = |number| {

@@ -16,6 +16,8 @@ use tokio::sync::{Notify, oneshot};
 
 /// A run that is expected to take fewer nanoseconds than this is done by its request's task: a queue would cost more.
 const SHORT_RUN: u64 = 40_000;
+/// That holds only for rows that take fewer than this. Dearer ones gain more from a batch, which reads the weights once.
+const CHEAP_ROW: u64 = 5_000;
 
 type Outputs = Result<Vec<Tensor>, Problem>;
 
@@ -158,7 +160,10 @@ impl Runner {
         let mut sizes = specs.iter().map(|spec| spec.shape.as_ref());
         let is_known = sizes
             .all(|shape| shape.is_some_and(|shape| shape.iter().skip(1).all(|size| *size > 0)));
-        let cost = self.model.cost().filter(|_| is_known);
+        let cost = self
+            .model
+            .cost()
+            .filter(|cost| is_known && *cost < CHEAP_ROW);
         cost.is_some_and(|cost| {
             cost.saturating_mul(rows.unwrap_or(1) as u64)
                 .saturating_add(bytes as u64)

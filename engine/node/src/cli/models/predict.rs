@@ -45,7 +45,7 @@ pub struct Predict {
     /// The columns with the features, in the model's order [default: those that the model names, else all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     columns: Vec<String>,
-    /// The columns to copy into the output [default: all]
+    /// The columns to copy into the output; '' for none [default: all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     keep: Option<Vec<String>>,
     /// The most rows in a request [default: 4096 for the exact runtime, else 32]
@@ -107,7 +107,9 @@ impl Predict {
             output: self.out.unwrap_or_else(|| Job::default_output(&self.file)),
             input: self.file,
             columns: self.columns,
-            keep: self.keep,
+            keep: self
+                .keep
+                .map(|names| names.into_iter().filter(|name| !name.is_empty()).collect()),
             rows: 1,
             overwrite: self.overwrite,
             skip_bad_rows: self.skip_bad_rows,

@@ -9,5 +9,5 @@ mod onnxruntime;
 mod operator;
 mod spares;
 
-pub use native::Rten;
+pub use native::{Rten, is_on_own_thread};
 pub use onnxruntime::{OnnxRuntime, switch_telemetry_off};

@@ -65,6 +65,12 @@ impl Runtime for Rten {
     }
 }
 
+/// True on the threads of rten. A panic there reaches the caller as an error, so a panic hook need not stop the process.
+pub fn is_on_own_thread() -> bool {
+    let thread = std::thread::current();
+    thread.name().is_some_and(|name| name.starts_with("rten-"))
+}
+
 /// Finds an input or output, if rten can hold its type.
 fn node(model: &rten::Model, spec: &Spec) -> Result<NodeId, Unfit> {
     if !values::is_supported(spec.datatype) {
@@ -131,5 +137,16 @@ impl Model for Network {
             || Ok(Arc::new(ThreadPool::with_num_threads(*threads))),
             |pool| guarded(NAME, Failed, || self.compute(inputs, pool.clone())),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn its_threads_are_told_from_others() {
+        assert!(ThreadPool::with_num_threads(1).run(is_on_own_thread));
+        assert!(!is_on_own_thread());
     }
 }
