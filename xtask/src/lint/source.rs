@@ -57,7 +57,7 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
 
 /// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
-const LIFTED: [(&str, &str); 19] = [
+const LIFTED: [(&str, &str); 20] = [
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
@@ -74,6 +74,11 @@ const LIFTED: [(&str, &str); 19] = [
     (
         "engine/services/models/runtimes/src/onnxruntime/library.rs",
         "std::fs",
+    ),
+    // Tells the threads of rten by their names; no simulation runs it.
+    (
+        "engine/services/models/runtimes/src/native.rs",
+        "std::thread",
     ),
     // A run needs a thread of its own, whose hash maps madsim can seed.
     ("sim/src/full/run.rs", "std::thread"),
