@@ -91,6 +91,11 @@ impl<'a> Schemas<'a> {
                 Ok(())
             }
             "additionalProperties" => self.additional(schema, said, value),
+            "uniqueItems" => {
+                let items = value.as_array().map_or(&[][..], Vec::as_slice);
+                let is_unique = (0..items.len()).all(|at| !items[..at].contains(&items[at]));
+                expect(is_unique || said != true, "an item stands twice")
+            }
             "minItems" | "maxItems" => {
                 let (count, bound) = (value.as_array().map(|all| all.len() as u64), said.as_u64());
                 let is_within = count.is_none()
