@@ -173,11 +173,13 @@ async fn a_bound_address_is_in_use_until_it_is_dropped(site: Site) {
         address,
         "bind: port 0 picks a free one"
     );
-    let stream = network
-        .listen(address)
-        .await
-        .expect("datagrams and streams have ports of their own");
-    drop(stream);
+    // Another program's connection may have the port of the same number, so several are tried.
+    let mut is_shared = false;
+    for _ in 0..20 {
+        let socket = network.bind(site.any_port()).await.expect("bind");
+        is_shared |= network.listen(socket.local_addr()).await.is_ok();
+    }
+    assert!(is_shared, "datagrams and streams have ports of their own");
     drop(first);
     let again = network
         .bind(address)
