@@ -20,7 +20,7 @@ const MAX_BAD: usize = 10_000;
 
 type Predict<'a> = &'a mut dyn FnMut(Vec<Tensor>) -> Result<Vec<Tensor>, String>;
 
-/// What the answers so far add up to.
+/// The counts and output widths of the answers so far.
 struct Tally {
     progress: Progress,
     widths: Vec<Width>,

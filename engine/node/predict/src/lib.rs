@@ -33,7 +33,7 @@ pub struct Served {
     pub version: u64,
     /// The hash of its file.
     pub sha256: String,
-    /// What it takes and gives.
+    /// Its inputs and outputs.
     pub signature: Signature,
     /// The names of its features in order, if they are known.
     pub columns: Vec<String>,

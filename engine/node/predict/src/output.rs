@@ -68,7 +68,7 @@ impl Width {
     }
 }
 
-/// What goes into the output.
+/// The parts from which the output is written.
 pub(crate) struct Output<'a> {
     pub job: &'a Job,
     pub format: Format,

@@ -55,7 +55,7 @@ pub(crate) struct Column {
     proofs: [u32; 2],
 }
 
-/// What one pass over an input has found.
+/// The columns and the number of rows of an input.
 pub(crate) struct Survey {
     pub path: PathBuf,
     expected: Vec<String>,

@@ -2,7 +2,7 @@ use crate::{Signature, Tensor};
 
 /// A model that is ready to run. It keeps nothing between two runs.
 pub trait Model: Send + Sync {
-    /// What it takes and gives.
+    /// Its inputs and outputs.
     fn signature(&self) -> &Signature;
 
     /// Computes all outputs, in the order of the signature, from inputs that have passed [`Signature::arrange`].

@@ -26,9 +26,9 @@ pub struct Spec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModelSignature")]
 pub struct Signature {
-    /// What it takes.
+    /// Its inputs.
     pub inputs: Vec<Spec>,
-    /// What it gives.
+    /// Its outputs.
     pub outputs: Vec<Spec>,
 }
 

@@ -1,4 +1,4 @@
-//! What the output holds, in each format.
+//! The contents of the output in each format.
 
 use super::*;
 use std::path::Path;

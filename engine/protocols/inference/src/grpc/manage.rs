@@ -101,10 +101,10 @@ pub struct ModelMetadataResponse {
     /// The kind of model.
     #[prost(string, tag = "3")]
     pub platform: String,
-    /// What it takes.
+    /// Its inputs.
     #[prost(message, repeated, tag = "4")]
     pub inputs: Vec<TensorMetadata>,
-    /// What it gives.
+    /// Its outputs.
     #[prost(message, repeated, tag = "5")]
     pub outputs: Vec<TensorMetadata>,
 }
@@ -137,16 +137,16 @@ pub struct ModelConfig {
     /// The kind of model.
     #[prost(string, tag = "2")]
     pub platform: String,
-    /// What runs it.
+    /// The runtime that runs it.
     #[prost(string, tag = "17")]
     pub backend: String,
     /// The most rows in a batch; 0 if the model takes no batches.
     #[prost(int32, tag = "4")]
     pub max_batch_size: i32,
-    /// What it takes.
+    /// Its inputs.
     #[prost(message, repeated, tag = "5")]
     pub input: Vec<ModelInput>,
-    /// What it gives.
+    /// Its outputs.
     #[prost(message, repeated, tag = "6")]
     pub output: Vec<ModelOutput>,
     /// How the server joins requests into batches, if it does.
