@@ -9,6 +9,7 @@
     reason = "a tool on a developer's machine: it writes files, and no simulator ever runs it"
 )]
 
+pub mod comparison;
 #[cfg(feature = "parquet")]
 pub mod frame;
 pub mod html;

@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 23] = [
+pub const BENCHES: [(&str, &str); 24] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -57,6 +57,10 @@ pub const BENCHES: [(&str, &str); 23] = [
     (
         "kademlia",
         "the DHT: lookups on loopback beside libtorrent's, and among up to 100,000 simulated nodes, some of them dead",
+    ),
+    (
+        "gnutella",
+        "Gnutella: questions among 10,000 nodes beside flooding; the CPU time and memory of a simulated hour",
     ),
     (
         "clocks",
@@ -107,7 +111,7 @@ pub const BENCHES: [(&str, &str); 23] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
+    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -147,6 +151,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
+        "gnutella" => vec!["bench"],
         _ => vec![name.as_str(), "--json"],
     };
     if let Some(home) = &libtorrent {
@@ -220,6 +225,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     }
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],
+        "gnutella" => &["gnutella-overlay"],
         // They start a node.
         "documents" | "job" | "flags" | "operations" => &["benches", "engine"],
         _ => &["benches"],

@@ -137,8 +137,24 @@ impl Worker {
 
     /// Runs the program with `arguments` and reads its standard output as one JSON document.
     pub fn ask<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, XtaskError> {
+        self.answer(arguments, Stdio::piped())
+    }
+
+    /// Works like [`Worker::ask`], and lets the user see the program's standard error.
+    pub fn ask_with_progress<T: DeserializeOwned>(
+        &self,
+        arguments: &[&str],
+    ) -> Result<T, XtaskError> {
+        self.answer(arguments, Stdio::inherit())
+    }
+
+    fn answer<T: DeserializeOwned>(
+        &self,
+        arguments: &[&str],
+        stderr: Stdio,
+    ) -> Result<T, XtaskError> {
         let mut command = Command::new(&self.program);
-        command.args(arguments);
+        command.args(arguments).stderr(stderr);
         command.envs(
             self.engine
                 .iter()

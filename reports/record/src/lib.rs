@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+pub mod comparison;
 mod portrait;
 pub mod text;
 pub mod worker;

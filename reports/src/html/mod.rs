@@ -1,13 +1,16 @@
 //! Self-contained HTML files: one seed, with what ran, what broke, and a space-time diagram of everything between; and a
-//! whole run, with its numbers and the seeds that were drawn.
+//! whole run, with its numbers and the seeds that were drawn. A third page compares ways to search an overlay.
 //!
 //! A file asks for nothing over the network and opens from a disk. The timeline travels inside it as columns of
 //! numbers (times as differences, texts once each), about 20 bytes a message; a script draws only what is in view.
 
+mod chart;
 mod columns;
+mod comparison;
 mod overview;
 mod portrait;
 
+pub use comparison::{comparison, messages_svg};
 pub use overview::{Looked, Overview, Shown, overview};
 
 use crate::{

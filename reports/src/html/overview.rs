@@ -7,7 +7,7 @@ use holdfast_record::Lane;
 use std::collections::BTreeMap;
 
 const TEMPLATE: &str = include_str!("overview.html");
-const OVERVIEW_STYLE: &str = include_str!("overview.css");
+pub(super) const OVERVIEW_STYLE: &str = include_str!("overview.css");
 
 /// What the page of a run shows.
 #[derive(Clone, Copy, Debug)]

@@ -8,6 +8,7 @@ mod brief;
 mod hunt;
 mod one;
 mod outcome;
+mod report;
 mod search;
 mod smaller;
 
@@ -61,6 +62,10 @@ pub struct Arguments {
     /// How many workers to run at a time [default: one a processor]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
+    /// Compare flooding, dynamic querying, query routing and Kademlia, and write a page with pictures.
+    /// Only for the scenario gnutella; takes --seed, which is 1 when left out
+    #[arg(long, conflicts_with_all = ["lane", "seeds", "minutes", "no_vary", "from", "replay", "mutant", "jobs"])]
+    pub report: bool,
     /// Print all numbers as tables, too
     #[arg(long)]
     pub tables: bool,
@@ -113,6 +118,7 @@ Examples:
   cargo xtask simulate raft-kv --lane fast --seeds 10000    hunt longer
   cargo xtask simulate raft-kv --lane fast --seed 42        one seed, and its page
   cargo xtask simulate --replay scenarios/regressions/x.json
+  cargo xtask simulate gnutella --report                    ways to search 10,000 nodes, with pictures
 
 Fails (exit code 1) when a property breaks, when a seed that runs twice leaves two traces, or when a mark is not reached
 in twenty times as many seeds as it usually takes. One that a short run misses is told with --tables.";
@@ -132,6 +138,9 @@ pub struct Place {
 
 /// Builds the worker and runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
+    if arguments.report {
+        return report::run(root, arguments);
+    }
     let output = Output::of(arguments.json);
     let worker = Worker::new(if arguments.needs_heavy() || cargo::has_heavy() {
         cargo::build_one(root, "seeds", output)?

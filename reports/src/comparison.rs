@@ -1,0 +1,292 @@
+//! The figures of a comparison of ways to search: groups of questions, bins, distributions and tables.
+
+use crate::table::{Align, Table, grouped, three_digits};
+use holdfast_record::comparison::{Comparison, Figures, Way};
+use std::collections::BTreeMap;
+
+/// A group of questions, by the number of copies that match them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Words {
+    All,
+    Rare,
+    Common,
+}
+
+impl Words {
+    /// The groups in the order of the tables.
+    pub(crate) const EACH: [Words; 3] = [Words::All, Words::Rare, Words::Common];
+
+    /// Sums up a way's answers to the questions of this group.
+    pub(crate) fn figures(self, comparison: &Comparison, way: &Way) -> Figures {
+        comparison.figures(way, |copies| match self {
+            Words::All => true,
+            Words::Rare => copies < comparison.wanted,
+            Words::Common => copies >= comparison.wanted,
+        })
+    }
+
+    /// The figures of flooding, which is the first way.
+    pub(crate) fn flooded(self, comparison: &Comparison) -> Figures {
+        let flooding = comparison.ways.first();
+        flooding.map_or_else(Figures::default, |way| self.figures(comparison, way))
+    }
+
+    /// Names the group and counts its questions.
+    pub(crate) fn title(self, comparison: &Comparison) -> String {
+        let wanted = comparison.wanted;
+        let name = match self {
+            Words::All => "All words".to_owned(),
+            Words::Rare => format!("Rare words, fewer than {wanted} copies"),
+            Words::Common => format!("Common words, {wanted} copies or more"),
+        };
+        match self.flooded(comparison).questions {
+            1 => format!("{name} (1 question)"),
+            count => format!("{name} ({} questions)", grouped(count as u64)),
+        }
+    }
+}
+
+/// One figure that tables and pictures show for each way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Measure {
+    Messages,
+    Hops,
+    First,
+    Enough,
+    Found,
+    Satisfied,
+}
+
+impl Measure {
+    /// The value in messages, hops, seconds or percent. A way that found nothing has no hops and no times.
+    pub(crate) fn value(self, figures: &Figures) -> Option<f64> {
+        let has_results = figures.found > 0.0;
+        match self {
+            _ if figures.questions == 0 => None,
+            Measure::Messages => Some(figures.messages),
+            Measure::Hops => has_results.then_some(figures.hops),
+            Measure::First => has_results.then_some(f64::from(figures.first_ms) / 1e3),
+            Measure::Enough => has_results.then_some(f64::from(figures.enough_ms) / 1e3),
+            Measure::Found => Some(figures.found * 100.0),
+            Measure::Satisfied => Some(figures.satisfied * 100.0),
+        }
+    }
+
+    /// The value with its unit, or a dash.
+    pub(crate) fn text(self, figures: &Figures) -> String {
+        match (self, self.value(figures)) {
+            (_, None) => "-".to_owned(),
+            (Measure::Messages, Some(value)) => count(value),
+            (Measure::Hops, Some(value)) => format!("{value:.1}"),
+            (Measure::First | Measure::Enough, Some(value)) => format!("{value:.2} s"),
+            (Measure::Found | Measure::Satisfied, Some(value)) => percent(value),
+        }
+    }
+}
+
+/// Writes a mean number of messages.
+pub(crate) fn count(mean: f64) -> String {
+    match mean {
+        ..100.0 => three_digits(mean),
+        _ => grouped(mean.round() as u64),
+    }
+}
+
+/// Writes a percentage. A share below the whole never rounds up to it.
+fn percent(value: f64) -> String {
+    match value {
+        ..10.0 => format!("{value:.2} %"),
+        ..100.0 => format!("{:.1} %", value.min(99.9)),
+        _ => format!("{value:.1} %"),
+    }
+}
+
+/// The columns of a table of figures, after the way's name.
+pub(crate) const COLUMNS: [&str; 8] = [
+    "messages",
+    "of flooding",
+    "queries",
+    "hops",
+    "first result",
+    "enough",
+    "found",
+    "satisfied",
+];
+
+/// A way's cells under [`COLUMNS`].
+pub(crate) fn cells(comparison: &Comparison, way: &Way, words: Words) -> [String; 8] {
+    let (figures, flooded) = (words.figures(comparison, way), words.flooded(comparison));
+    let share = (flooded.messages > 0.0).then(|| figures.messages / flooded.messages * 100.0);
+    let queries = (figures.questions > 0).then_some(figures.queries);
+    [
+        Measure::Messages.text(&figures),
+        share.map_or_else(|| "-".to_owned(), percent),
+        queries.map_or_else(|| "-".to_owned(), count),
+        Measure::Hops.text(&figures),
+        Measure::First.text(&figures),
+        Measure::Enough.text(&figures),
+        Measure::Found.text(&figures),
+        Measure::Satisfied.text(&figures),
+    ]
+}
+
+/// The lower edge of the bin that holds a number of copies. The edges are 1, 2, 5, 10, 20, 50 and so on.
+fn bin(copies: u32) -> u32 {
+    let decade = 10u32.pow(copies.max(1).ilog10());
+    match copies / decade {
+        ..2 => decade,
+        2..5 => 2 * decade,
+        _ => 5 * decade,
+    }
+}
+
+/// For each bin of questions, the geometric mean of their copies and the way's mean messages.
+pub(crate) fn messages_by_copies(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
+    let mut bins: BTreeMap<u32, Vec<f64>> = BTreeMap::new();
+    for (copies, _) in answered(comparison, way) {
+        let logarithm = f64::from(copies.max(1)).ln();
+        bins.entry(bin(copies)).or_default().push(logarithm);
+    }
+    let point = |(edge, logarithms): (&u32, &Vec<f64>)| {
+        let middle = logarithms.iter().sum::<f64>() / logarithms.len() as f64;
+        let figures = comparison.figures(way, |copies| bin(copies) == *edge);
+        (middle.exp(), figures.messages)
+    };
+    bins.iter().map(point).collect()
+}
+
+/// For each time in seconds, the percentage of questions that have a result by then. Questions without one count too.
+pub(crate) fn first_results(comparison: &Comparison, way: &Way) -> Vec<(f64, f64)> {
+    let questions = answered(comparison, way).count() as f64;
+    let mut times: Vec<u32> = answered(comparison, way).filter_map(|(_, ms)| ms).collect();
+    times.sort_unstable();
+    let mut done = 0.0;
+    let steps = times.chunk_by(|a, b| a == b).map(|same| {
+        done += same.len() as f64;
+        (f64::from(same[0]) / 1e3, done / questions * 100.0)
+    });
+    steps.collect()
+}
+
+/// The copies and the way's time to the first result, for each question that flooding answers.
+fn answered<'a>(
+    comparison: &'a Comparison,
+    way: &'a Way,
+) -> impl Iterator<Item = (u32, Option<u32>)> + 'a {
+    let flooded = comparison.ways.iter().take(1).flat_map(|way| &way.answers);
+    let all = comparison.matches.iter().zip(&way.answers).zip(flooded);
+    all.filter(|(_, flooded)| flooded.results > 0)
+        .map(|((copies, answer), _)| (*copies, answer.first_ms))
+}
+
+/// The comparison as text for a terminal: a table for each group of questions, and the upkeep.
+pub fn text(comparison: &Comparison) -> String {
+    let mut out = format!(
+        "seed {}: {} nodes, {} of them ultrapeers; flooding answers {} of {} questions, and only those count\n",
+        comparison.seed,
+        grouped(comparison.nodes.into()),
+        grouped(comparison.ultrapeers.into()),
+        grouped(Words::All.flooded(comparison).questions as u64),
+        grouped(comparison.matches.len() as u64),
+    );
+    let mut header = vec![("way", Align::Left)];
+    header.extend(COLUMNS.map(|name| (name, Align::Right)));
+    for words in Words::EACH {
+        let mut table = Table::new(&header);
+        for way in &comparison.ways {
+            let mut row = vec![way.name.clone()];
+            row.extend(cells(comparison, way, words));
+            table.row(row);
+        }
+        out += &format!("\n{}\n{table}", words.title(comparison));
+    }
+    let unit = "messages per node and hour";
+    let mut upkeep = Table::new(&[("way", Align::Left), (unit, Align::Right)]);
+    for way in &comparison.ways {
+        upkeep.row(vec![way.name.clone(), count(way.upkeep)]);
+    }
+    format!(
+        "{out}\nUpkeep\n{upkeep}\nTimes are medians; the other figures are means. \
+         A satisfied question got {} results, or all there are.\n",
+        comparison.wanted
+    )
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use holdfast_record::comparison::Answer;
+
+    /// Two ways and five questions. Flooding misses the second question, and the other way misses the first.
+    pub(crate) fn example() -> Comparison {
+        let answer = |(queries, results, ms): (u32, u32, u32)| Answer {
+            queries,
+            replies: results,
+            results,
+            hops: (results > 0).then_some(3),
+            first_ms: (results > 0).then_some(ms),
+            enough_ms: (results > 0).then_some(2 * ms),
+        };
+        let way = |name: &str, answers: [(u32, u32, u32); 5]| Way {
+            name: name.into(),
+            answers: answers.map(answer).into(),
+            ..Way::default()
+        };
+        let flooding = [
+            (999, 1, 300),
+            (7, 0, 0),
+            (950, 50, 100),
+            (800, 200, 100),
+            (550, 450, 50),
+        ];
+        let thrifty = [
+            (100, 0, 0),
+            (7, 3, 9),
+            (10, 50, 400),
+            (0, 50, 400),
+            (0, 40, 200),
+        ];
+        Comparison {
+            wanted: 50,
+            matches: vec![1, 3, 50, 200, 450],
+            ways: vec![way("flooding", flooding), way("thrifty", thrifty)],
+            ..Comparison::default()
+        }
+    }
+
+    #[test]
+    fn a_row_relates_a_way_to_flooding() {
+        let comparison = example();
+        let row = |words| cells(&comparison, &comparison.ways[1], words).join("|");
+        assert_eq!(
+            row(Words::Common),
+            "50.0|5.00 %|3.33|3.0|0.40 s|0.80 s|44.6 %|66.7 %"
+        );
+        assert_eq!(row(Words::Rare), "100|10.0 %|100|-|-|-|0.00 %|0.00 %");
+        assert!(text(&comparison).contains("flooding answers 4 of 5 questions"));
+    }
+
+    #[test]
+    fn a_share_below_the_whole_does_not_round_up_to_it() {
+        assert_eq!([99.97, 100.0].map(percent), ["99.9 %", "100.0 %"]);
+    }
+
+    #[test]
+    fn bins_hold_the_means_of_answered_questions() {
+        assert_eq!(
+            [1, 2, 4, 5, 49, 50, 19_999].map(bin),
+            [1, 2, 2, 5, 20, 50, 10_000]
+        );
+        let comparison = example();
+        let points = messages_by_copies(&comparison, &comparison.ways[1]);
+        let rounded: Vec<_> = points.iter().map(|(x, y)| (x.round(), *y)).collect();
+        assert_eq!(rounded, [(1.0, 100.0), (50.0, 60.0), (300.0, 45.0)]);
+    }
+
+    #[test]
+    fn a_distribution_stays_below_the_whole_when_questions_get_no_result() {
+        let comparison = example();
+        let steps = first_results(&comparison, &comparison.ways[1]);
+        assert_eq!(steps, [(0.2, 25.0), (0.4, 75.0)]);
+    }
+}
