@@ -1,3 +1,4 @@
+use crate::UnixTime;
 use std::{io, path::Path};
 
 /// An open file: a small number, so that structures which hold one stay plain data that can be cloned.
@@ -18,6 +19,22 @@ pub enum OpenMode {
     Create,
     /// For reading and writing; `AlreadyExists` when it is there.
     CreateNew,
+}
+
+/// The thing that a path names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entry {
+    /// A regular file.
+    File {
+        /// Its length.
+        bytes: u64,
+        /// The time of its last change. `None` when the host cannot tell.
+        modified: Option<UnixTime>,
+    },
+    /// A directory.
+    Directory,
+    /// A symbolic link, a pipe, a device or a socket.
+    Other,
 }
 
 /// Bytes that can outlive the process: synchronous, positioned file I/O.
@@ -82,6 +99,20 @@ pub trait Disk: Send {
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
         let _ = path;
         None
+    }
+
+    /// Tells what `path` names, without following a symbolic link at its end. `NotFound` when it is not there.
+    fn describe(&mut self, path: &Path) -> io::Result<Entry> {
+        if self.list(path).is_ok() {
+            return Ok(Entry::Directory);
+        }
+        let file = self.open(path, OpenMode::Read)?;
+        let bytes = self.len(file);
+        self.close(file);
+        Ok(Entry::File {
+            bytes: bytes?,
+            modified: None,
+        })
     }
 }
 

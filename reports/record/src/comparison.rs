@@ -84,12 +84,18 @@ impl Comparison {
             .map(|((copies, answer), _)| (*copies, answer))
             .collect();
         let mean = |value: &dyn Fn(u32, &Answer) -> Option<f64>| {
-            let values = counted.iter().filter_map(|(copies, answer)| value(*copies, answer));
-            let (sum, count) = values.fold((0.0, 0.0), |(sum, count), one| (sum + one, count + 1.0));
+            let values = counted
+                .iter()
+                .filter_map(|(copies, answer)| value(*copies, answer));
+            let (sum, count) =
+                values.fold((0.0, 0.0), |(sum, count), one| (sum + one, count + 1.0));
             sum / f64::max(count, 1.0)
         };
         let median = |value: fn(&Answer) -> Option<u32>| {
-            let mut values: Vec<u32> = counted.iter().filter_map(|(_, answer)| value(answer)).collect();
+            let mut values: Vec<u32> = counted
+                .iter()
+                .filter_map(|(_, answer)| value(answer))
+                .collect();
             values.sort_unstable();
             values.get(values.len() / 2).copied().unwrap_or(0)
         };
@@ -97,7 +103,9 @@ impl Comparison {
             questions: counted.len(),
             messages: mean(&|_, answer| Some((answer.queries + answer.replies).into())),
             queries: mean(&|_, answer| Some(answer.queries.into())),
-            satisfied: mean(&|copies, answer| Some(u8::from(answer.results >= copies.min(self.wanted)).into())),
+            satisfied: mean(&|copies, answer| {
+                Some(u8::from(answer.results >= copies.min(self.wanted)).into())
+            }),
             found: mean(&|copies, answer| Some(f64::from(answer.results) / f64::from(copies))),
             hops: mean(&|_, answer| answer.hops.map(f64::from)),
             first_ms: median(|answer| answer.first_ms),

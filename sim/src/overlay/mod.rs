@@ -9,6 +9,8 @@
 //! follows from its index ([`Addresses`]), how long a datagram takes from the pair that exchanges it, so that neither
 //! needs memory.
 //!
+//! Overlays of connections, such as Gnutella, have the same addresses, delays and timers, and [`Streams`] between their nodes.
+//!
 //! [`Node`]: holdfast_kademlia::Node
 
 mod address;
@@ -18,6 +20,7 @@ mod datagrams;
 mod fill;
 mod peer;
 mod setup;
+mod streams;
 mod watch;
 mod wires;
 mod world;
@@ -29,8 +32,9 @@ pub use address::{Addresses, MAX_NETWORK_BITS, PORT};
 pub use adversary::{Adversary, Honest, Post};
 pub use census::Census;
 pub use datagrams::Datagrams;
-pub use peer::Chance;
+pub use peer::{Chance, Timer};
 pub use setup::{Ids, Links, Setup};
+pub use streams::{Buffer, End, Happening, Streams};
 pub use watch::Watch;
 pub use wires::Counts;
 pub use world::{BEGIN, Ended, Overlay};

@@ -67,12 +67,13 @@ const LATE_NS: u64 = 10_000_000_000;
 /// Two of them, since a node that does something for a short while wants to be woken soon, again and again, and then
 /// late, when it wanted to be before: that one still waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Timer {
+pub struct Timer {
     near: u64,
     far: u64,
 }
 
 impl Timer {
+    /// No wake waits.
     pub const UNSET: Timer = Timer {
         near: u64::MAX,
         far: u64::MAX,

@@ -1,5 +1,7 @@
 //! What an overlay is made of.
 
+use super::wires::below;
+use crate::draw::{Domain, draw};
 use holdfast_kademlia::Config;
 use std::sync::Arc;
 
@@ -22,6 +24,16 @@ pub struct Links {
     pub jitter_ns: u64,
     /// The probability that a datagram is lost.
     pub loss: f64,
+}
+
+impl Links {
+    /// The one-way delay between two nodes without jitter, nanoseconds.
+    #[inline]
+    pub fn delay(&self, seed: u64, one: u32, other: u32) -> u64 {
+        let pair = (u64::from(one.min(other)) << 32) | u64::from(one.max(other));
+        let (low, high) = self.delay_ns;
+        low + below(draw(seed, Domain::Link, pair, 0), high - low + 1)
+    }
 }
 
 impl Default for Links {

@@ -67,19 +67,16 @@ impl Wires {
             self.counts.blocked += 1;
             return;
         }
-        let pair = (u64::from(from.min(to)) << 32) | u64::from(from.max(to));
         let way = (u64::from(from) << 32) | u64::from(to);
         let Links {
-            delay_ns: (low, high),
-            jitter_ns,
-            loss,
+            jitter_ns, loss, ..
         } = self.links;
         // The moment is the counter: no state, and nothing that one pair does changes another one's luck.
         if loss > 0.0 && unit(draw(self.seed, Domain::Packet, way, now)) < loss {
             self.counts.lost += 1;
             return;
         }
-        let mut delay = low + below(draw(self.seed, Domain::Link, pair, 0), high - low + 1);
+        let mut delay = self.links.delay(self.seed, from, to);
         if jitter_ns > 0 {
             delay += below(draw(self.seed, Domain::Stream, way, now), jitter_ns + 1);
         }

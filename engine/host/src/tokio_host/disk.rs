@@ -1,4 +1,4 @@
-use crate::{Disk, FileId, OpenMode};
+use crate::{Disk, Entry, FileId, OpenMode, UnixTime};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File, OpenOptions, TryLockError},
@@ -6,6 +6,7 @@ use std::{
     os::unix::fs::FileExt,
     path::{Component, Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard},
+    time::UNIX_EPOCH,
 };
 
 /// What a sync does.
@@ -276,6 +277,22 @@ impl Disk for OsDisk {
         let device = rustix::fs::statvfs(self.files.locate(path).ok()?).ok()?;
         // Some file systems in user space tell no sizes.
         (device.f_blocks > 0).then(|| device.f_bavail.saturating_mul(device.f_frsize))
+    }
+
+    fn describe(&mut self, path: &Path) -> io::Result<Entry> {
+        let found = fs::symlink_metadata(self.files.locate(path)?)?;
+        let since = found
+            .modified()
+            .ok()
+            .and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        Ok(match found.file_type() {
+            kind if kind.is_dir() => Entry::Directory,
+            kind if kind.is_file() => Entry::File {
+                bytes: found.len(),
+                modified: since.map(|since| UnixTime::from_nanos(since.as_nanos() as u64)),
+            },
+            _ => Entry::Other,
+        })
     }
 }
 

@@ -1,0 +1,302 @@
+//! Connections between the nodes of an overlay: ordered bytes, with the delays that datagrams of the same pair have.
+//!
+//! [`Streams`] knows no protocol. Its owner keeps the nodes, hands it what they write, and takes [`Happening`]s out in the
+//! order of their times.
+
+use super::{Datagrams, Links, wires::below};
+use crate::{
+    draw::{Domain, draw, unit},
+    heap::{EventHeap, Ties},
+};
+
+/// The time that a lost segment holds up its connection, nanoseconds.
+const RETRANSMISSION_NS: u64 = 200_000_000;
+
+/// One end of a connection. Its number is used again when both ends are closed and nothing is under way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct End(u32);
+
+impl End {
+    /// The other end of the same connection.
+    pub fn far(self) -> End {
+        End(self.0 ^ 1)
+    }
+
+    /// A small number that no other open end has.
+    pub fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+/// Something that reaches an open end, or an event of the owner's.
+#[derive(Debug)]
+pub enum Happening<E> {
+    /// Somebody calls. The owner answers with [`accept`](Streams::accept) or [`close`](Streams::close), or not at all.
+    Called(End),
+    /// The call was accepted.
+    Connected(End),
+    /// Bytes arrive. The owner may [`recycle`](Streams::recycle) the buffer.
+    Bytes(End, Buffer),
+    /// The far end was closed.
+    Closed(End),
+    /// An event that the owner [planned](Streams::plan).
+    Own(E),
+}
+
+/// Bytes that have arrived.
+#[derive(Debug)]
+pub struct Buffer {
+    /// The bytes.
+    pub bytes: Vec<u8>,
+    name: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Signal {
+    Call,
+    Accept,
+    Bytes(u32),
+    Close,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Event<E> {
+    Reach(End, Signal),
+    Own(E),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct EndState {
+    node: u32,
+    /// Signals that are on their way to this end.
+    awaited: u32,
+    /// The time at which the last of them arrives.
+    busy_until: u64,
+    is_open: bool,
+    /// Something on the way to this end was lost for good, so nothing after it arrives either.
+    is_severed: bool,
+}
+
+/// All connections of an overlay, and the events of its owner.
+#[derive(Clone, Debug)]
+pub struct Streams<E> {
+    seed: u64,
+    links: Links,
+    now: u64,
+    heap: EventHeap<Event<E>>,
+    buffers: Datagrams,
+    ends: Vec<EndState>,
+    free: Vec<End>,
+    parts: Vec<u8>,
+}
+
+impl<E: Copy> Streams<E> {
+    /// No connections, at the time `now`.
+    pub fn new(seed: u64, links: Links, now: u64) -> Self {
+        Streams {
+            seed,
+            links,
+            now,
+            heap: EventHeap::new(Ties::Inserted),
+            buffers: Datagrams::default(),
+            ends: Vec::new(),
+            free: Vec::new(),
+            parts: Vec::new(),
+        }
+    }
+
+    /// The time, nanoseconds.
+    pub fn now(&self) -> u64 {
+        self.now
+    }
+
+    /// The node that has this end.
+    pub fn node(&self, end: End) -> u32 {
+        self.ends[end.index()].node
+    }
+
+    /// Plans an event of the owner's.
+    pub fn plan(&mut self, at: u64, event: E) {
+        self.heap.push(at, Event::Own(event));
+    }
+
+    /// Cuts the overlay: `parts` has the part of each node, and is empty to heal it. A connection that loses bytes to the cut
+    /// stays silent in that direction for ever.
+    pub fn cut(&mut self, parts: Vec<u8>) {
+        self.parts = parts;
+    }
+
+    /// Begins a connection, and returns the caller's end.
+    pub fn call(&mut self, from: u32, to: u32) -> End {
+        let end = self.free.pop().unwrap_or_else(|| {
+            self.ends.extend([EndState::default(); 2]);
+            End(self.ends.len() as u32 - 2)
+        });
+        for (end, node) in [(end, from), (end.far(), to)] {
+            self.ends[end.index()] = EndState {
+                node,
+                // The called end opens when the call arrives.
+                is_open: end.0.is_multiple_of(2),
+                ..EndState::default()
+            };
+        }
+        self.signal(end, |_| Signal::Call);
+        end
+    }
+
+    /// Accepts a call.
+    pub fn accept(&mut self, end: End) {
+        self.signal(end, |_| Signal::Accept);
+    }
+
+    /// Writes bytes, which arrive in one piece.
+    #[inline]
+    pub fn write(&mut self, end: End, bytes: &[u8]) {
+        self.signal(end, |buffers| Signal::Bytes(buffers.keep(bytes)));
+    }
+
+    /// Closes an end. The far end learns of it after all that was written.
+    pub fn close(&mut self, end: End) {
+        self.signal(end, |_| Signal::Close);
+        self.abandon(end);
+    }
+
+    /// Closes an end without a word, as a machine that loses power does.
+    pub fn abandon(&mut self, end: End) {
+        self.ends[end.index()].is_open = false;
+        self.release(end);
+    }
+
+    /// Takes a buffer back for other bytes.
+    #[inline]
+    pub fn recycle(&mut self, mut buffer: Buffer) {
+        // One long message would otherwise make all buffers long in time.
+        if buffer.bytes.capacity() > 256 {
+            buffer.bytes = Vec::new();
+        }
+        self.buffers.give_back(buffer.name, buffer.bytes);
+    }
+
+    /// The next thing that happens by `until`. If there is none, the time becomes `until`.
+    #[inline]
+    pub fn next(&mut self, until: u64) -> Option<Happening<E>> {
+        while let Some((at, event)) = self.heap.pop_due(until) {
+            self.now = at;
+            let (end, signal) = match event {
+                Event::Own(event) => return Some(Happening::Own(event)),
+                Event::Reach(end, signal) => (end, signal),
+            };
+            let state = &mut self.ends[end.index()];
+            state.awaited -= 1;
+            state.is_open |= matches!(signal, Signal::Call);
+            let is_open = state.is_open;
+            let happening = match signal {
+                Signal::Call => Happening::Called(end),
+                Signal::Accept => Happening::Connected(end),
+                Signal::Close => Happening::Closed(end),
+                Signal::Bytes(name) => {
+                    let bytes = self.buffers.take(name);
+                    Happening::Bytes(end, Buffer { bytes, name })
+                }
+            };
+            if is_open {
+                return Some(happening);
+            }
+            if let Happening::Bytes(_, buffer) = happening {
+                self.recycle(buffer);
+            }
+            self.release(end);
+        }
+        self.now = self.now.max(until);
+        None
+    }
+
+    fn release(&mut self, end: End) {
+        let is_done = |end: End| {
+            let state = &self.ends[end.index()];
+            !state.is_open && state.awaited == 0
+        };
+        if is_done(end) && is_done(end.far()) {
+            self.free.push(End(end.0 & !1));
+        }
+    }
+
+    #[inline]
+    fn signal(&mut self, end: End, make: impl FnOnce(&mut Datagrams) -> Signal) {
+        let (from, to) = (self.node(end), self.node(end.far()));
+        let part = |node: u32| self.parts.get(node as usize).copied().unwrap_or(0);
+        let far = &mut self.ends[end.far().index()];
+        far.is_severed |= part(from) != part(to);
+        if far.is_severed {
+            return;
+        }
+        let (seed, now, links) = (self.seed, self.now, self.links);
+        let way = (u64::from(from) << 32) | u64::from(to);
+        let mut delay = links.delay(seed, from, to);
+        if links.jitter_ns > 0 {
+            delay += below(draw(seed, Domain::Stream, way, now), links.jitter_ns + 1);
+        }
+        if links.loss > 0.0 && unit(draw(seed, Domain::Packet, way, now)) < links.loss {
+            delay += RETRANSMISSION_NS;
+        }
+        far.busy_until = far.busy_until.max(now + delay);
+        far.awaited += 1;
+        let event = Event::Reach(end.far(), make(&mut self.buffers));
+        self.heap.push(far.busy_until, event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn connected(links: Links) -> (Streams<()>, End) {
+        let mut streams = Streams::new(1, links, 0);
+        let end = streams.call(0, 1);
+        assert!(matches!(streams.next(u64::MAX), Some(Happening::Called(far)) if far == end.far()));
+        streams.accept(end.far());
+        assert!(matches!(streams.next(u64::MAX), Some(Happening::Connected(own)) if own == end));
+        (streams, end)
+    }
+
+    #[test]
+    fn bytes_keep_their_order_and_come_before_the_close() {
+        let (mut streams, end) = connected(Links {
+            jitter_ns: 50_000_000,
+            loss: 0.3,
+            ..Links::default()
+        });
+        let mut arrived = Vec::new();
+        for byte in 0..=200 {
+            match byte {
+                200 => streams.close(end),
+                _ => streams.write(end, &[byte]),
+            }
+            let until = streams.now() + if byte == 200 { 1 << 40 } else { 1_000_000 };
+            while let Some(happening) = streams.next(until) {
+                match happening {
+                    Happening::Bytes(_, buffer) => arrived.extend(buffer.bytes),
+                    _ => arrived.push(200),
+                }
+            }
+        }
+        assert_eq!(arrived, Vec::from_iter(0..=200));
+        streams.close(end.far());
+        assert!(streams.next(1 << 41).is_none());
+        assert_eq!(streams.call(2, 3), end, "the ends are used again");
+    }
+
+    #[test]
+    fn a_connection_that_lost_bytes_stays_silent() {
+        let (mut streams, end) = connected(Links::default());
+        streams.cut(vec![0, 1]);
+        streams.write(end, b"lost");
+        streams.cut(Vec::new());
+        streams.write(end, b"after the gap");
+        streams.write(end.far(), b"back");
+        assert!(
+            matches!(streams.next(1 << 40), Some(Happening::Bytes(_, buffer)) if buffer.bytes == b"back")
+        );
+        assert!(streams.next(1 << 40).is_none());
+    }
+}
