@@ -1,0 +1,63 @@
+//! Token buckets in one word.
+
+use crate::Nanos;
+
+/// A limit on how often something may happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rate {
+    /// The time in which one unit is earned.
+    pub every: Nanos,
+    /// The most units that can be saved up.
+    pub burst: u64,
+}
+
+impl Rate {
+    /// The most units that may be spent within `time`.
+    pub fn within(self, time: Nanos) -> u64 {
+        self.burst + time / self.every.max(1)
+    }
+}
+
+/// The state of one [`Rate`]: the moment at which the bucket is full again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Bucket(Nanos);
+
+impl Bucket {
+    /// Spends `units` if they are there.
+    #[inline]
+    pub fn take(&mut self, now: Nanos, rate: Rate, units: u64) -> bool {
+        let full_at = self
+            .0
+            .max(now)
+            .saturating_add(units.saturating_mul(rate.every));
+        let has_room = full_at - now <= rate.burst.saturating_mul(rate.every);
+        if has_room {
+            self.0 = full_at;
+        }
+        has_room
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bucket_gives_its_burst_and_then_its_rate() {
+        let (mut bucket, rate) = (
+            Bucket::default(),
+            Rate {
+                every: 10,
+                burst: 3,
+            },
+        );
+        let taken = (1_000..=1_100)
+            .filter(|now| bucket.take(*now, rate, 1))
+            .count();
+        assert_eq!(taken as u64, rate.within(100));
+        assert!(
+            !bucket.take(9_000, rate, 4),
+            "idle time saves no more than the burst"
+        );
+    }
+}

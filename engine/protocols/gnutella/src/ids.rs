@@ -1,0 +1,86 @@
+//! The names of messages, servents and files.
+
+use data_encoding::{BASE32_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE};
+use rand::RngCore;
+use std::{fmt, str::FromStr};
+
+/// The id of a message or of a servent.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Guid(pub [u8; 16]);
+
+impl Guid {
+    /// Draws an id, with the two fixed bytes by which servents of version 0.6 mark theirs.
+    pub fn random(rng: &mut dyn RngCore) -> Guid {
+        let mut bytes = [0; 16];
+        rng.fill_bytes(&mut bytes);
+        (bytes[8], bytes[15]) = (0xff, 0);
+        Guid(bytes)
+    }
+
+    /// Reads 32 hexadecimal digits.
+    pub fn from_hex(text: &str) -> Option<Guid> {
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?;
+        Some(Guid(bytes.try_into().ok()?))
+    }
+}
+
+impl fmt::Display for Guid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&HEXLOWER.encode(&self.0))
+    }
+}
+
+impl fmt::Debug for Guid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The SHA-1 of a file. It is written in base32.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Sha1(pub [u8; 20]);
+
+/// A text is no SHA-1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "not a SHA-1: expected 32 letters of base32 or 40 hexadecimal digits, alone or after `urn:sha1:`"
+)]
+pub struct MalformedSha1;
+
+impl Sha1 {
+    /// Returns `urn:sha1:` and the hash.
+    pub fn urn(&self) -> String {
+        format!("urn:sha1:{self}")
+    }
+}
+
+impl FromStr for Sha1 {
+    type Err = MalformedSha1;
+
+    fn from_str(text: &str) -> Result<Sha1, MalformedSha1> {
+        let text = text.trim().to_ascii_uppercase();
+        let digits = match text.strip_prefix("URN:BITPRINT:") {
+            // The root of a tiger tree follows.
+            Some(both) => both.split('.').next().unwrap_or(both),
+            None => text.strip_prefix("URN:SHA1:").unwrap_or(&text),
+        };
+        let bytes = match digits.len() {
+            40 => HEXLOWER_PERMISSIVE.decode(digits.as_bytes()),
+            _ => BASE32_NOPAD.decode(digits.as_bytes()),
+        };
+        let bytes = bytes.ok().and_then(|bytes| bytes.try_into().ok());
+        bytes.map(Sha1).ok_or(MalformedSha1)
+    }
+}
+
+impl fmt::Display for Sha1 {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&BASE32_NOPAD.encode(&self.0))
+    }
+}
+
+impl fmt::Debug for Sha1 {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}

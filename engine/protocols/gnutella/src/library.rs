@@ -1,0 +1,156 @@
+//! The files that a servent shares, with an index of their words.
+
+use crate::{
+    Keywords, Sha1, hash,
+    words::{Folded, stem},
+};
+use std::sync::Arc;
+
+/// The most files of a library.
+pub const MAX_FILES: usize = 200_000;
+/// The longest name of a file, in bytes.
+const MAX_NAME_BYTES: usize = 1_024;
+
+/// One shared file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedFile {
+    /// The name by whose words it is found. It has no folders.
+    pub name: String,
+    /// Its length in bytes.
+    pub size: u64,
+    /// Its hash.
+    pub sha1: Sha1,
+}
+
+/// The files of a servent. A file's index in hits and pushes is its place in the list.
+///
+/// A large library takes a while to build, so a driver builds it away from the servent's task.
+#[derive(Clone, Debug, Default)]
+pub struct Library {
+    files: Vec<Arc<SharedFile>>,
+    /// A key and an index for each word of each name, sorted. The key is that of the word's stem, if it has one.
+    postings: Vec<(u32, u32)>,
+    /// The indexes in the order of the files' hashes.
+    by_sha1: Vec<u32>,
+    kilobytes: u64,
+}
+
+/// FNV-1a. The hash of routing tables collides too often for an index: it only xors the letters.
+fn key(word: &str) -> u32 {
+    word.bytes().fold(0x811c_9dc5, |key, byte| {
+        (key ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    })
+}
+
+fn fits_in_a_hit(file: &SharedFile) -> bool {
+    file.name.len() <= MAX_NAME_BYTES && !file.name.contains('\0')
+}
+
+impl Library {
+    /// Indexes the first [`MAX_FILES`] files. A file whose name has a zero or more than 1,024 bytes is never found.
+    pub fn new(mut files: Vec<Arc<SharedFile>>) -> Library {
+        files.truncate(MAX_FILES);
+        files.shrink_to_fit();
+        let (mut postings, mut by_sha1) = (Vec::new(), Vec::with_capacity(files.len()));
+        for (index, file) in (0..).zip(&files).filter(|(_, file)| fits_in_a_hit(file)) {
+            let name = Folded::of(&file.name);
+            postings.extend(
+                name.words()
+                    .map(|word| (key(stem(word).unwrap_or(word)), index)),
+            );
+            by_sha1.push(index);
+        }
+        postings.sort_unstable();
+        postings.dedup();
+        postings.shrink_to_fit();
+        by_sha1.sort_by_key(|index| files[*index as usize].sha1);
+        let kilobytes = files
+            .iter()
+            .fold(0_u64, |sum, file| sum.saturating_add(file.size))
+            >> 10;
+        Library {
+            files,
+            postings,
+            by_sha1,
+            kilobytes,
+        }
+    }
+
+    /// Returns all files.
+    pub fn files(&self) -> &[Arc<SharedFile>] {
+        &self.files
+    }
+
+    /// Returns the index of a file with this hash.
+    pub fn find(&self, sha1: Sha1) -> Option<u32> {
+        let place = self
+            .by_sha1
+            .binary_search_by_key(&sha1, |index| self.files[*index as usize].sha1);
+        place.ok().map(|place| self.by_sha1[place])
+    }
+
+    /// Returns the indexes of at most `most` files that answer a query.
+    pub fn search(&self, keywords: &Keywords, most: usize) -> Vec<u32> {
+        if let Some(sha1) = keywords.sha1() {
+            return Vec::from_iter(self.find(sha1));
+        }
+        // A word of the query is the stem of a name's word, or the whole of it.
+        let lists = |word| {
+            [
+                self.postings(word),
+                stem(word).map_or(&[][..], |stem| self.postings(stem)),
+            ]
+        };
+        let mut lists: Vec<_> = keywords.words().map(lists).collect();
+        lists.sort_by_key(|[one, other]| one.len() + other.len());
+        let Some(([stems, wholes], others)) = lists.split_first() else {
+            return Vec::new();
+        };
+        let has = |list: &[(u32, u32)], index: u32| {
+            list.binary_search_by_key(&index, |posting| posting.1)
+                .is_ok()
+        };
+        let wholes = wholes.iter().filter(|posting| !has(stems, posting.1));
+        let candidates = stems.iter().chain(wholes).map(|posting| posting.1);
+        candidates
+            .filter(|index| {
+                others
+                    .iter()
+                    .all(|[one, other]| has(one, *index) || has(other, *index))
+            })
+            .filter(|index| keywords.matches(&self.files[*index as usize].name, None))
+            .take(most)
+            .collect()
+    }
+
+    fn postings(&self, word: &str) -> &[(u32, u32)] {
+        let key = key(word);
+        let from = &self.postings[self.postings.partition_point(|posting| posting.0 < key)..];
+        &from[..from.partition_point(|posting| posting.0 == key)]
+    }
+
+    /// Returns the indexes of the files that can be found.
+    pub(crate) fn listed(&self) -> &[u32] {
+        &self.by_sha1
+    }
+
+    pub(crate) fn kilobytes(&self) -> u32 {
+        self.kilobytes.try_into().unwrap_or(u32::MAX)
+    }
+
+    /// Returns the hashes for a routing table, each once.
+    pub(crate) fn hashes(&self) -> Vec<u32> {
+        let mut hashes = Vec::new();
+        for file in self
+            .by_sha1
+            .iter()
+            .map(|index| &self.files[*index as usize])
+        {
+            hashes.extend(Folded::of(&file.name).hashes());
+            hashes.push(hash(&file.sha1.urn()));
+        }
+        hashes.sort_unstable();
+        hashes.dedup();
+        hashes
+    }
+}

@@ -1,0 +1,163 @@
+//! A set of slots.
+
+use std::borrow::Cow;
+
+/// The smallest table has 2^this slots.
+pub const MIN_BITS: u8 = 3;
+/// The largest table has 2^this slots.
+pub const MAX_BITS: u8 = 21;
+
+/// A table of 2^n slots, each of which is set or not. A word's slot is the highest n bits of its [`hash`](crate::hash).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Table {
+    bits: u8,
+    slots: Slots,
+}
+
+/// Most leaves set few slots of a large table, and an ultrapeer keeps the tables of all its leaves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Slots {
+    /// The slots that are set, in order.
+    Sparse(Box<[u32]>),
+    /// A bit for each slot, the first slot in the highest bit.
+    Dense(Box<[u8]>),
+}
+
+/// Sets a slot in a bitmap.
+pub(super) fn set(bitmap: &mut [u8], slot: u32) {
+    bitmap[slot as usize / 8] |= 0x80 >> (slot % 8);
+}
+
+/// Returns the slots that a bitmap sets.
+fn slots_of(bitmap: &[u8]) -> impl Iterator<Item = u32> {
+    words_of(bitmap)
+        .zip((0..).step_by(64))
+        .flat_map(|(mut word, first)| {
+            std::iter::from_fn(move || {
+                let place = (word != 0).then(|| word.leading_zeros())?;
+                word ^= 1 << (63 - place);
+                Some(first + place)
+            })
+        })
+}
+
+fn words_of(bitmap: &[u8]) -> impl Iterator<Item = u64> {
+    let (whole, rest) = bitmap.as_chunks();
+    let mut last = [0; 8];
+    last[..rest.len()].copy_from_slice(rest);
+    whole.iter().copied().chain([last]).map(u64::from_be_bytes)
+}
+
+impl Table {
+    /// A table of 2^`bits` slots with these hashes.
+    ///
+    /// # Panics
+    /// `bits` is less than [`MIN_BITS`] or more than [`MAX_BITS`].
+    pub fn new(bits: u8, hashes: impl IntoIterator<Item = u32>) -> Table {
+        assert!(
+            (MIN_BITS..=MAX_BITS).contains(&bits),
+            "a table of 2^{bits} slots"
+        );
+        let mut bitmap = vec![0; 1 << (bits - 3)];
+        for hash in hashes {
+            set(&mut bitmap, hash >> (32 - bits));
+        }
+        Table::of_bitmap(bitmap)
+    }
+
+    pub(super) fn of_bitmap(bitmap: Vec<u8>) -> Table {
+        let bits = bitmap.len().ilog2() as u8 + 3;
+        let mut count = 0;
+        let is_dense = words_of(&bitmap).any(|word| {
+            count += word.count_ones() as usize;
+            count * size_of::<u32>() >= bitmap.len()
+        });
+        let slots = match is_dense {
+            true => Slots::Dense(bitmap.into()),
+            false => {
+                let mut slots = Vec::with_capacity(count);
+                slots.extend(slots_of(&bitmap));
+                Slots::Sparse(slots.into())
+            }
+        };
+        Table { bits, slots }
+    }
+
+    pub(super) fn into_bitmap(self) -> Vec<u8> {
+        match self.slots {
+            Slots::Dense(bitmap) => bitmap.into(),
+            Slots::Sparse(_) => self.bitmap().into_owned(),
+        }
+    }
+
+    pub(super) fn bitmap(&self) -> Cow<'_, [u8]> {
+        match &self.slots {
+            Slots::Dense(bitmap) => Cow::Borrowed(bitmap),
+            Slots::Sparse(slots) => {
+                let mut bitmap = vec![0; 1 << (self.bits - 3)];
+                slots.iter().for_each(|slot| set(&mut bitmap, *slot));
+                Cow::Owned(bitmap)
+            }
+        }
+    }
+
+    /// The table has 2^this slots.
+    pub fn bits(&self) -> u8 {
+        self.bits
+    }
+
+    /// Whether the slot of this hash is set.
+    #[inline]
+    pub fn has(&self, hash: u32) -> bool {
+        let slot = hash >> (32 - self.bits);
+        match &self.slots {
+            Slots::Sparse(slots) => slots.binary_search(&slot).is_ok(),
+            Slots::Dense(bitmap) => bitmap[slot as usize / 8] & (0x80 >> (slot % 8)) != 0,
+        }
+    }
+
+    /// Returns the slots that are set, in order.
+    pub fn slots(&self) -> impl Iterator<Item = u32> {
+        let (sparse, dense): (&[u32], &[u8]) = match &self.slots {
+            Slots::Sparse(slots) => (slots, &[]),
+            Slots::Dense(bitmap) => (&[], bitmap),
+        };
+        sparse.iter().copied().chain(slots_of(dense))
+    }
+
+    /// The share of the slots that are set.
+    pub fn fill(&self) -> f64 {
+        let count = match &self.slots {
+            Slots::Sparse(slots) => slots.len() as u32,
+            Slots::Dense(bitmap) => words_of(bitmap).map(u64::count_ones).sum(),
+        };
+        f64::from(count) / f64::from(1 << self.bits)
+    }
+
+    /// Returns a table of this size that has every hash that this table or one of the others has.
+    #[must_use]
+    pub fn with<'a>(self, others: impl IntoIterator<Item = &'a Table>) -> Table {
+        let (bits, mut bitmap) = (self.bits, self.into_bitmap());
+        for other in others {
+            match &other.slots {
+                Slots::Dense(same) if other.bits == bits => {
+                    bitmap
+                        .iter_mut()
+                        .zip(same)
+                        .for_each(|(byte, other)| *byte |= other);
+                }
+                _ if other.bits >= bits => other
+                    .slots()
+                    .for_each(|slot| set(&mut bitmap, slot >> (other.bits - bits))),
+                _ => {
+                    let more = bits - other.bits;
+                    let wide = other
+                        .slots()
+                        .flat_map(|slot| slot << more..(slot + 1) << more);
+                    wide.for_each(|slot| set(&mut bitmap, slot));
+                }
+            }
+        }
+        Table::of_bitmap(bitmap)
+    }
+}

@@ -1,0 +1,78 @@
+//! The memory of where messages came from.
+
+use crate::{Guid, Nanos};
+use hashbrown::HashTable;
+
+/// The most entries of one generation.
+const MAX_ENTRIES: usize = 100_000;
+
+/// A map from ids in two generations. An entry lives for one to two periods, and less only if a generation fills up.
+#[derive(Debug)]
+pub(crate) struct Routes<T> {
+    young: HashTable<(Guid, T)>,
+    old: HashTable<(Guid, T)>,
+    /// Strangers choose the ids, so the hash has a secret.
+    secret: [u64; 2],
+    period: Nanos,
+    turns_at: Nanos,
+}
+
+fn hash(secret: [u64; 2], id: Guid) -> u64 {
+    let id = u128::from_le_bytes(id.0);
+    let product = u128::from(id as u64 ^ secret[0]) * u128::from((id >> 64) as u64 ^ secret[1]);
+    product as u64 ^ (product >> 64) as u64
+}
+
+impl<T> Routes<T> {
+    pub fn new(secret: [u64; 2], period: Nanos) -> Self {
+        Routes {
+            young: HashTable::new(),
+            old: HashTable::new(),
+            secret,
+            period,
+            turns_at: 0,
+        }
+    }
+
+    #[inline]
+    pub fn get(&mut self, id: Guid) -> Option<&mut T> {
+        let (hash, is_it) = (hash(self.secret, id), |entry: &(Guid, T)| entry.0 == id);
+        let found = self.young.find_mut(hash, is_it);
+        found
+            .or_else(|| self.old.find_mut(hash, is_it))
+            .map(|entry| &mut entry.1)
+    }
+
+    /// Adds an entry or replaces it. It is young again in both cases.
+    pub fn put(&mut self, now: Nanos, id: Guid, value: T) {
+        if now >= self.turns_at || self.young.len() >= MAX_ENTRIES {
+            self.old = std::mem::take(&mut self.young);
+            self.turns_at = now + self.period;
+        }
+        let secret = self.secret;
+        let entry = self.young.entry(
+            hash(secret, id),
+            |entry| entry.0 == id,
+            |entry| hash(secret, entry.0),
+        );
+        entry.insert((id, value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_outlives_its_period_and_a_flood_does_not_outgrow_the_bound() {
+        let id = |number: u128| Guid(number.to_le_bytes());
+        let mut routes = Routes::new([0x9e37_79b9_7f4a_7c15, 0xbf58_476d_1ce4_e5b9], 100);
+        for now in 0..1_000 {
+            routes.put(now, id(now.into()), now);
+            assert!(routes.get(id(now.saturating_sub(100).into())).is_some());
+            assert!(now < 200 || routes.get(id((now - 200).into())).is_none());
+        }
+        (0..3 * MAX_ENTRIES).for_each(|number| routes.put(1_000, id(number as u128), 0));
+        assert!(routes.young.len() + routes.old.len() <= 2 * MAX_ENTRIES);
+    }
+}

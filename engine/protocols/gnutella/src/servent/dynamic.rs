@@ -1,0 +1,320 @@
+//! Dynamic querying: an ultrapeer widens a search step by step, by as much as the results so far suggest.
+//!
+//! The *reach* of a search is the number of ultrapeers that its copies would meet if none met one twice.
+
+use super::{Servent, USUAL_RESULTS, link::Link, queries::Asked, tally::Tally, vendor::Progress};
+use crate::{
+    Ending, Guid, Keywords, LinkId, Mutant, Nanos, Role, SECOND, Turn,
+    wire::{Header, MAX_LIFE},
+};
+use rand::seq::SliceRandom;
+
+/// The most searches that an ultrapeer runs for all its leaves, and for one.
+const MAX_DYNAMIC: usize = 1_024;
+const MAX_OF_LEAF: usize = 2 * super::MAX_SEARCHES;
+/// One copy of a query may reach at most so many ultrapeers. That makes the TTL 3 where they have 32 neighbours.
+const MAX_COPY_REACH: u64 = 2_000;
+/// The most neighbours that get the probe.
+const PROBED: usize = 8;
+/// A step multiplies the reach by at most so much: with results, and without.
+const GROWTH: u64 = 4;
+const BLIND_GROWTH: u64 = 8;
+/// A search that has reached so far is taken to have seen its whole network.
+pub(super) const WIDE_REACH: u64 = 1_000;
+/// The results of so many hosts show that an empty step is no accident.
+const TELLING_HOSTS: usize = 3;
+/// The time for one hop there and back: beyond the slowest link's round trip, and at most. Other servents hold messages back for
+/// up to a second to fill packets, so they get the most.
+const HOP_MARGIN: Nanos = SECOND / 4;
+const LONGEST_HOP: Nanos = 6 * SECOND / 5;
+/// The longest time between two steps.
+pub(super) const LONGEST_STEP: Nanos = LONGEST_HOP * 5;
+
+/// One search of an ultrapeer.
+#[derive(Debug)]
+pub(super) struct Dynamic {
+    /// The header of the copies, apart from their TTL.
+    pub header: Header,
+    payload: Vec<u8>,
+    pub keywords: Keywords,
+    /// The leaf; `None` for the ultrapeer's own search.
+    pub asker: Option<LinkId>,
+    pub tally: Tally,
+    /// The neighbours that have a copy, and its TTL.
+    asked: Vec<(LinkId, u8)>,
+    has_probed: bool,
+    reach: u64,
+    /// The reach and the count of results before the last step.
+    before: (u64, usize),
+    step_at: Nanos,
+    deadline: Nanos,
+}
+
+/// The reach of one copy with this TTL, where each ultrapeer has `degree` neighbours.
+fn reach_of(degree: u64, ttl: u8) -> u64 {
+    (0..ttl).fold(0, |reach: u64, _| {
+        reach.saturating_mul(degree - 1).saturating_add(1)
+    })
+}
+
+impl Dynamic {
+    fn ttl_of(&self, link: LinkId) -> u8 {
+        self.asked
+            .iter()
+            .rfind(|(asked, _)| *asked == link)
+            .map_or(0, |(_, ttl)| *ttl)
+    }
+
+    /// The reach that the next step should add.
+    fn more_reach(&self) -> u64 {
+        let (found, wanted) = (self.tally.counted as u64, self.tally.wanted as u64);
+        match (wanted.saturating_sub(found) * self.reach).checked_div(found) {
+            // Copies overlap, so the estimate is too low.
+            Some(estimate) => {
+                (estimate + estimate / 4).clamp(self.reach / 2 + 1, self.reach * (GROWTH - 1))
+            }
+            None => self.reach * (BLIND_GROWTH - 1),
+        }
+    }
+
+    /// True if a step that tripled a wide reach brought nothing new. The copies then meet only ultrapeers that were asked before.
+    fn is_saturated(&self) -> bool {
+        let (reach, counted) = self.before;
+        reach >= WIDE_REACH
+            && self.reach >= 3 * reach
+            && counted == self.tally.counted
+            && self.tally.hosts() >= TELLING_HOSTS
+    }
+}
+
+impl Servent {
+    /// The number of neighbours that an ultrapeer can have. It is less than configured in a network with few hosts.
+    fn usual_degree(&self) -> u64 {
+        self.hosts
+            .len()
+            .max(self.links.ultrapeers.len())
+            .min(self.config.ultrapeers)
+            .max(2) as u64
+    }
+
+    /// The highest TTL that it gives a query or lets pass at present.
+    pub fn deepest_ttl(&self) -> u8 {
+        if self.config.strategy == crate::Strategy::Flooding {
+            return MAX_LIFE;
+        }
+        let degree = self.usual_degree();
+        let ttls = (2..=self.config.max_ttl.min(MAX_LIFE - 1))
+            .take_while(|ttl| reach_of(degree, *ttl) <= MAX_COPY_REACH);
+        ttls.last().unwrap_or(1)
+    }
+
+    pub(super) fn has_room_for_dynamic(&self, leaf: LinkId) -> bool {
+        let of_leaf = self
+            .dynamic
+            .iter()
+            .filter(|query| query.asker == Some(leaf));
+        self.dynamic.len() < MAX_DYNAMIC && of_leaf.count() < MAX_OF_LEAF
+    }
+
+    /// Begins to spread the query of a leaf, or our own. Our files gave `own` results, and those of leaves are `hops` away.
+    pub(super) fn spread(
+        &mut self,
+        turn: &mut Turn<'_>,
+        asked: &Asked<'_>,
+        wanted: Option<u8>,
+        own: usize,
+        hops: u8,
+    ) {
+        let header = Header {
+            hops: asked.from.is_some().into(),
+            ..asked.header
+        };
+        let mut query = Dynamic {
+            header,
+            payload: asked.payload.to_vec(),
+            keywords: asked.keywords.clone(),
+            asker: asked.from,
+            tally: Tally::new(wanted.unwrap_or(USUAL_RESULTS).into(), self.config.mutant),
+            asked: Vec::new(),
+            has_probed: false,
+            reach: 1,
+            before: (0, 0),
+            step_at: turn.now + self.hop_time() * Nanos::from(hops),
+            deadline: turn.now + self.config.search_time,
+        };
+        query.tally.add(*self.address.ip(), own);
+        if !self.config.strategy.is_dynamic() {
+            let ttl = self.deepest_ttl().min(MAX_LIFE - header.hops);
+            self.relay(turn, Header { ttl, ..header }, asked);
+            (query.reach, query.step_at) = (WIDE_REACH, turn.now + LONGEST_STEP);
+        }
+        self.tell(turn, &query, Progress::Running);
+        self.timers.search_by(query.step_at);
+        self.dynamic.push(query);
+    }
+
+    fn hop_time(&self) -> Nanos {
+        let open = self
+            .links
+            .of(Role::Ultrapeer)
+            .chain(self.links.of(Role::Leaf));
+        let times = open.map(|link| {
+            if link.peer.is_kin {
+                link.round_trip + HOP_MARGIN
+            } else {
+                LONGEST_HOP
+            }
+        });
+        times.max().unwrap_or(0).min(LONGEST_HOP)
+    }
+
+    fn tell(&mut self, turn: &mut Turn<'_>, query: &Dynamic, progress: Progress) {
+        if let Some(leaf) = query.asker {
+            self.report(turn, leaf, query.header.id, progress);
+        }
+    }
+
+    /// Makes the steps that are due.
+    pub(super) fn advance_dynamic(&mut self, turn: &mut Turn<'_>) {
+        for mut query in std::mem::take(&mut self.dynamic) {
+            if query.step_at <= turn.now {
+                if let Some(ending) = self.step(turn, &mut query) {
+                    self.end_dynamic(turn, &query, ending);
+                    continue;
+                }
+                self.tell(turn, &query, Progress::Running);
+            }
+            self.timers.search_by(query.step_at);
+            self.dynamic.push(query);
+        }
+    }
+
+    /// Ends a search at once if it has enough, so that its asker need not wait for the next step.
+    pub(super) fn check_dynamic(&mut self, turn: &mut Turn<'_>, id: Guid) {
+        let place = self
+            .dynamic
+            .iter()
+            .position(|query| query.header.id == id && self.is_satisfied(query));
+        if let Some(query) = place.map(|place| self.dynamic.remove(place)) {
+            self.end_dynamic(turn, &query, Ending::Enough);
+        }
+    }
+
+    fn is_satisfied(&self, query: &Dynamic) -> bool {
+        query.tally.is_enough()
+            && self.config.strategy.is_dynamic()
+            && !Mutant::SearchNeverStops.is_in(self.config.mutant)
+    }
+
+    fn end_dynamic(&mut self, turn: &mut Turn<'_>, query: &Dynamic, ending: Ending) {
+        let is_final = ending == Ending::Enough || query.reach >= WIDE_REACH;
+        self.tell(
+            turn,
+            query,
+            if is_final {
+                Progress::Done
+            } else {
+                Progress::DoneNearby
+            },
+        );
+        if query.asker.is_none() {
+            self.end_search(turn, query.header.id, ending);
+        }
+    }
+
+    /// Sends the next copies and sets the time of the next step, or returns the reason why the search is over.
+    fn step(&mut self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Option<Ending> {
+        if self.is_satisfied(query) {
+            return Some(Ending::Enough);
+        }
+        if turn.now >= query.deadline {
+            return Some(Ending::TimedOut);
+        }
+        if !self.config.strategy.is_dynamic() || query.is_saturated() {
+            return Some(Ending::Exhausted);
+        }
+        query.before = (query.reach, query.tally.counted);
+        let mut copies = if std::mem::replace(&mut query.has_probed, true) {
+            Vec::new()
+        } else {
+            self.probe(turn, query)
+        };
+        if copies.is_empty() {
+            copies = self.widen(turn, query);
+        }
+        let Some(deepest) = copies.iter().map(|(_, ttl)| *ttl).max() else {
+            return Some(Ending::Exhausted);
+        };
+        for (to, ttl) in &copies {
+            self.send(
+                turn,
+                *to,
+                Header {
+                    ttl: *ttl,
+                    ..query.header
+                },
+                &query.payload,
+            );
+        }
+        query.asked.extend(copies);
+        // The last hop leads to the leaves.
+        query.step_at = turn.now + (self.hop_time() * (Nanos::from(deepest) + 1)).min(LONGEST_STEP);
+        None
+    }
+
+    /// Chooses some neighbours whose tables have the words. That is enough for most popular queries.
+    fn probe(&self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Vec<(LinkId, u8)> {
+        let may_answer = |link: &&Link| {
+            !self.config.strategy.is_routed() || link.may_answer(&query.keywords) != Some(false)
+        };
+        let all = || {
+            self.links
+                .of(Role::Ultrapeer)
+                .filter(|link| link.peer.takes_probes)
+        };
+        let mut chosen: Vec<(LinkId, u8)> =
+            all().filter(may_answer).map(|link| (link.id, 1)).collect();
+        // Those whose tables say no count as asked, in the same share.
+        query.reach += (all().count() * PROBED / chosen.len().max(PROBED)) as u64;
+        chosen.shuffle(turn.rng);
+        chosen.truncate(PROBED);
+        chosen
+    }
+
+    /// Chooses the lowest TTL that leaves half of the neighbours for later steps, and as many of them as the step needs.
+    fn widen(&self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Vec<(LinkId, u8)> {
+        let (needed, deepest, usual) =
+            (query.more_reach(), self.deepest_ttl(), self.usual_degree());
+        let mut offers = Vec::new();
+        for ttl in deepest.min(2)..=deepest {
+            let offer = |link: &Link| {
+                let (before, ttl) = (query.ttl_of(link.id), ttl.min(link.peer.max_ttl));
+                let degree = u64::from(link.peer.degree).min(usual);
+                let is_open = before < ttl && (before == 0 || link.peer.takes_probes);
+                is_open.then(|| {
+                    (
+                        link.id,
+                        ttl,
+                        reach_of(degree, ttl) - reach_of(degree, before),
+                    )
+                })
+            };
+            offers = self.links.of(Role::Ultrapeer).filter_map(offer).collect();
+            if offers.iter().map(|(_, _, gain)| gain).sum::<u64>() >= 2 * needed {
+                break;
+            }
+        }
+        offers.shuffle(turn.rng);
+        offers.sort_by_key(|(link, _, _)| query.ttl_of(*link));
+        let goal = query.reach + needed;
+        let mut copies = Vec::new();
+        for (link, ttl, gain) in offers {
+            if query.reach >= goal {
+                break;
+            }
+            query.reach += gain;
+            copies.push((link, ttl));
+        }
+        copies
+    }
+}

@@ -1,0 +1,170 @@
+//! Hits go back along the way of their query, and pushes along the way of a hit.
+
+use super::{Dropped, Servent, queries::Route};
+use crate::{
+    Event, Guid, LinkId, Mutant, Rate, Role, SECOND, Turn,
+    hosts::Scope,
+    may_call,
+    wire::{self, Header, MAX_LIFE, Push, QueryHit, kind},
+};
+
+/// The most results of one query that go back on a link.
+pub(super) const MAX_RESULTS: u16 = 1_000;
+/// The pushes that are taken from one link, and the calls that they make us place.
+const PUSHES: Rate = Rate {
+    every: SECOND / 10,
+    burst: 50,
+};
+const CALL_BACKS: Rate = Rate {
+    every: SECOND,
+    burst: 20,
+};
+/// The longest push that is passed on.
+const MAX_PUSH_BYTES: usize = 256;
+
+impl Servent {
+    pub(super) fn on_hit(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Dropped> {
+        let hit = QueryHit::read(payload)?;
+        let link = self.links.get(from).ok_or(Dropped::Rejected)?;
+        let (sender, named) = (*link.remote.ip(), *hit.address.ip());
+        // A leaf speaks for itself alone. A foreign address would send downloaders to a victim, or multiply a spammer.
+        let is_public = |ip| Scope::of(ip) == Some(Scope::World);
+        let is_forged =
+            header.hops > 0 || (named != sender && is_public(named) && is_public(sender));
+        if hit.files.is_empty() || (link.peer.role == Role::Leaf && is_forged) {
+            return Err(Dropped::Rejected);
+        }
+        let route = self.routes.get(header.id).ok_or(Dropped::Unroutable)?;
+        let is_relay = route.back.is_some() && self.config.role == Role::Ultrapeer;
+        if route.results >= MAX_RESULTS
+            || route.back == Some(from)
+            || (route.back.is_some() && !is_relay)
+        {
+            return Err(Dropped::Unroutable);
+        }
+        let Route { back, ttl, .. } = *route;
+        let query = self
+            .dynamic
+            .iter_mut()
+            .filter(|_| ttl == Route::ORIGIN)
+            .find(|query| query.header.id == header.id);
+        if let Some(query) = query {
+            let matches = |file: &&wire::HitFile<'_>| {
+                query
+                    .keywords
+                    .matches(&wire::text(file.name), file.extensions.sha1())
+            };
+            let results = hit.files.iter().filter(matches).count();
+            if !query.tally.add(named, results) {
+                return Err(Dropped::Unroutable);
+            }
+        }
+        route.results += hit.files.len() as u16;
+        // The newest way is the most likely to work. Only a leaf of ours keeps its pushes against a stranger who uses its id.
+        let known = self.push_routes.get(hit.servent).copied();
+        let way = known
+            .filter(|known| self.links.leaves.contains(known))
+            .unwrap_or(from);
+        self.push_routes.put(turn.now, hit.servent, way);
+        match back {
+            Some(back) => self.pass_on(turn, back, header, payload)?,
+            None => self.take_hit(turn, header, &hit, sender),
+        }
+        if ttl == Route::ORIGIN {
+            self.check_dynamic(turn, header.id);
+        }
+        Ok(())
+    }
+
+    /// Sends a hit or a push one hop on. The last hop to a leaf is free.
+    fn pass_on(
+        &mut self,
+        turn: &mut Turn<'_>,
+        to: LinkId,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Dropped> {
+        let link = self.links.get(to).ok_or(Dropped::Unroutable)?;
+        let ttl = header.ttl.min(MAX_LIFE).saturating_sub(1);
+        if ttl == 0 && link.peer.role != Role::Leaf {
+            return Err(Dropped::Unroutable);
+        }
+        self.send(turn, to, header.onward(ttl.max(1)), payload);
+        Ok(())
+    }
+
+    /// Asks a firewalled servent to call us and offer its file `index`. Returns false if no hit of the last ten minutes left a way
+    /// to it, or if we are firewalled, too.
+    pub fn push(&mut self, turn: &mut Turn<'_>, servent: Guid, index: u32) -> bool {
+        let Some(to) = self
+            .push_routes
+            .get(servent)
+            .copied()
+            .filter(|_| !self.config.is_firewalled)
+        else {
+            return false;
+        };
+        let header = Header {
+            id: Guid::random(turn.rng),
+            kind: kind::PUSH,
+            ttl: MAX_LIFE,
+            hops: 0,
+        };
+        self.send(
+            turn,
+            to,
+            header,
+            &Push {
+                servent,
+                index,
+                address: self.address,
+            }
+            .to_bytes(),
+        )
+    }
+
+    pub(super) fn on_push(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Dropped> {
+        let push = Push::read(payload)?;
+        let link = self.links.get_mut(from).ok_or(Dropped::Rejected)?;
+        if !link.budgets.pushes.take(turn.now, PUSHES, 1) {
+            return Err(Dropped::Throttled);
+        }
+        // Relays check, too: the servent at the end trusts an ultrapeer of its own site.
+        if payload.len() > MAX_PUSH_BYTES || !may_call(*link.remote.ip(), push.address) {
+            return Err(Dropped::Rejected);
+        }
+        if push.servent == self.id {
+            if !self.call_backs.take(turn.now, CALL_BACKS, 1) {
+                return Err(Dropped::Throttled);
+            }
+            turn.out.events.push(Event::Pushed {
+                index: push.index,
+                to: push.address,
+            });
+            return Ok(());
+        }
+        let key = if Mutant::PushRoutedByMessageId.is_in(self.config.mutant) {
+            header.id
+        } else {
+            push.servent
+        };
+        let to = self
+            .push_routes
+            .get(key)
+            .copied()
+            .filter(|to| *to != from && self.config.role == Role::Ultrapeer);
+        self.pass_on(turn, to.ok_or(Dropped::Unroutable)?, header, payload)
+    }
+}

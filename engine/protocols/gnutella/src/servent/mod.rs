@@ -1,0 +1,416 @@
+//! One node: its state, and the calls of its driver.
+
+mod dynamic;
+mod greet;
+mod hits;
+mod link;
+mod pings;
+mod queries;
+mod search;
+mod tables;
+mod tally;
+mod upkeep;
+mod vendor;
+
+pub use search::{MAX_SEARCHES, MAX_TEXT_BYTES, Refused, USUAL_RESULTS, Wanted};
+
+use crate::{
+    Action, Config, Counts, Event, Guid, Library, LinkId, Mutant, Nanos, PeerInfo, Rate, Role,
+    SECOND, Turn,
+    budget::Bucket,
+    hosts::{Hosts, Scope},
+    routes::Routes,
+    wire::{self, Bye, HEADER_BYTES, Header, WireError, kind},
+};
+use link::{Links, Stage};
+use std::{
+    collections::VecDeque,
+    net::{Ipv4Addr, SocketAddrV4},
+    ops::ControlFlow,
+    sync::Arc,
+};
+
+/// The least time for which the route of a query is kept, and that of a push.
+const QUERY_ROUTE_TIME: Nanos = 150 * SECOND;
+const PUSH_ROUTE_TIME: Nanos = 600 * SECOND;
+/// The dropped messages that a peer may cause by its own doing before it is closed.
+const FAULTS: Rate = Rate {
+    every: SECOND,
+    burst: 200,
+};
+/// A peer that floods is refused for so long. So many are remembered.
+const BAN_TIME: Nanos = 600 * SECOND;
+const MAX_BANS: usize = 256;
+
+/// The reason for which we close a link: the code and the text of the bye.
+struct Fault(u16, String);
+
+impl Fault {
+    const FLOODING: u16 = 429;
+}
+
+impl From<WireError> for Fault {
+    fn from(error: WireError) -> Fault {
+        Fault(400, error.to_string())
+    }
+}
+
+/// One node of a Gnutella network.
+///
+/// Every call takes a [`Turn`]. Afterwards the driver carries out the actions, and asks [`wake_at`](Servent::wake_at) again.
+#[derive(Debug)]
+pub struct Servent {
+    config: Arc<Config>,
+    id: Guid,
+    address: SocketAddrV4,
+    library: Arc<Library>,
+    links: Links,
+    hosts: Hosts,
+    bans: VecDeque<(Ipv4Addr, Nanos)>,
+    routes: Routes<queries::Route>,
+    push_routes: Routes<LinkId>,
+    pongs: pings::PongCache,
+    tables: tables::Tables,
+    /// The dynamic queries of an ultrapeer, for itself and for its leaves.
+    dynamic: Vec<dynamic::Dynamic>,
+    searches: search::Searches,
+    timers: upkeep::Timers,
+    /// The calls that pushes make us place, and the neighbours that we drop for newcomers.
+    call_backs: Bucket,
+    evictions: Bucket,
+}
+
+impl Servent {
+    /// A servent without files and links, which gives `address` as its own.
+    pub fn new(config: Arc<Config>, address: SocketAddrV4, turn: &mut Turn<'_>) -> Servent {
+        let secret = [turn.rng.next_u64(), turn.rng.next_u64()];
+        let route_time = match Mutant::RoutesForgottenEarly.is_in(config.mutant) {
+            true => SECOND / 10,
+            false => QUERY_ROUTE_TIME,
+        };
+        let room = match config.role {
+            Role::Leaf => 32,
+            Role::Ultrapeer => 256,
+        };
+        Servent {
+            id: Guid::random(turn.rng),
+            address,
+            library: Arc::default(),
+            links: Links::default(),
+            hosts: Hosts::new(room, config.mutant),
+            bans: VecDeque::new(),
+            routes: Routes::new(secret, route_time),
+            push_routes: Routes::new(secret, PUSH_ROUTE_TIME),
+            pongs: pings::PongCache::default(),
+            tables: tables::Tables::new(&config),
+            dynamic: Vec::new(),
+            searches: search::Searches::default(),
+            timers: upkeep::Timers::new(&config, turn),
+            call_backs: Bucket::default(),
+            evictions: Bucket::default(),
+            config,
+        }
+    }
+
+    /// Its id, which hits carry and pushes name.
+    pub fn id(&self) -> Guid {
+        self.id
+    }
+
+    /// Its settings.
+    pub fn config(&self) -> &Arc<Config> {
+        &self.config
+    }
+
+    /// Changes how it spreads queries from now on, so that ways can be compared on one network.
+    pub fn set_strategy(&mut self, strategy: crate::Strategy) {
+        Arc::make_mut(&mut self.config).strategy = strategy;
+    }
+
+    /// The address that it gives as its own.
+    pub fn address(&self) -> SocketAddrV4 {
+        self.address
+    }
+
+    /// Changes the address that it gives in handshakes, pongs, hits and pushes.
+    pub fn set_address(&mut self, address: SocketAddrV4) {
+        self.address = address;
+    }
+
+    /// The files that it shares.
+    pub fn library(&self) -> &Arc<Library> {
+        &self.library
+    }
+
+    /// Shares these files in place of the old ones.
+    pub fn set_library(&mut self, turn: &mut Turn<'_>, library: impl Into<Arc<Library>>) {
+        self.library = library.into();
+        self.on_new_library(turn);
+    }
+
+    /// Adds a configured peer. It is called before other hosts, and again and again while it fails.
+    pub fn add_peer(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
+        self.hosts.add_peer(address);
+        self.timers.look_by(turn.now);
+    }
+
+    /// Calls an address no more. An open link stays.
+    pub fn remove_peer(&mut self, address: SocketAddrV4) {
+        self.hosts.remove(address);
+    }
+
+    /// Adds an ultrapeer that it may call, as if a peer had named it.
+    pub fn add_host(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
+        let is_new =
+            self.config.discovers && address != self.address && self.hosts.add(address, turn.rng);
+        if is_new && self.is_hungry() {
+            self.timers.look_by(turn.now);
+        }
+    }
+
+    /// Returns the hosts that it knows, the best first, so that the driver can keep them for the next start.
+    pub fn known_hosts(&self) -> Vec<SocketAddrV4> {
+        self.hosts.addresses()
+    }
+
+    /// Returns the open links.
+    pub fn peers(&self) -> Vec<PeerInfo> {
+        let open = self
+            .links
+            .of(Role::Ultrapeer)
+            .chain(self.links.of(Role::Leaf));
+        let info = |link: &link::Link| PeerInfo {
+            link: link.id,
+            address: link.address(),
+            role: link.peer.role,
+            agent: link.peer.agent.to_string(),
+            is_incoming: link.is_incoming,
+            is_compressed: link.deflater.is_some(),
+            has_table: link.table.table().is_some(),
+            since: link.since,
+            received: link.received,
+            sent: link.sent,
+        };
+        open.map(info).collect()
+    }
+
+    /// Returns its work so far.
+    pub fn counts(&self) -> Counts {
+        self.links.counts
+    }
+
+    /// Takes bytes that came on a link.
+    pub fn received(&mut self, turn: &mut Turn<'_>, id: LinkId, bytes: &[u8]) {
+        let Some(link) = self.links.get_mut(id) else {
+            return;
+        };
+        link.received += bytes.len() as u64;
+        match link.stage {
+            Stage::Open => self.read_messages(turn, id, bytes),
+            _ => self.read_handshake(turn, id, bytes),
+        }
+    }
+
+    /// Learns that a link broke or a call failed. The driver has closed it already, and gets no [`Action::Close`].
+    pub fn closed(&mut self, turn: &mut Turn<'_>, id: LinkId, reason: &str) {
+        let Some(link) = self.links.remove(id) else {
+            return;
+        };
+        let was_open = link.stage == Stage::Open;
+        let reason = reason.to_owned();
+        turn.out.events.push(Event::Closed {
+            link: id,
+            address: link.address(),
+            was_open,
+            reason,
+        });
+        self.after_link(turn, &link);
+        if was_open && link.peer.role == Role::Leaf {
+            self.on_leaf_gone(turn);
+            self.dynamic.retain(|query| query.asker != Some(id));
+        }
+        self.on_uplink_gone(turn, id);
+    }
+
+    /// Says goodbye on all links and closes them. It calls nobody afterwards.
+    pub fn leave(&mut self, turn: &mut Turn<'_>) {
+        self.hosts = Hosts::new(0, None);
+        let config = Arc::make_mut(&mut self.config);
+        config.discovers = false;
+        self.searches = search::Searches::default();
+        for id in self.links.all().map(|link| link.id).collect::<Vec<_>>() {
+            self.dismiss(turn, id, Fault(200, "shutting down".to_owned()));
+        }
+    }
+
+    /// The moment at which it wants to be [woken](Servent::wake).
+    #[inline]
+    pub fn wake_at(&self) -> Nanos {
+        self.timers.upkeep.min(self.timers.searches)
+    }
+
+    /// Does what is due.
+    pub fn wake(&mut self, turn: &mut Turn<'_>) {
+        if self.timers.searches <= turn.now {
+            self.timers.searches = Nanos::MAX;
+            self.advance_dynamic(turn);
+            self.advance_searches(turn);
+        }
+        if self.timers.upkeep <= turn.now {
+            self.keep_up(turn);
+        }
+    }
+
+    fn read_messages(&mut self, turn: &mut Turn<'_>, id: LinkId, bytes: &[u8]) {
+        let Some(link) = self.links.get_mut(id) else {
+            return;
+        };
+        let (mut reader, mut fault) = (std::mem::take(&mut link.reader), None);
+        let read = reader.read(bytes, |header, payload| {
+            fault = self.on_message(turn, id, header, payload).err();
+            match fault.is_none() && self.links.get(id).is_some() {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        });
+        match (
+            fault.or(read.err().map(Fault::from)),
+            self.links.get_mut(id),
+        ) {
+            (Some(fault), _) => self.dismiss(turn, id, fault),
+            (None, Some(link)) => link.reader = reader,
+            (None, None) => {}
+        }
+    }
+
+    #[inline]
+    fn on_message(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Fault> {
+        self.links.counts.received += 1;
+        self.charge(turn, from, HEADER_BYTES + payload.len())?;
+        let handled = match header.kind {
+            kind::QUERY => self.on_query(turn, from, header, payload),
+            kind::HIT => self.on_hit(turn, from, header, payload),
+            kind::PING => self.on_ping(turn, from, header),
+            kind::PONG => self.on_pong(turn, from, header, payload),
+            kind::PUSH => self.on_push(turn, from, header, payload),
+            kind::TABLE => return self.on_table(turn, from, payload),
+            kind::VENDOR | kind::STANDARD_VENDOR => self.on_vendor(turn, from, header, payload),
+            kind::BYE => {
+                let bye = Bye::read(payload)?;
+                let text = wire::printable(&wire::text(bye.text));
+                self.close(
+                    turn,
+                    from,
+                    &format!("the peer said bye: {} {text}", bye.code),
+                );
+                Ok(())
+            }
+            _ => Err(Dropped::Rejected),
+        };
+        match handled {
+            Ok(()) => return Ok(()),
+            Err(Dropped::Malformed(error)) if header.hops == 0 => return Err(error.into()),
+            Err(Dropped::Malformed(_) | Dropped::Rejected) => self.links.counts.rejected += 1,
+            Err(Dropped::Throttled) => self.links.counts.throttled += 1,
+            Err(Dropped::Unroutable) => {
+                self.links.counts.unroutable += 1;
+                return Ok(());
+            }
+        }
+        // An ultrapeer is not to blame for what it relays.
+        match self.links.get_mut(from) {
+            Some(link) if header.hops == 0 || link.peer.role == Role::Leaf => {
+                let is_forgiven = link.budgets.faults.take(turn.now, FAULTS, 1);
+                let fault = || {
+                    Fault(
+                        Fault::FLOODING,
+                        "too many messages that had to be dropped".to_owned(),
+                    )
+                };
+                is_forgiven.then_some(()).ok_or_else(fault)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Counts bytes against the input budget of a link. Only whole messages are a sign of life.
+    #[inline]
+    fn charge(&mut self, turn: &Turn<'_>, from: LinkId, bytes: usize) -> Result<(), Fault> {
+        let Some(link) = self.links.get_mut(from) else {
+            return Ok(());
+        };
+        link.heard = turn.now;
+        match link
+            .budgets
+            .input
+            .take(turn.now, self.config.input, bytes as u64)
+        {
+            true => Ok(()),
+            false => Err(Fault(Fault::FLOODING, "too much traffic".to_owned())),
+        }
+    }
+
+    #[inline]
+    fn send(&mut self, turn: &mut Turn<'_>, to: LinkId, header: Header, payload: &[u8]) -> bool {
+        self.links.send(turn, &self.config, to, header, payload)
+    }
+
+    /// Closes a link with a bye, if it is open.
+    fn dismiss(&mut self, turn: &mut Turn<'_>, id: LinkId, Fault(code, text): Fault) {
+        let Some(link) = self.links.get(id) else {
+            return;
+        };
+        let ip = *link.remote.ip();
+        if link.stage == Stage::Open {
+            let header = Header::direct(Guid::random(turn.rng), kind::BYE);
+            self.send(
+                turn,
+                id,
+                header,
+                &Bye {
+                    code,
+                    text: text.as_bytes(),
+                }
+                .to_bytes(),
+            );
+        }
+        // All servents of one machine share its address.
+        if code == Fault::FLOODING && Scope::of(ip) != Some(Scope::Machine) {
+            self.bans.truncate(MAX_BANS - 1);
+            self.bans.push_front((ip, turn.now + BAN_TIME));
+        }
+        self.close(turn, id, &text);
+    }
+
+    fn close(&mut self, turn: &mut Turn<'_>, link: LinkId, reason: &str) {
+        turn.out.actions.push(Action::Close { link });
+        self.closed(turn, link, reason);
+    }
+
+    fn is_banned(&self, now: Nanos, ip: Ipv4Addr) -> bool {
+        self.bans
+            .iter()
+            .any(|(banned, until)| *banned == ip && now < *until)
+    }
+}
+
+/// The reason why a message has no effect.
+enum Dropped {
+    Malformed(WireError),
+    /// It is unknown, forged, or not for a servent of our role.
+    Rejected,
+    Throttled,
+    Unroutable,
+}
+
+impl From<WireError> for Dropped {
+    fn from(error: WireError) -> Dropped {
+        Dropped::Malformed(error)
+    }
+}

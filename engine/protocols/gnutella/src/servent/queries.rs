@@ -1,0 +1,290 @@
+//! Queries that come in: they are answered once, and relayed within their limits.
+
+use super::{Dropped, Servent};
+use crate::{
+    Guid, Keywords, LinkId, Mutant, Role, Turn,
+    wire::{self, Header, HitFile, MAX_LIFE, Query, QueryHit, kind},
+};
+
+/// A query with a higher TTL is dropped, not trimmed.
+const ABSURD_TTL: u8 = 16;
+/// The most files with which a servent answers a query that names no number.
+pub(super) const USUAL_ANSWER: u8 = 64;
+/// The most files in one hit.
+const FILES_A_HIT: usize = 32;
+/// The text that asks a neighbour for all its files.
+const INDEX_QUERY: &[u8] = b"    ";
+/// The speed that hits give, kilobits a second. Nothing measures it.
+const SPEED: u32 = 10_000;
+
+/// The things known of a query that has come.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Route {
+    /// The link that its hits take; `None` for our own query.
+    pub back: Option<LinkId>,
+    /// The highest TTL with which it came, or [`Route::ORIGIN`].
+    pub ttl: u8,
+    /// The results that have gone back.
+    pub results: u16,
+}
+
+impl Route {
+    /// The TTL of a query that we spread ourselves. No copy that comes back has a higher one.
+    pub const ORIGIN: u8 = u8::MAX;
+}
+
+/// A query that is being handled.
+pub(super) struct Asked<'a> {
+    pub header: Header,
+    pub payload: &'a [u8],
+    pub keywords: &'a Keywords,
+    pub from: Option<LinkId>,
+}
+
+impl Servent {
+    #[inline]
+    pub(super) fn on_query(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        mut header: Header,
+        payload: &[u8],
+    ) -> Result<(), Dropped> {
+        let query = Query::read(payload)?;
+        let role = self.admit_query(turn, from, &mut header)?;
+        let ttl = if role == Role::Leaf {
+            Route::ORIGIN
+        } else {
+            header.ttl
+        };
+        let (is_new, is_deeper) = self.note_query(
+            turn,
+            header.id,
+            Route {
+                back: Some(from),
+                ttl,
+                results: 0,
+            },
+        );
+        if !is_new && !is_deeper {
+            return Ok(());
+        }
+        if query.text == INDEX_QUERY && header.hops == 0 && header.ttl == 1 {
+            let listed: Vec<u32> = self
+                .library
+                .listed()
+                .iter()
+                .copied()
+                .take(u8::MAX.into())
+                .collect();
+            self.send_hits(turn, from, header.id, &listed);
+            return Ok(());
+        }
+        // Other servents have queries that mean something else, such as "what is new".
+        let Some(keywords) = Keywords::new(&wire::text(query.text), query.extensions.sha1()) else {
+            return Ok(());
+        };
+        let asked = Asked {
+            header,
+            payload,
+            keywords: &keywords,
+            from: Some(from),
+        };
+        let (mut own, mut has_asked_leaves) = (0, false);
+        if is_new || Mutant::ProbeAnsweredAgain.is_in(self.config.mutant) {
+            own = self.answer(turn, from, &query, &asked);
+            has_asked_leaves = self.ask_leaves(turn, header.onward(1), &asked);
+        }
+        match (self.config.role, role) {
+            (Role::Leaf, _) => {}
+            (Role::Ultrapeer, Role::Leaf) => {
+                self.spread(turn, &asked, query.wanted(), own, has_asked_leaves.into())
+            }
+            (Role::Ultrapeer, Role::Ultrapeer) => {
+                let spent = u8::from(!Mutant::TtlKept.is_in(self.config.mutant));
+                self.relay(
+                    turn,
+                    header.onward(header.ttl.saturating_sub(spent)),
+                    &asked,
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Trims a query's TTL, and counts it against the budget of its link. Returns the sender's role.
+    #[inline]
+    fn admit_query(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        header: &mut Header,
+    ) -> Result<Role, Dropped> {
+        if !Mutant::HighTtlAccepted.is_in(self.config.mutant) {
+            if header.ttl >= ABSURD_TTL || header.hops > MAX_LIFE {
+                return Err(Dropped::Rejected);
+            }
+            if header.ttl > 1 {
+                header.ttl = header
+                    .ttl
+                    .min(MAX_LIFE - header.hops)
+                    .min(self.deepest_ttl());
+            }
+        }
+        let link = self.links.get_mut(from).ok_or(Dropped::Rejected)?;
+        let role = link.peer.role;
+        let (class, rate) = match (self.config.role, role) {
+            // A leaf relays nothing.
+            (_, Role::Leaf) if header.hops > 0 => return Err(Dropped::Rejected),
+            (_, Role::Leaf) => (0, self.config.leaf_queries),
+            (Role::Leaf, _) => (0, self.config.relayed_queries[0]),
+            (Role::Ultrapeer, _) => {
+                let class = usize::from(header.ttl.clamp(1, 3) - 1);
+                (class, self.config.relayed_queries[class])
+            }
+        };
+        let is_paid = link.budgets.queries[class].take(turn.now, rate, 1);
+        let has_room = role != Role::Leaf || self.has_room_for_dynamic(from);
+        if (is_paid && has_room) || Mutant::QueriesUnlimited.is_in(self.config.mutant) {
+            return Ok(role);
+        }
+        if role == Role::Leaf {
+            self.report(turn, from, header.id, super::vendor::Progress::Refused);
+        }
+        Err(Dropped::Throttled)
+    }
+
+    /// Remembers the way back. Returns whether the query is new, and whether it has come again to go farther.
+    #[inline]
+    fn note_query(&mut self, turn: &Turn<'_>, id: Guid, route: Route) -> (bool, bool) {
+        let Some(known) = self.routes.get(id) else {
+            self.links.counts.queries += 1;
+            self.routes.put(turn.now, id, route);
+            return (true, false);
+        };
+        self.links.counts.duplicates += 1;
+        let takes_probes = self.config.role == Role::Ultrapeer
+            && self.config.strategy.is_dynamic()
+            && !Mutant::DeeperProbeDropped.is_in(self.config.mutant);
+        let is_deeper = takes_probes && route.ttl > known.ttl;
+        // Each step back leads to a higher TTL, so the way has no loop and is no longer than the query's.
+        if is_deeper {
+            (known.back, known.ttl) = (route.back, route.ttl);
+        }
+        (false, is_deeper)
+    }
+
+    /// Answers with our own files. Returns their number.
+    fn answer(
+        &mut self,
+        turn: &mut Turn<'_>,
+        to: LinkId,
+        query: &Query<'_>,
+        asked: &Asked<'_>,
+    ) -> usize {
+        // Two firewalled servents cannot exchange a file.
+        if (self.config.is_firewalled && query.is_firewalled())
+            || !self.tables.may_answer(asked.keywords)
+        {
+            return 0;
+        }
+        let found = self.library.search(
+            asked.keywords,
+            query.wanted().unwrap_or(USUAL_ANSWER).into(),
+        );
+        self.links.counts.answered += u64::from(!found.is_empty());
+        self.send_hits(turn, to, asked.header.id, &found);
+        found.len()
+    }
+
+    fn send_hits(&mut self, turn: &mut Turn<'_>, to: LinkId, id: Guid, indexes: &[u32]) {
+        for indexes in indexes.chunks(FILES_A_HIT) {
+            let files = || {
+                indexes
+                    .iter()
+                    .map(|index| (*index, &self.library.files()[*index as usize]))
+            };
+            let described: Vec<_> = files()
+                .map(|(_, file)| HitFile::describe(file.size, file.sha1))
+                .collect();
+            let files = files()
+                .zip(&described)
+                .map(|((index, file), (short_size, extensions))| HitFile {
+                    index,
+                    short_size: *short_size,
+                    name: file.name.as_bytes(),
+                    extensions: wire::Extensions(extensions),
+                });
+            let hit = QueryHit {
+                address: self.address,
+                speed: SPEED,
+                files: files.collect(),
+                trailer: if self.config.is_firewalled {
+                    QueryHit::FIREWALLED
+                } else {
+                    QueryHit::OPEN
+                },
+                servent: self.id,
+            };
+            // The way back may differ from the way here, so the hit gets the longest life.
+            let (header, payload) = (
+                Header {
+                    id,
+                    kind: kind::HIT,
+                    ttl: MAX_LIFE,
+                    hops: 0,
+                },
+                hit.to_bytes(),
+            );
+            self.send(turn, to, header, &payload);
+        }
+    }
+
+    /// Sends a query to the leaves that may have an answer. Returns true if there was one.
+    pub(super) fn ask_leaves(
+        &mut self,
+        turn: &mut Turn<'_>,
+        header: Header,
+        asked: &Asked<'_>,
+    ) -> bool {
+        let is_routed = self.config.strategy.is_routed();
+        if self.links.leaves.is_empty() || (is_routed && !self.tables.may_answer(asked.keywords)) {
+            return false;
+        }
+        let mut has_asked = false;
+        for place in 0..self.links.leaves.len() {
+            let to = self.links.leaves[place];
+            let may_answer = || {
+                self.links
+                    .get(to)
+                    .is_some_and(|leaf| leaf.may_answer(asked.keywords) == Some(true))
+            };
+            if Some(to) != asked.from && (!is_routed || may_answer()) {
+                has_asked |= self.send(turn, to, header, asked.payload);
+            }
+        }
+        has_asked
+    }
+
+    /// Sends a query to all other ultrapeers. On its last hop it goes only to those whose table has its words.
+    pub(super) fn relay(&mut self, turn: &mut Turn<'_>, header: Header, asked: &Asked<'_>) {
+        if header.ttl == 0 {
+            return;
+        }
+        let is_filtered = header.ttl == 1 && self.config.strategy.is_routed();
+        let from = asked
+            .from
+            .filter(|_| !Mutant::ForwardedBack.is_in(self.config.mutant));
+        for place in 0..self.links.ultrapeers.len() {
+            let to = self.links.ultrapeers[place];
+            let has_none = || {
+                self.links
+                    .get(to)
+                    .is_some_and(|link| link.may_answer(asked.keywords) == Some(false))
+            };
+            if Some(to) != from && !(is_filtered && has_none()) {
+                self.send(turn, to, header, asked.payload);
+            }
+        }
+    }
+}

@@ -1,0 +1,405 @@
+//! The searches of the servent's own user.
+//!
+//! An ultrapeer spreads its search itself. A leaf hands it to one ultrapeer at a time if that reports its progress, and to all
+//! others at once, as they expect.
+
+use super::{
+    Servent,
+    dynamic::LONGEST_STEP,
+    hits::MAX_RESULTS,
+    queries::{Asked, Route},
+    tally::Tally,
+    vendor::{Progress, STOP},
+};
+use crate::{
+    Ending, Event, Found, Guid, Keywords, LinkId, Nanos, Rate, Role, SECOND, SearchId, Sha1,
+    Source, Turn,
+    budget::Bucket,
+    may_call,
+    wire::{self, Extensions, Header, Query, QueryHit, kind},
+};
+use rand::seq::IteratorRandom;
+use std::{collections::BTreeSet, net::Ipv4Addr};
+
+/// The most searches of one servent at a time.
+pub const MAX_SEARCHES: usize = 16;
+/// The longest text of a search, in bytes.
+pub const MAX_TEXT_BYTES: usize = 200;
+/// The number of results after which a search stops, unless it names another.
+pub const USUAL_RESULTS: u8 = 50;
+/// The TTL of a leaf's query. Only an ultrapeer without dynamic querying goes by it.
+const LEAF_TTL: u8 = 3;
+/// The time after which an ultrapeer that has stopped reporting is given up.
+const SILENCE: Nanos = LONGEST_STEP + 2 * SECOND;
+
+/// The files that a search is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wanted {
+    /// The words that a name must have.
+    pub words: String,
+    /// If given, only this file is wanted. Words then help to reach servents whose tables have no hashes.
+    pub sha1: Option<Sha1>,
+    /// The number of results that is enough. More may come.
+    pub results: u8,
+}
+
+impl Wanted {
+    /// A search by words for the usual number of results.
+    pub fn words(words: impl Into<String>) -> Wanted {
+        Wanted {
+            words: words.into(),
+            sha1: None,
+            results: USUAL_RESULTS,
+        }
+    }
+
+    /// A search for the sources of one file.
+    pub fn file(sha1: Sha1) -> Wanted {
+        Wanted {
+            sha1: Some(sha1),
+            ..Wanted::words("")
+        }
+    }
+}
+
+/// The reason why a search does not begin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refused {
+    /// The words would match almost everything.
+    #[error("a search needs at least two letters or digits")]
+    TooShort,
+    /// Other servents would drop the query.
+    #[error("a search may have at most {MAX_TEXT_BYTES} bytes")]
+    TooLong,
+    /// There is nobody to ask.
+    #[error("the node has no peer to ask")]
+    NoPeers,
+    /// Other servents would take more searches for a flood.
+    #[error("too many searches; wait a few seconds")]
+    TooMany,
+}
+
+#[derive(Debug)]
+struct Search {
+    id: SearchId,
+    /// The ids of its queries. The last one is under way.
+    queries: Vec<Guid>,
+    payload: Vec<u8>,
+    keywords: Keywords,
+    tally: Tally,
+    /// The servents and indexes of its results.
+    seen: BTreeSet<(Guid, u32)>,
+    /// The ultrapeers of a leaf that were asked, and those of them that are still at work.
+    asked: Vec<LinkId>,
+    working: Vec<LinkId>,
+    /// The number of ultrapeers that have finished it.
+    finished: u8,
+    silent_at: Nanos,
+    deadline: Nanos,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Searches {
+    running: Vec<Search>,
+    begun: u64,
+    budget: Bucket,
+}
+
+impl Searches {
+    fn place(&self, query: Guid) -> Option<usize> {
+        self.running
+            .iter()
+            .position(|search| search.queries.contains(&query))
+    }
+
+    /// The results of a running search that count.
+    pub fn counted(&self, query: Guid) -> Option<u16> {
+        self.place(query)
+            .map(|place| self.running[place].tally.counted as u16)
+    }
+}
+
+impl Servent {
+    /// Begins a search. [`Event::Found`] brings its results, and [`Event::Ended`] follows within the configured time. The
+    /// servent's own files are not among the results.
+    ///
+    /// # Errors
+    /// See [`Refused`].
+    pub fn search(&mut self, turn: &mut Turn<'_>, wanted: &Wanted) -> Result<SearchId, Refused> {
+        let words = wanted.words.replace(char::is_control, " ");
+        let words = words.trim();
+        if words.len() > MAX_TEXT_BYTES {
+            return Err(Refused::TooLong);
+        }
+        let keywords = Keywords::new(words, wanted.sha1).ok_or(Refused::TooShort)?;
+        if self.links.ultrapeers.is_empty() && self.links.leaves.is_empty() {
+            return Err(Refused::NoPeers);
+        }
+        // A little less than an ultrapeer allows, since the network may bunch our queries up.
+        let rate = Rate {
+            burst: self.config.leaf_queries.burst * 3 / 4,
+            ..self.config.leaf_queries
+        };
+        if self.searches.running.len() >= MAX_SEARCHES
+            || !self.searches.budget.take(turn.now, rate, 1)
+        {
+            return Err(Refused::TooMany);
+        }
+        let results = wanted.results.max(1);
+        let firewalled = if self.config.is_firewalled {
+            Query::FIREWALLED
+        } else {
+            0
+        };
+        let urn = wanted.sha1.map_or_else(String::new, |sha1| sha1.urn());
+        let query = Query {
+            flags: Query::FLAGS
+                | firewalled
+                | if results == USUAL_RESULTS {
+                    0
+                } else {
+                    results.into()
+                },
+            // By convention, a backslash stands for no words.
+            text: if words.is_empty() {
+                b"\\"
+            } else {
+                words.as_bytes()
+            },
+            extensions: Extensions(urn.as_bytes()),
+        };
+        self.searches.begun += 1;
+        let id = SearchId(self.searches.begun);
+        let deadline = turn.now + self.config.search_time;
+        self.searches.running.push(Search {
+            id,
+            queries: Vec::new(),
+            payload: query.to_bytes(),
+            keywords,
+            tally: Tally::new(results.into(), self.config.mutant),
+            seen: BTreeSet::new(),
+            asked: Vec::new(),
+            working: Vec::new(),
+            finished: 0,
+            silent_at: Nanos::MAX,
+            deadline,
+        });
+        self.timers.search_by(deadline);
+        let place = self.searches.running.len() - 1;
+        match self.config.role {
+            Role::Leaf => self.ask_next(turn, place),
+            Role::Ultrapeer => self.ask_network(turn, place, results),
+        }
+        Ok(id)
+    }
+
+    /// Stops a search. No event follows.
+    pub fn cancel(&mut self, turn: &mut Turn<'_>, id: SearchId) {
+        if let Some(place) = self
+            .searches
+            .running
+            .iter()
+            .position(|search| search.id == id)
+        {
+            self.stop_search(turn, place);
+        }
+    }
+
+    /// Gives a search a new query, and returns its header. A repeated id would be dropped as a duplicate.
+    fn new_query(&mut self, turn: &mut Turn<'_>, place: usize) -> Header {
+        let id = Guid::random(turn.rng);
+        self.searches.running[place].queries.push(id);
+        self.routes.put(
+            turn.now,
+            id,
+            Route {
+                back: None,
+                ttl: Route::ORIGIN,
+                results: 0,
+            },
+        );
+        Header::direct(id, kind::QUERY)
+    }
+
+    fn ask_network(&mut self, turn: &mut Turn<'_>, place: usize, results: u8) {
+        let header = self.new_query(turn, place);
+        let search = &self.searches.running[place];
+        let (payload, keywords) = (search.payload.clone(), search.keywords.clone());
+        let asked = Asked {
+            header,
+            payload: &payload,
+            keywords: &keywords,
+            from: None,
+        };
+        let has_asked_leaves = self.ask_leaves(turn, header, &asked);
+        self.spread(turn, &asked, Some(results), 0, has_asked_leaves.into());
+    }
+
+    /// Hands a leaf's search to ultrapeers that have not had it, or ends it.
+    fn ask_next(&mut self, turn: &mut Turn<'_>, place: usize) {
+        let search = &self.searches.running[place];
+        let unasked = || {
+            self.links
+                .of(Role::Ultrapeer)
+                .filter(|link| !search.asked.contains(&link.id))
+        };
+        let kin = unasked().filter(|link| link.peer.is_kin).choose(turn.rng);
+        let chosen = unasked().filter(|link| kin.is_none_or(|kin| kin.id == link.id));
+        let chosen: Vec<(LinkId, u8)> = chosen
+            .map(|link| (link.id, link.peer.max_ttl.min(LEAF_TTL)))
+            .collect();
+        if chosen.is_empty() {
+            let ending = if search.finished > 0 {
+                Ending::Exhausted
+            } else {
+                Ending::Unserved
+            };
+            return self.end_at(turn, place, ending);
+        }
+        let silent_at = kin.map_or(Nanos::MAX, |_| turn.now + SILENCE);
+        let header = self.new_query(turn, place);
+        let search = &mut self.searches.running[place];
+        search.working = chosen.iter().map(|(link, _)| *link).collect();
+        search.asked.extend(&search.working);
+        search.silent_at = silent_at;
+        for (to, ttl) in chosen {
+            self.links.send(
+                turn,
+                &self.config,
+                to,
+                Header { ttl, ..header },
+                &search.payload,
+            );
+        }
+        self.timers.search_by(silent_at);
+    }
+
+    pub(super) fn on_progress(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        query: Guid,
+        progress: Progress,
+    ) {
+        let Some(place) = self.searches.place(query) else {
+            return;
+        };
+        let search = &mut self.searches.running[place];
+        if search.working != [from] {
+            return;
+        }
+        if progress == Progress::Running {
+            return search.silent_at = turn.now + SILENCE;
+        }
+        search.working.clear();
+        search.finished += u8::from(progress != Progress::Refused);
+        match progress {
+            _ if search.tally.is_enough() => self.end_at(turn, place, Ending::Enough),
+            // An ultrapeer that finds nothing at all may be lazy, so a second one gets a try.
+            Progress::Done if !search.seen.is_empty() || search.finished > 1 => {
+                self.end_at(turn, place, Ending::Exhausted)
+            }
+            _ => self.ask_next(turn, place),
+        }
+    }
+
+    pub(super) fn on_uplink_gone(&mut self, turn: &mut Turn<'_>, link: LinkId) {
+        for place in (0..self.searches.running.len()).rev() {
+            let search = &mut self.searches.running[place];
+            let was_last = search.working == [link];
+            search.working.retain(|working| *working != link);
+            if was_last {
+                self.ask_next(turn, place);
+            }
+        }
+    }
+
+    /// Hands out the new results of a hit that the peer at `sender` brought.
+    pub(super) fn take_hit(
+        &mut self,
+        turn: &mut Turn<'_>,
+        header: Header,
+        hit: &QueryHit<'_>,
+        sender: Ipv4Addr,
+    ) {
+        let Some(place) = self.searches.place(header.id) else {
+            return;
+        };
+        let search = &mut self.searches.running[place];
+        let source = Source {
+            address: hit.address,
+            servent: hit.servent,
+            is_reachable: !hit.is_firewalled() && may_call(sender, hit.address),
+            hops: header.hops.saturating_add(1),
+        };
+        for file in &hit.files {
+            let (name, sha1) = (wire::text(file.name), file.extensions.sha1());
+            let is_wanted =
+                search.seen.len() < MAX_RESULTS.into() && search.keywords.matches(&name, sha1);
+            if is_wanted
+                && search.seen.insert((hit.servent, file.index))
+                && search.tally.add(*hit.address.ip(), 1)
+            {
+                let name = name.replace(char::is_control, " ");
+                let file = Found {
+                    name,
+                    size: file.size(),
+                    sha1,
+                    index: file.index,
+                    source,
+                };
+                turn.out.events.push(Event::Found {
+                    search: search.id,
+                    file,
+                });
+            }
+        }
+        // An ultrapeer that reports says itself when it has enough.
+        if search.tally.is_enough() && !search.working.is_empty() && search.silent_at == Nanos::MAX
+        {
+            self.end_at(turn, place, Ending::Enough);
+        }
+    }
+
+    pub(super) fn advance_searches(&mut self, turn: &mut Turn<'_>) {
+        for place in (0..self.searches.running.len()).rev() {
+            let search = &self.searches.running[place];
+            if search.deadline <= turn.now {
+                self.end_at(turn, place, Ending::TimedOut);
+            } else if search.silent_at <= turn.now {
+                self.ask_next(turn, place);
+            }
+        }
+        let times = self
+            .searches
+            .running
+            .iter()
+            .map(|search| search.deadline.min(search.silent_at));
+        self.timers.search_by(times.min().unwrap_or(Nanos::MAX));
+    }
+
+    pub(super) fn end_search(&mut self, turn: &mut Turn<'_>, query: Guid, ending: Ending) {
+        if let Some(place) = self.searches.place(query) {
+            self.end_at(turn, place, ending);
+        }
+    }
+
+    fn end_at(&mut self, turn: &mut Turn<'_>, place: usize, ending: Ending) {
+        turn.out.events.push(Event::Ended {
+            search: self.searches.running[place].id,
+            ending,
+        });
+        self.stop_search(turn, place);
+    }
+
+    fn stop_search(&mut self, turn: &mut Turn<'_>, place: usize) {
+        let search = self.searches.running.remove(place);
+        if let Some(query) = search.queries.last() {
+            self.dynamic.retain(|dynamic| dynamic.header.id != *query);
+            search
+                .working
+                .iter()
+                .for_each(|ultrapeer| self.send_status(turn, *ultrapeer, *query, STOP));
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The routing tables that a servent sends and merges.
+
+use super::{Fault, Servent};
+use crate::{
+    Config, Guid, Keywords, LinkId, Mutant, Nanos, Role, Turn,
+    qrp::{self, MAX_BITS, Table, Width},
+    wire::{Header, kind},
+};
+
+/// A leaf's table has at least so many slots for each word, up to the largest size.
+const SLOTS_A_WORD: usize = 8;
+/// A leaf whose table is fuller than this wants all queries, as spammers do.
+const MAX_FILL: f64 = 0.9;
+
+/// The tables of an ultrapeer. A leaf keeps none: it makes its table when a link opens or its files change.
+#[derive(Debug)]
+pub(super) struct Tables(Option<Box<Merged>>);
+
+#[derive(Debug)]
+struct Merged {
+    /// The words of its own files.
+    own: Table,
+    /// Those and the words of its leaves. Words that have gone stay until the next publication.
+    current: Table,
+    /// The table that all neighbours have.
+    published: Table,
+    has_changed: bool,
+    publish_at: Nanos,
+    /// Some leaf is not ours, so most of a query's words are enough.
+    has_strangers: bool,
+}
+
+impl Tables {
+    pub fn new(config: &Config) -> Tables {
+        Tables((config.role == Role::Ultrapeer).then(|| {
+            let own = Table::new(config.table_bits, []);
+            let (current, published) = (own.clone(), own.clone());
+            Box::new(Merged {
+                own,
+                current,
+                published,
+                has_changed: false,
+                publish_at: 0,
+                has_strangers: false,
+            })
+        }))
+    }
+
+    /// False if neither the ultrapeer nor one of its leaves has an answer. This saves a look into each leaf's table.
+    #[inline]
+    pub fn may_answer(&self, keywords: &Keywords) -> bool {
+        self.0
+            .as_ref()
+            .is_none_or(|merged| match merged.has_strangers {
+                true => keywords.are_mostly_in(|hash| merged.current.has(hash)),
+                false => keywords.are_all_in(|hash| merged.current.has(hash)),
+            })
+    }
+}
+
+impl Servent {
+    fn leaf_table(&self) -> Table {
+        let hashes = self.library.hashes();
+        // A table that is smaller than its ultrapeer's would set several slots there for each word.
+        let bits = (hashes.len() * SLOTS_A_WORD).next_power_of_two().ilog2() as u8;
+        Table::new(bits.clamp(self.config.table_bits, MAX_BITS), hashes)
+    }
+
+    /// Sends the whole table to a peer that takes one.
+    pub(super) fn send_table(&mut self, turn: &mut Turn<'_>, to: LinkId) {
+        let Some(width) = self.links.get(to).and_then(|link| link.peer.table_width) else {
+            return;
+        };
+        let table = self
+            .tables
+            .0
+            .as_ref()
+            .map_or_else(|| self.leaf_table(), |merged| merged.published.clone());
+        if !Mutant::PatchBeforeReset.is_in(self.config.mutant) {
+            self.send_parts(turn, to, &[qrp::reset(table.bits())]);
+        }
+        self.send_parts(turn, to, &qrp::patch(None, &table, width));
+    }
+
+    fn send_parts(&mut self, turn: &mut Turn<'_>, to: LinkId, parts: &[Vec<u8>]) {
+        for part in parts {
+            let header = Header::direct(Guid::random(turn.rng), kind::TABLE);
+            self.send(turn, to, header, part);
+        }
+    }
+
+    pub(super) fn on_new_library(&mut self, turn: &mut Turn<'_>) {
+        let Some(merged) = &mut self.tables.0 else {
+            return self
+                .links
+                .ultrapeers
+                .clone()
+                .into_iter()
+                .for_each(|to| self.send_table(turn, to));
+        };
+        merged.own = Table::new(self.config.table_bits, self.library.hashes());
+        merged.current = merged.current.clone().with([&merged.own]);
+        self.note_change(turn);
+    }
+
+    pub(super) fn on_table(
+        &mut self,
+        turn: &mut Turn<'_>,
+        from: LinkId,
+        payload: &[u8],
+    ) -> Result<(), Fault> {
+        let (Some(link), Some(merged)) = (self.links.get_mut(from), &mut self.tables.0) else {
+            return Ok(());
+        };
+        let patched = link
+            .table
+            .take(payload, self.config.mutant)
+            .map_err(|error| Fault(413, error.to_string()))?;
+        let (Some(bytes), Some(table)) = (patched, link.table.table()) else {
+            return Ok(());
+        };
+        if link.peer.role == Role::Leaf {
+            if table.fill() > MAX_FILL {
+                return Err(Fault(413, "a QRP table that is almost full".to_owned()));
+            }
+            merged.current = merged.current.clone().with([table]);
+            merged.has_strangers |= !link.peer.is_kin;
+            if !Mutant::LeafWordsUnpublished.is_in(self.config.mutant) {
+                self.note_change(turn);
+            }
+        }
+        // A few compressed bytes can cause much work.
+        self.charge(turn, from, bytes / 2)
+    }
+
+    pub(super) fn on_leaf_gone(&mut self, turn: &Turn<'_>) {
+        self.note_change(turn);
+    }
+
+    fn note_change(&mut self, turn: &Turn<'_>) {
+        if let Some(merged) = &mut self.tables.0 {
+            merged.has_changed = true;
+            self.timers.look_by(merged.publish_at.max(turn.now));
+        }
+    }
+
+    /// Tells the neighbours what has changed, if that is due.
+    pub(super) fn publish_table(&mut self, turn: &mut Turn<'_>) {
+        let Some(merged) = self.tables.0.as_mut().filter(|merged| merged.has_changed) else {
+            return;
+        };
+        if turn.now < merged.publish_at {
+            return self.timers.look_by(merged.publish_at);
+        }
+        let leaves = || self.links.of(Role::Leaf);
+        merged.current = merged
+            .own
+            .clone()
+            .with(leaves().filter_map(|leaf| leaf.table.table()));
+        merged.has_strangers = leaves().any(|leaf| !leaf.peer.is_kin);
+        merged.has_changed = false;
+        if merged.current == merged.published {
+            return;
+        }
+        merged.publish_at = turn.now + self.config.table_period;
+        let (old, new) = (
+            std::mem::replace(&mut merged.published, merged.current.clone()),
+            merged.current.clone(),
+        );
+        for width in [Width::Flips, Width::Nibbles] {
+            let takers = self
+                .links
+                .of(Role::Ultrapeer)
+                .filter(|link| link.peer.table_width == Some(width));
+            let takers: Vec<LinkId> = takers.map(|link| link.id).collect();
+            if !takers.is_empty() {
+                let parts = qrp::patch(Some(&old), &new, width);
+                takers
+                    .into_iter()
+                    .for_each(|to| self.send_parts(turn, to, &parts));
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! GGEP: named extensions at the end of a message or of a file in a hit.
+
+use super::{Cursor, WireError};
+use flate2::read::ZlibDecoder;
+use std::{borrow::Cow, io::Read};
+
+/// The first byte of a block.
+pub const MAGIC: u8 = 0xc3;
+/// The most bytes of one extension's data, also after it was inflated.
+pub const MAX_DATA_BYTES: usize = 64 << 10;
+
+const LAST: u8 = 0x80;
+const COBS: u8 = 0x40;
+const DEFLATED: u8 = 0x20;
+const RESERVED: u8 = 0x10;
+const MALFORMED: WireError = WireError::Malformed("GGEP block");
+
+/// One extension as it was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extension<'a> {
+    /// Its name, 1 to 15 bytes.
+    pub name: &'a [u8],
+    flags: u8,
+    encoded: &'a [u8],
+}
+
+impl<'a> Extension<'a> {
+    /// Returns its data without COBS and compression.
+    ///
+    /// # Errors
+    /// The data are damaged, or longer than [`MAX_DATA_BYTES`].
+    pub fn data(&self) -> Result<Cow<'a, [u8]>, WireError> {
+        let data = match self.flags & COBS {
+            0 => Cow::Borrowed(self.encoded),
+            _ => Cow::Owned(unstuff(self.encoded).ok_or(MALFORMED)?),
+        };
+        if self.flags & DEFLATED == 0 {
+            return Ok(data);
+        }
+        let mut inflated = Vec::new();
+        let read = ZlibDecoder::new(&*data)
+            .take(MAX_DATA_BYTES as u64 + 1)
+            .read_to_end(&mut inflated);
+        match read {
+            Ok(length) if length <= MAX_DATA_BYTES => Ok(Cow::Owned(inflated)),
+            _ => Err(MALFORMED),
+        }
+    }
+}
+
+/// Returns the extensions of the block with which `bytes` begin. An error is the last item.
+pub fn read(bytes: &[u8]) -> impl Iterator<Item = Result<Extension<'_>, WireError>> {
+    let mut rest = Some(Cursor(bytes.strip_prefix(&[MAGIC]).unwrap_or(&[])));
+    std::iter::from_fn(move || {
+        let extension = next(rest.as_mut()?);
+        if extension.is_none_or(|extension| extension.flags & LAST != 0) {
+            rest = None;
+        }
+        Some(extension.ok_or(MALFORMED))
+    })
+}
+
+/// Returns the data of the first extension of that name, if they can be read.
+pub fn find<'a>(block: &'a [u8], name: &str) -> Option<Cow<'a, [u8]>> {
+    let mut all = read(block).map_while(Result::ok);
+    all.find(|extension| extension.name == name.as_bytes())?
+        .data()
+        .ok()
+}
+
+fn next<'a>(rest: &mut Cursor<'a>) -> Option<Extension<'a>> {
+    let flags = rest
+        .u8()
+        .filter(|flags| flags & RESERVED == 0 && flags & 0x0f != 0)?;
+    let name = rest.take(usize::from(flags & 0x0f))?;
+    let mut length = 0;
+    for _ in 0..3 {
+        let byte = rest.u8()?;
+        length = length << 6 | usize::from(byte & 0x3f);
+        match byte & 0xc0 {
+            0x80 => {}
+            0x40 => {
+                return Some(Extension {
+                    name,
+                    flags,
+                    encoded: rest.take(length)?,
+                });
+            }
+            _ => return None,
+        }
+    }
+    None
+}
+
+/// Appends a block. Data with a zero are written with COBS, so that the block can stand in a hit.
+///
+/// # Panics
+/// A name is empty or longer than 15 bytes, or data are longer than [`MAX_DATA_BYTES`].
+pub fn write(extensions: &[(&str, &[u8])], to: &mut Vec<u8>) {
+    to.extend((!extensions.is_empty()).then_some(MAGIC));
+    for (place, (name, data)) in extensions.iter().enumerate() {
+        assert!((1..=15).contains(&name.len()) && data.len() <= MAX_DATA_BYTES);
+        let (cobs, data) = match data.contains(&0) {
+            true => (COBS, Cow::Owned(stuff(data))),
+            false => (0, Cow::Borrowed(*data)),
+        };
+        let last = if place + 1 == extensions.len() {
+            LAST
+        } else {
+            0
+        };
+        to.push(last | cobs | name.len() as u8);
+        to.extend(name.as_bytes());
+        for shift in [12, 6] {
+            to.extend(
+                (data.len() >> shift > 0).then_some(0x80 | (data.len() >> shift) as u8 & 0x3f),
+            );
+        }
+        to.push(0x40 | data.len() as u8 & 0x3f);
+        to.extend_from_slice(&data);
+    }
+}
+
+/// COBS: each run of up to 254 bytes without a zero follows its length plus one.
+fn stuff(data: &[u8]) -> Vec<u8> {
+    let mut stuffed = Vec::with_capacity(data.len() + 2);
+    for run in data.split(|byte| *byte == 0) {
+        let (whole, rest) = run.as_chunks::<254>();
+        for part in whole.iter().map(|part| &part[..]).chain([rest]) {
+            stuffed.push(part.len() as u8 + 1);
+            stuffed.extend_from_slice(part);
+        }
+    }
+    stuffed
+}
+
+fn unstuff(stuffed: &[u8]) -> Option<Vec<u8>> {
+    let (mut rest, mut data) = (Cursor(stuffed), Vec::with_capacity(stuffed.len()));
+    while let Some(code) = rest.u8() {
+        data.extend_from_slice(rest.take(usize::from(code.checked_sub(1)?))?);
+        data.extend((code < 0xff && !rest.0.is_empty()).then_some(0));
+    }
+    Some(data)
+}

@@ -1,0 +1,182 @@
+//! The words of file names and queries, and their hashes.
+
+use crate::Sha1;
+use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
+
+/// Other servents enter only words of at least so many bytes in their tables.
+const ROUTED_BYTES: usize = 3;
+/// A word of at least so many letters is also found without its last letter.
+const STEMMED_LETTERS: usize = 5;
+/// The most words of a query that are looked up in tables.
+const MAX_ROUTED: usize = 16;
+
+/// Returns the hash of a word. Its slot in a table of 2^n slots is the highest n bits.
+///
+/// The hash takes the low byte of each UTF-16 unit of the word in lower case, as other servents do.
+pub fn hash(word: &str) -> u32 {
+    let mix = |folded, (place, byte): (usize, u8)| folded ^ u32::from(byte) << (place % 4 * 8);
+    let folded: u32 = match word.is_ascii() {
+        true => word
+            .bytes()
+            .map(|byte| byte.to_ascii_lowercase())
+            .enumerate()
+            .fold(0, mix),
+        false => word
+            .to_lowercase()
+            .encode_utf16()
+            .map(|unit| unit as u8)
+            .enumerate()
+            .fold(0, mix),
+    };
+    folded.wrapping_mul(0x4f1b_bcdc)
+}
+
+/// A text in lower case and without accents, in which blanks stand for everything but letters and digits.
+#[derive(Clone, Debug)]
+pub(crate) struct Folded(String);
+
+impl Folded {
+    pub fn of(text: &str) -> Folded {
+        let mut folded = String::with_capacity(text.len());
+        if text.is_ascii() {
+            let plain = |byte: u8| {
+                if byte.is_ascii_alphanumeric() {
+                    byte.to_ascii_lowercase()
+                } else {
+                    b' '
+                }
+            };
+            folded.extend(text.bytes().map(|byte| char::from(plain(byte))));
+            return Folded(folded);
+        }
+        for letter in text.nfkd().flat_map(char::to_lowercase) {
+            match letter {
+                'ß' => folded.push_str("ss"),
+                'ς' => folded.push('σ'),
+                _ if is_combining_mark(letter) => {}
+                _ if letter.is_alphanumeric() => folded.push(letter),
+                _ => folded.push(' '),
+            }
+        }
+        Folded(folded)
+    }
+
+    /// Returns the runs of letters and digits.
+    fn runs(&self) -> impl Iterator<Item = &str> {
+        self.0.split_ascii_whitespace()
+    }
+
+    /// Returns the words: the runs, but each letter by itself in scripts that have no blanks.
+    pub fn words(&self) -> impl Iterator<Item = &str> {
+        self.runs().flat_map(|mut run| {
+            std::iter::from_fn(move || {
+                let end = match run.char_indices().find(|(_, letter)| stands_alone(*letter)) {
+                    Some((0, letter)) => letter.len_utf8(),
+                    Some((at, _)) => at,
+                    None => run.len(),
+                };
+                let (word, rest) = run.split_at(end);
+                run = rest;
+                Some(word).filter(|word| !word.is_empty())
+            })
+        })
+    }
+
+    /// Returns the hashes that a table needs for a file of this name. Some come twice.
+    pub fn hashes(&self) -> impl Iterator<Item = u32> {
+        let whole_runs = self.runs().filter(|run| !run.is_ascii());
+        let words = self.words().chain(whole_runs);
+        words
+            .flat_map(|word| [Some(word), stem(word)])
+            .flatten()
+            .map(hash)
+    }
+}
+
+/// Thai, Lao, kana and ideographs.
+fn stands_alone(letter: char) -> bool {
+    matches!(u32::from(letter), 0x0e00..=0x0eff | 0x3040..=0x30ff | 0x3400..=0x9fff | 0x2_0000..=0x3_ffff)
+}
+
+/// Returns a long word without its last letter, so that `river` finds `rivers`.
+pub(crate) fn stem(word: &str) -> Option<&str> {
+    word.chars().nth(STEMMED_LETTERS - 1)?;
+    word.char_indices().next_back().map(|(at, _)| &word[..at])
+}
+
+/// The things that a query asks for: words, or one file by its hash.
+#[derive(Clone, Debug)]
+pub struct Keywords {
+    text: Folded,
+    sha1: Option<Sha1>,
+    /// The hashes that a Holdfast servent's table has if the servent has an answer.
+    needed: Vec<u32>,
+    /// The hashes of the words as other servents cut them.
+    usual: Vec<u32>,
+}
+
+impl Keywords {
+    /// Returns `None` for a query that asks for too much: one without a hash and with less than two letters.
+    pub fn new(text: &str, sha1: Option<Sha1>) -> Option<Keywords> {
+        let text = Folded::of(text);
+        if sha1.is_none() && text.runs().map(str::len).sum::<usize>() < 2 {
+            return None;
+        }
+        let is_long = |word: &&str| word.len() >= ROUTED_BYTES;
+        let usual: Vec<u32> = text
+            .runs()
+            .filter(is_long)
+            .take(MAX_ROUTED)
+            .map(hash)
+            .collect();
+        let needed = match sha1 {
+            Some(sha1) => vec![hash(&sha1.urn())],
+            None => {
+                // An ultrapeer's table lacks the short words of leaves that are not ours.
+                let words = text
+                    .words()
+                    .filter(|word| usual.is_empty() || is_long(word));
+                words.take(MAX_ROUTED).map(hash).collect()
+            }
+        };
+        Some(Keywords {
+            text,
+            sha1,
+            needed,
+            usual,
+        })
+    }
+
+    /// Whether a file is an answer: it has the hash that is asked for, or else its name has all the words.
+    pub fn matches(&self, name: &str, sha1: Option<Sha1>) -> bool {
+        if self.sha1.is_some() {
+            return self.sha1 == sha1;
+        }
+        let name = Folded::of(name);
+        self.words().all(|asked| {
+            name.words()
+                .any(|word| word == asked || stem(word) == Some(asked))
+        })
+    }
+
+    pub(crate) fn words(&self) -> impl Iterator<Item = &str> {
+        self.text.words()
+    }
+
+    pub(crate) fn sha1(&self) -> Option<Sha1> {
+        self.sha1
+    }
+
+    /// Whether a Holdfast servent whose table `has` these hashes may have an answer.
+    #[inline]
+    pub(crate) fn are_all_in(&self, has: impl Fn(u32) -> bool) -> bool {
+        let all = |hashes: &[u32]| !hashes.is_empty() && hashes.iter().all(|hash| has(*hash));
+        all(&self.needed) || (self.needed != self.usual && all(&self.usual))
+    }
+
+    /// The same for any servent. By convention, two thirds of three or more words are enough.
+    pub(crate) fn are_mostly_in(&self, has: impl Fn(u32) -> bool) -> bool {
+        let there = self.usual.iter().filter(|hash| has(**hash)).count();
+        (self.usual.len() >= 3 && there * 3 >= self.usual.len() * 2) || self.are_all_in(has)
+    }
+}
