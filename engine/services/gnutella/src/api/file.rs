@@ -1,0 +1,94 @@
+//! The operation that gives the bytes of a finished download.
+
+use super::{READS, hash_of, service};
+use crate::{Sha1, download::read_part};
+use holdfast_api::{
+    BrokenOff, Problem, ProblemKind as P, Query, ReplyBody,
+    table::{Access, Call, Effect, Head, Kind, Operation, Parameter, Path, Place, Reply},
+};
+use holdfast_host::Entry;
+use http::{HeaderValue, Method, Response, header};
+use std::{path::PathBuf, time::Duration};
+use tokio::sync::mpsc;
+
+const PIECE_BYTES: u64 = 256 << 10;
+/// The longest time that a client may take no bytes.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) const PATHS: &[Path] = &[Path {
+    template: "/v1/gnutella/downloads/{hash}/file",
+    label: "gnutella",
+    parameters: &[Parameter {
+        name: "hash",
+        place: Place::Path,
+        kind: Kind::Text,
+        about: "The SHA-1 of the file.",
+    }],
+    operations: &[Operation {
+        method: Method::GET,
+        head: Head::No,
+        id: "gnutellaFile",
+        summary: "Read the file of a finished download",
+        access: Access::Scope(READS),
+        effect: Effect::Read,
+        parameters: &[],
+        types: None,
+        request: None,
+        reply: Reply::text("application/octet-stream", "The file."),
+        refusals: &[&[P::NotFound, P::WrongStatus, P::Overloaded]],
+        run: |call| Box::pin(send(call)),
+    }],
+}];
+
+/// The path at which a node gives the file of a finished download.
+pub fn file_path(hash: Sha1) -> String {
+    format!("/v1/gnutella/downloads/{hash}/file")
+}
+
+async fn send(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    Query::parse(call.head.uri.query())?.finish()?;
+    let node = service(call.parts)?;
+    let status =
+        node.download_status(hash_of(&String::from_utf8_lossy(&call.path.get("hash")))?)?;
+    let path = PathBuf::from(
+        status
+            .path
+            .ok_or_else(|| Problem::new(P::WrongStatus, "the download is not done"))?,
+    );
+    let (host, own) = (node.shared().host.clone(), path.clone());
+    let Ok(Entry::File { bytes, .. }) = host.blocking(move |disk| disk.describe(&own)).await else {
+        return Err(Problem::new(
+            P::NotFound,
+            "the file is no longer on the node: download it again",
+        ));
+    };
+    let (listener, (pieces, body)) = (call.backend.listeners.admit()?, mpsc::channel(2));
+    node.shared().spawn("gnutella-file", async move {
+        let _listener = listener;
+        for start in (0..bytes).step_by(PIECE_BYTES as usize) {
+            let (path, span) = (path.clone(), (start, bytes.min(start + PIECE_BYTES)));
+            let piece = host
+                .blocking(move |disk| read_part(disk, &path, span))
+                .await;
+            let sent = host.timeout(
+                WRITE_TIMEOUT,
+                pieces.send(piece.map(Into::into).map_err(|_| BrokenOff)),
+            );
+            if !matches!(sent.await, Ok(Ok(()))) {
+                return;
+            }
+        }
+    });
+    let mut response = Response::new(ReplyBody::Fallible(body));
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_LENGTH, bytes.into());
+    headers.insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("application/octet-stream"),
+    );
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    Ok(response)
+}

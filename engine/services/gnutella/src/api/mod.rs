@@ -1,0 +1,295 @@
+//! The operations for clients. They act on the node that is asked.
+
+mod file;
+mod requests;
+
+pub use file::file_path;
+pub use requests::*;
+
+use crate::{
+    DownloadStatus, Error, Gnutella, LinkStatus, Magnet, PeersStatus, Role, SearchStatus, Sha1,
+    Share, ShareStatus, SharedEntry,
+};
+use holdfast_api::{
+    Answer, Asked, Carrying, Parts, Problem, ProblemKind as P, Scope, Typed,
+    call::cut,
+    page::{ListRequest, Page, PageRequest, Position},
+    table::{Operation, Path, Reply, Service, joined},
+    typed_paths,
+};
+use http::Method;
+use serde::{Deserialize, Serialize};
+use std::{path::PathBuf, time::Duration};
+
+/// The service's part of the route table.
+pub static SERVICE: Service = Service {
+    name: "gnutella",
+    about: "This node in a Gnutella network, where `gnutella.listen` is set: shared files, searches by words, and downloads by SHA-1.",
+    paths: &joined::<{ TYPED.len() + file::PATHS.len() }>(TYPED, file::PATHS),
+    ..Service::BARE
+};
+
+const TYPED: &[Path] = typed_paths!("gnutella":
+    Peers, AddPeer, RemovePeer;
+    Shares, SharePath, Unshare;
+    ShareBlob;
+    Files;
+    StartSearch;
+    GetSearch;
+    Downloads, StartDownload;
+    GetDownload, RemoveDownload;
+);
+
+const READS: Scope = Scope::new("gnutella:read");
+const WRITES: Scope = Scope::new("gnutella:write");
+const OF_READS: &[&[P]] = &[&[P::NotFound, P::InvalidCursor]];
+const OF_CHANGES: &[&[P]] = &[&[P::NotFound, P::WrongStatus, P::QuotaReached, P::Internal]];
+/// The longest time that a request waits for a scan, a search or a download.
+const WAIT: Duration = Duration::from_secs(1);
+const FILES_PAGE: usize = 1_000;
+const DOWNLOADS_PAGE: usize = 200;
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Problem {
+        let kind = match error {
+            Error::Invalid(_) => P::BadRequest,
+            Error::NotFound(_) => P::NotFound,
+            Error::NotReady(_) => P::WrongStatus,
+            Error::Full(_) => P::QuotaReached,
+            Error::Disk(_) => P::Internal,
+        };
+        Problem::new(kind, error.to_string())
+    }
+}
+
+fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
+    let off =
+        "Gnutella is not enabled on this node: its configuration does not set `gnutella.listen`";
+    parts.get().ok_or_else(|| Problem::new(P::NotFound, off))
+}
+
+/// Declares an operation by the function that carries it out.
+macro_rules! operation {
+    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident, $operation:expr) => {
+        #[doc = concat!($summary, ".")]
+        pub struct $name;
+
+        impl Typed for $name {
+            type Request = $request;
+            type Reply = $reply;
+
+            const PATH: &'static str = concat!("/v1/gnutella", $path);
+            const OPERATION: Operation = $operation;
+
+            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, $reply> {
+                Box::pin(async move { Ok($run(service(asked.parts)?, request).await?.into()) })
+            }
+        }
+    };
+    (GET $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident) => {
+        operation!($name, $path, $summary, $request => $reply, $run,
+            Operation::read::<Self>(concat!("gnutella", stringify!($name)), READS, $summary, "The present state.").refusing(OF_READS));
+    };
+    (POST $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident, $scope:expr) => {
+        operation!($name, $path, $summary, $request => $reply, $run,
+            Operation::change::<Self>(Method::POST, concat!("gnutella", stringify!($name)), $scope, $summary, Reply::json::<$reply>("The state after the change."))
+                .with_body::<Self>("The request.").taking(&[]).refusing(OF_CHANGES));
+    };
+    (DELETE $name:ident, $path:literal, $summary:literal, $request:ty, $run:ident) => {
+        operation!($name, $path, $summary, $request => (), $run,
+            Operation::change::<Self>(Method::DELETE, concat!("gnutella", stringify!($name)), WRITES, $summary, Reply::nothing("It is removed."))
+                .taking(&[]).refusing(OF_CHANGES));
+    };
+}
+
+operation!(GET Peers, "/peers", "Show the links, and recent closes and failed calls", Nothing => PeersStatus, peers);
+operation!(POST AddPeer, "/peers", "Stay connected to a host", PeerRequest => PeersStatus, add_peer, WRITES);
+operation!(DELETE RemovePeer, "/peers", "Forget a host that was added", PeerRequest, remove_peer);
+operation!(GET Shares, "/shares", "List the shares", Nothing => Page<ShareStatus>, shares);
+// It shows files of the server to strangers.
+operation!(POST SharePath, "/shares", "Share a folder or a file of the node, or scan it again", PathRequest => ShareStatus, share_path, Scope::ADMIN);
+operation!(POST ShareBlob, "/shares/blobs", "Share a blob under a name", BlobRequest => ShareStatus, share_blob, WRITES);
+operation!(DELETE Unshare, "/shares", "Remove a share", UnshareRequest, unshare);
+operation!(GET Files, "/files", "List the files that the node offers", ListRequest => Page<SharedEntry>, files);
+operation!(POST StartSearch, "/searches", "Start a search", SearchRequest => SearchStatus, start_search, WRITES);
+operation!(GET GetSearch, "/searches/{id}", "Show a search and its results", SearchName => SearchStatus, get_search);
+operation!(GET Downloads, "/downloads", "List the downloads", ListRequest => Page<DownloadStatus>, downloads);
+operation!(POST StartDownload, "/downloads", "Start a download, or resume a failed one", DownloadRequest => DownloadStatus, start_download, WRITES);
+operation!(GET GetDownload, "/downloads/{hash}", "Show a download and its sources", DownloadQuery => DownloadStatus, get_download);
+operation!(DELETE RemoveDownload, "/downloads/{hash}", "Stop a download, and delete its file", DownloadName, remove_download);
+
+async fn peers(node: &Gnutella, _: Nothing) -> Result<PeersStatus, Error> {
+    Ok(node.peers())
+}
+
+/// Gives a node that has just got a peer a moment to open the link and to exchange tables.
+async fn settle(node: &Gnutella) {
+    let is_settled = |status: PeersStatus| {
+        let is_ready =
+            |link: &LinkStatus| link.has_table || link.seconds > 0 || status.role == Role::Leaf;
+        (status.configured.is_empty() || !status.links.is_empty())
+            && status.links.iter().all(is_ready)
+    };
+    let host = &node.shared().host;
+    let settled = async {
+        while !is_settled(node.peers()) {
+            host.sleep(WAIT / 50).await;
+        }
+    };
+    let _ = host.timeout(WAIT, settled).await;
+}
+
+async fn add_peer(node: &Gnutella, request: PeerRequest) -> Result<PeersStatus, Error> {
+    node.add_peer(&request.address).await?;
+    settle(node).await;
+    Ok(node.peers())
+}
+
+async fn remove_peer(node: &Gnutella, request: PeerRequest) -> Result<(), Error> {
+    node.remove_peer(&request.address).await
+}
+
+async fn shares(node: &Gnutella, _: Nothing) -> Result<Page<ShareStatus>, Error> {
+    Ok(Page {
+        items: node.shares(),
+        next: None,
+    })
+}
+
+async fn share(
+    node: &Gnutella,
+    share: Share,
+    is_it: impl Fn(&ShareStatus) -> bool,
+) -> Result<ShareStatus, Error> {
+    node.share(share).await?;
+    let _ = node.shared().host.timeout(WAIT, node.scanned()).await;
+    let status = node.shares().into_iter().find(is_it);
+    status.ok_or_else(|| Error::NotFound("the share was removed meanwhile".to_owned()))
+}
+
+async fn share_path(node: &Gnutella, request: PathRequest) -> Result<ShareStatus, Error> {
+    let path = PathBuf::from(request.path);
+    if !path.is_absolute() {
+        return Err(Error::Invalid("`path` must be absolute".to_owned()));
+    }
+    share(node, Share::Path(path.clone()), |status| {
+        status
+            .path
+            .as_ref()
+            .is_some_and(|own| path == PathBuf::from(own))
+    })
+    .await
+}
+
+async fn share_blob(
+    node: &Gnutella,
+    BlobRequest { blob, name }: BlobRequest,
+) -> Result<ShareStatus, Error> {
+    let id = blob.to_ascii_lowercase();
+    share(
+        node,
+        Share::Blob {
+            id: id.clone(),
+            name,
+        },
+        |status| status.blob.as_ref() == Some(&id),
+    )
+    .await
+}
+
+async fn unshare(node: &Gnutella, request: UnshareRequest) -> Result<(), Error> {
+    node.unshare(match (request.path, request.blob) {
+        (Some(path), None) => Share::Path(path.into()),
+        (None, Some(id)) => Share::Blob {
+            id: id.to_ascii_lowercase(),
+            name: String::new(),
+        },
+        _ => return Err(Error::Invalid("give either `path` or `blob`".to_owned())),
+    })
+    .await
+}
+
+#[derive(Serialize, Deserialize)]
+struct AfterFile(u32);
+
+impl Position for AfterFile {
+    const LIST: u8 = 29;
+}
+
+async fn files(
+    node: &Gnutella,
+    request: ListRequest,
+) -> Result<Answer<Page<SharedEntry>>, Problem> {
+    let PageRequest { limit, from } = request.page::<AfterFile>(FILES_PAGE)?;
+    let mut found = node.files(from.map_or(0, |after| after.0 as usize + 1), limit + 1);
+    let next = cut(&mut found, limit, |last| AfterFile(last.index as u32));
+    Ok(Page::answer((found, next)))
+}
+
+async fn start_search(node: &Gnutella, request: SearchRequest) -> Result<SearchStatus, Error> {
+    settle(node).await;
+    node.search(&request.words)
+}
+
+async fn get_search(
+    node: &Gnutella,
+    SearchName { id, wait }: SearchName,
+) -> Result<SearchStatus, Error> {
+    if wait
+        && let Ok(ended) = node
+            .shared()
+            .host
+            .timeout(WAIT, node.search_ended(&id))
+            .await
+    {
+        return ended;
+    }
+    node.search_status(&id)
+}
+
+#[derive(Serialize, Deserialize)]
+struct AfterDownload(String);
+
+impl Position for AfterDownload {
+    const LIST: u8 = 30;
+}
+
+fn hash_of(text: &str) -> Result<Sha1, Error> {
+    Ok(text.parse::<Magnet>()?.hash)
+}
+
+async fn downloads(
+    node: &Gnutella,
+    request: ListRequest,
+) -> Result<Answer<Page<DownloadStatus>>, Problem> {
+    let PageRequest { limit, from } = request.page::<AfterDownload>(DOWNLOADS_PAGE)?;
+    let mut found = node.downloads(from.map(|after| hash_of(&after.0)).transpose()?, limit + 1);
+    let next = cut(&mut found, limit, |last| AfterDownload(last.hash.clone()));
+    Ok(Page::answer((found, next)))
+}
+
+async fn start_download(
+    node: &Gnutella,
+    request: DownloadRequest,
+) -> Result<DownloadStatus, Error> {
+    let Magnet { hash, name } = request.hash.parse()?;
+    node.download(hash, request.name.or(name).as_deref()).await
+}
+
+async fn get_download(node: &Gnutella, request: DownloadQuery) -> Result<DownloadStatus, Error> {
+    let hash = hash_of(&request.hash)?;
+    if request.wait
+        && let Ok(ended) = node
+            .shared()
+            .host
+            .timeout(WAIT, node.download_ended(hash))
+            .await
+    {
+        return ended;
+    }
+    node.download_status(hash)
+}
+
+async fn remove_download(node: &Gnutella, request: DownloadName) -> Result<(), Error> {
+    node.remove_download(hash_of(&request.hash)?).await
+}

@@ -1,0 +1,169 @@
+//! The configuration of the service.
+
+use crate::{BlobStore, Mutant};
+use holdfast_api::units;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{
+    net::SocketAddrV4,
+    path::{Component, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+/// The most peers that are named in the configuration or added later.
+pub(crate) const MAX_PEERS: usize = 64;
+
+/// The part that a node plays in the network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(rename = "GnutellaRole")]
+pub enum Role {
+    /// It takes leaves, and passes searches on.
+    Ultrapeer,
+    /// It connects to a few ultrapeers, and passes nothing on.
+    Leaf,
+}
+
+/// `[gnutella]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct GnutellaSection {
+    /// The address for links and uploads. The service is off without it.
+    pub listen: Option<SocketAddrV4>,
+    /// The address that others are told, where it differs from `listen`.
+    pub advertise: Option<SocketAddrV4>,
+    /// Ultrapeer or leaf.
+    pub role: Role,
+    /// The hosts to stay connected to, as `host:port`.
+    pub peers: Vec<String>,
+    /// Also calls the hosts that other nodes tell of.
+    pub discover: bool,
+    /// Tells others that they cannot call this node, so that they ask for a push.
+    pub firewalled: bool,
+    /// The folders and files that are shared from the start.
+    pub folders: Vec<PathBuf>,
+    /// The time between two scans of the shares.
+    #[serde(deserialize_with = "units::duration")]
+    pub rescan: Duration,
+    /// The number of links to ultrapeers. The default depends on the role.
+    pub ultrapeers: Option<usize>,
+    /// The most leaves of an ultrapeer.
+    pub leaves: usize,
+    /// The most uploads at once. One address gets at most half of them.
+    pub upload_slots: usize,
+    /// The most bytes of all downloads, finished or not.
+    #[serde(deserialize_with = "units::bytes")]
+    pub download_bytes: u64,
+    /// A download fails when no source has given anything for this long.
+    #[serde(deserialize_with = "units::duration")]
+    pub download_patience: Duration,
+    /// The bytes of one range of a download. Only tests and simulations set it.
+    #[serde(skip)]
+    pub piece_bytes: u64,
+}
+
+impl Default for GnutellaSection {
+    fn default() -> Self {
+        GnutellaSection {
+            listen: None,
+            advertise: None,
+            role: Role::Ultrapeer,
+            peers: Vec::new(),
+            discover: true,
+            firewalled: false,
+            folders: Vec::new(),
+            rescan: Duration::from_secs(300),
+            ultrapeers: None,
+            leaves: 128,
+            upload_slots: 16,
+            download_bytes: 16 << 30,
+            download_patience: Duration::from_secs(3600),
+            piece_bytes: 1 << 20,
+        }
+    }
+}
+
+/// Splits `host:port`.
+pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
+    let is_host = |host: &str| {
+        (1..=253).contains(&host.len())
+            && host
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
+    };
+    let split = peer
+        .rsplit_once(':')
+        .and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    split
+        .filter(|(host, port)| is_host(host) && *port != 0)
+        .ok_or_else(|| {
+            format!(
+                "`{peer:.80}` is not a name or an IPv4 address with a port, such as 192.0.2.7:6346"
+            )
+        })
+}
+
+impl GnutellaSection {
+    /// Describes what is wrong with it.
+    pub fn fault(&self) -> Option<String> {
+        if let Some(fault) = self.peers.iter().find_map(|peer| split_peer(peer).err()) {
+            return Some(format!("gnutella.peers: {fault}"));
+        }
+        let is_odd = |path: &PathBuf| {
+            path.as_os_str().is_empty()
+                || path.components().any(|part| part == Component::ParentDir)
+        };
+        let fault = if self.peers.len() > MAX_PEERS {
+            "gnutella.peers may name at most 64 hosts"
+        } else if self
+            .advertise
+            .is_some_and(|told| told.ip().is_unspecified() || told.port() == 0)
+        {
+            "gnutella.advertise must be an address and a port that others can call"
+        } else if self.folders.iter().any(is_odd) {
+            "a path in gnutella.folders is empty or has `..`: write it in full"
+        } else if self
+            .ultrapeers
+            .is_some_and(|count| !(1..=64).contains(&count))
+        {
+            "gnutella.ultrapeers must be from 1 to 64"
+        } else if self.leaves > 1000 || self.upload_slots > 256 {
+            "gnutella.leaves must be at most 1000, and gnutella.upload_slots at most 256"
+        } else if self.rescan.is_zero() || self.download_patience.is_zero() || self.piece_bytes == 0
+        {
+            "gnutella.rescan and gnutella.download_patience must be above zero"
+        } else {
+            return None;
+        };
+        Some(fault.to_owned())
+    }
+}
+
+/// Everything that the service starts with.
+#[derive(Clone)]
+pub struct Settings {
+    /// The section of the configuration. It must have `listen`.
+    pub section: GnutellaSection,
+    /// The folder for the service's state and downloads.
+    pub folder: PathBuf,
+    /// A folder that has all of these names is a data folder, and is never shared.
+    pub private_signs: Vec<String>,
+    /// The blobs that can be shared.
+    pub blobs: Option<Arc<dyn BlobStore>>,
+    /// A bug to plant.
+    pub mutant: Option<Mutant>,
+}
+
+impl Settings {
+    /// Settings for a service without a node around it.
+    pub fn new(section: GnutellaSection, folder: PathBuf) -> Settings {
+        Settings {
+            section,
+            folder,
+            private_signs: Vec::new(),
+            blobs: None,
+            mutant: None,
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The one port. The first bytes of a connection decide who gets it.
+
+use crate::{metrics::add, overlay, places::Place, push, service::Shared, upload};
+use holdfast_host::{Listener, Stream};
+use std::{
+    net::{SocketAddr, SocketAddrV4},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::io::AsyncReadExt;
+
+/// The longest time that a caller may take to say what it wants.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_GREETING_BYTES: usize = 2048;
+/// The pause after the host could not accept a connection, for example for lack of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy)]
+enum Caller {
+    Servent,
+    Downloader,
+    Giver,
+}
+
+const GREETINGS: [(&[u8], Caller); 4] = [
+    (b"GNUTELLA ", Caller::Servent),
+    (b"GET ", Caller::Downloader),
+    (b"HEAD ", Caller::Downloader),
+    (b"GIV ", Caller::Giver),
+];
+
+pub(crate) async fn run(shared: Arc<Shared>, mut listener: Listener) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, SocketAddr::V4(address))) => match shared.callers.take(*address.ip()) {
+                Some(place) => shared.spawn(
+                    "gnutella-caller",
+                    answer(shared.clone(), stream, address, place),
+                ),
+                None => add(&shared.counters.callers_refused, 1),
+            },
+            Ok(_) => {}
+            Err(error) => {
+                tracing::debug!(%error, "Gnutella cannot accept a connection");
+                shared.host.sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+async fn answer(shared: Arc<Shared>, mut stream: Stream, address: SocketAddrV4, _place: Place) {
+    let Ok(Some((caller, read))) = shared
+        .host
+        .timeout(GREETING_TIMEOUT, greeting(&mut stream))
+        .await
+    else {
+        return add(&shared.counters.callers_refused, 1);
+    };
+    match caller {
+        Caller::Servent => overlay::accept(&shared, stream, address, read),
+        Caller::Downloader => upload::serve(shared, stream, *address.ip(), read.into()).await,
+        Caller::Giver => shared.pushes.given(&read, stream),
+    }
+}
+
+/// Reads until the kind of the caller is clear, and for `GIV` to its empty line. `None` for any other protocol.
+async fn greeting(stream: &mut Stream) -> Option<(Caller, Vec<u8>)> {
+    let (mut read, mut buffer) = (Vec::new(), [0; 512]);
+    while read.len() < MAX_GREETING_BYTES {
+        let count = stream
+            .read(&mut buffer)
+            .await
+            .ok()
+            .filter(|count| *count > 0)?;
+        read.extend_from_slice(&buffer[..count]);
+        let (word, caller) = GREETINGS
+            .iter()
+            .find(|(word, _)| read.starts_with(word) || word.starts_with(&read))?;
+        let is_whole = match caller {
+            Caller::Giver => push::is_whole(&read),
+            _ => read.len() >= word.len(),
+        };
+        if is_whole {
+            return Some((*caller, read));
+        }
+    }
+    None
+}

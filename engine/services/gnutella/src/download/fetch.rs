@@ -1,0 +1,260 @@
+//! Fetches ranges of a file from one source over HTTP.
+
+use super::plan::Fault;
+use crate::{
+    Mutant,
+    names::printable,
+    push,
+    search::Source,
+    service::{AGENT, Shared},
+    tasks::Owned,
+    upload::CONTENT_URN,
+};
+use bytes::{Buf, Bytes};
+use holdfast_api::percent_encode;
+use holdfast_gnutella::Sha1;
+use holdfast_host::{Moment, Stream};
+use holdfast_http::rt::HostIo;
+use http::{HeaderMap, Request, Response, StatusCode, header};
+use http_body_util::{BodyExt, Empty};
+use hyper::{body::Incoming, client::conn::http1};
+use std::{fmt::Display, sync::Arc, time::Duration};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+/// The longest time that a source may send nothing.
+const SILENCE: Duration = Duration::from_secs(20);
+/// The lowest rate that a source must keep up, in bytes a second.
+const MIN_RATE: u64 = 1024;
+/// The shortest, the usual and the longest rest of a busy source, in seconds.
+const BUSY_SECONDS: (u64, u64, u64) = (1, 10, 60);
+const MAX_BUFFER_BYTES: usize = 128 << 10;
+
+fn failed(why: impl Display) -> Fault {
+    Fault::Failed(printable(&why.to_string()))
+}
+
+struct Connection {
+    sender: http1::SendRequest<Empty<Bytes>>,
+    _driver: Owned,
+}
+
+/// The body of an answer, which holds the bytes of the file from `at` to `end`.
+struct Flow {
+    body: Incoming,
+    buffered: Bytes,
+    at: u64,
+    end: u64,
+}
+
+/// The client of one source. It keeps its connection between pieces, and the body of an answer that has more than was asked for.
+pub(super) struct Fetcher {
+    shared: Arc<Shared>,
+    hash: Sha1,
+    source: Source,
+    connection: Option<Connection>,
+    flow: Option<Flow>,
+    /// The source does not know the file by its hash.
+    asks_by_name: bool,
+}
+
+impl Fetcher {
+    pub fn new(shared: Arc<Shared>, hash: Sha1, source: Source) -> Fetcher {
+        Fetcher {
+            shared,
+            hash,
+            source,
+            connection: None,
+            flow: None,
+            asks_by_name: false,
+        }
+    }
+
+    /// Fetches the bytes from `start` to `end` of a file of `size` bytes.
+    pub async fn fetch(&mut self, (start, end): (u64, u64), size: u64) -> Result<Bytes, Fault> {
+        let host = self.shared.host.clone();
+        let mut piece = Vec::with_capacity((end - start) as usize);
+        let (mut began, mut received): (Option<Moment>, u64) = (None, 0);
+        while (piece.len() as u64) < end - start {
+            let next = start + piece.len() as u64;
+            let mut flow = match self.flow.take() {
+                Some(flow) if (flow.at..flow.end).contains(&next) => flow,
+                unfit => {
+                    self.connection.take_if(|_| unfit.is_some());
+                    self.request(next, end, size).await?
+                }
+            };
+            let allowed = SILENCE + Duration::from_secs(received / MIN_RATE);
+            if host.now().since(*began.get_or_insert(host.now())) > allowed {
+                return Err(failed("it is too slow"));
+            }
+            if flow.buffered.is_empty() {
+                let frame = host
+                    .timeout(SILENCE, flow.body.frame())
+                    .await
+                    .map_err(|_| failed("it fell silent"))?;
+                let frame = frame
+                    .and_then(Result::ok)
+                    .ok_or_else(|| failed("its answer ended too early"))?;
+                flow.buffered = frame.into_data().unwrap_or_default();
+                received += flow.buffered.len() as u64;
+            }
+            let length = (flow.buffered.len() as u64).min(flow.end.min(end) - flow.at) as usize;
+            let skipped = (next - flow.at).min(length as u64) as usize;
+            piece.extend_from_slice(&flow.buffered[skipped..length]);
+            flow.buffered.advance(length);
+            flow.at += length as u64;
+            self.flow = (flow.at < flow.end).then_some(flow);
+        }
+        Ok(piece.into())
+    }
+
+    async fn request(&mut self, start: u64, end: u64, size: u64) -> Result<Flow, Fault> {
+        loop {
+            let was_open = self.connection.is_some();
+            let response = match self.exchange(start, end).await {
+                // The source may have closed a connection that was idle.
+                Err(_) if was_open => continue,
+                answered => answered?,
+            };
+            if !self.asks_by_name && matches!(response.status().as_u16(), 400 | 404 | 501) {
+                self.asks_by_name = true;
+                continue;
+            }
+            return self.accept(response, start, size);
+        }
+    }
+
+    async fn exchange(&mut self, start: u64, end: u64) -> Result<Response<Incoming>, Fault> {
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => connect(&self.shared, &self.source).await?,
+        };
+        let target = match self.asks_by_name {
+            true => format!(
+                "/get/{}/{}",
+                self.source.index,
+                percent_encode(self.source.name.as_bytes()).replace('/', "%2F")
+            ),
+            false => format!("/uri-res/N2R?{}", self.hash.urn()),
+        };
+        let request = Request::get(target)
+            .header(header::HOST, self.source.address.to_string())
+            .header(header::USER_AGENT, AGENT)
+            .header(header::RANGE, format!("bytes={start}-{}", end - 1))
+            .body(Empty::new())
+            .map_err(failed)?;
+        let sender = &mut connection.sender;
+        let answer = self.shared.host.timeout(SILENCE, async {
+            sender.ready().await?;
+            sender.send_request(request).await
+        });
+        let response = answer
+            .await
+            .map_err(|_| failed("it does not answer"))?
+            .map_err(failed)?;
+        self.connection = Some(connection);
+        Ok(response)
+    }
+
+    /// Checks the head of an answer, and finds the part of the file that its body holds.
+    fn accept(&self, response: Response<Incoming>, start: u64, size: u64) -> Result<Flow, Fault> {
+        let (head, body) = response.into_parts();
+        let number = |name| text(&head.headers, name)?.parse::<u64>().ok();
+        let range = text(&head.headers, "content-range")
+            .map(content_range)
+            .unwrap_or_default();
+        let (span, total) = match head.status {
+            StatusCode::OK if Mutant::WholeTakenForRange.is_in(self.shared.mutant) => {
+                (Some((start, size)), None)
+            }
+            StatusCode::OK if range.0.is_none() => (Some((0, size)), number("content-length")),
+            StatusCode::OK | StatusCode::PARTIAL_CONTENT | StatusCode::RANGE_NOT_SATISFIABLE => {
+                range
+            }
+            StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
+                let (least, usual, most) = BUSY_SECONDS;
+                return Err(Fault::Busy(Duration::from_secs(
+                    number("retry-after").unwrap_or(usual).clamp(least, most),
+                )));
+            }
+            status if status.is_server_error() => {
+                return Err(failed(format_args!("it answers {status}")));
+            }
+            status => return Err(Fault::Gone(format!("it answers {status}"))),
+        };
+        let told = text(&head.headers, CONTENT_URN).and_then(|urn| urn.parse::<Sha1>().ok());
+        if told.is_some_and(|told| told != self.hash) {
+            return Err(Fault::Gone("it offers a file with another hash".to_owned()));
+        }
+        if let Some(total) = total.filter(|total| *total != size) {
+            return Err(Fault::Size(total));
+        }
+        match span.filter(|(at, end)| head.status.is_success() && (*at..*end).contains(&start)) {
+            Some((at, end)) => Ok(Flow {
+                body,
+                buffered: Bytes::new(),
+                at,
+                end,
+            }),
+            None => Err(failed("it does not give the range that was asked for")),
+        }
+    }
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+/// Reads `bytes 0-9/100` as a span and a total. Old servents write `bytes=`.
+fn content_range(text: &str) -> (Option<(u64, u64)>, Option<u64>) {
+    let text = text
+        .trim_start_matches("bytes")
+        .trim_start_matches([' ', '=']);
+    let (span, total) = text.split_once('/').unwrap_or((text, ""));
+    let span = span.split_once('-').and_then(|(first, last)| {
+        Some((
+            first.parse().ok()?,
+            last.parse::<u64>().ok()?.checked_add(1)?,
+        ))
+    });
+    (span, total.parse().ok())
+}
+
+/// Calls a source, or asks it to call back if it cannot be reached.
+async fn reach(shared: &Shared, source: &Source) -> Result<Stream, Fault> {
+    let mut direct = "it is firewalled".to_owned();
+    if source.is_reachable {
+        let call = shared.host.network.connect(source.address.into());
+        direct = match shared.host.timeout(CONNECT_TIMEOUT, call).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it does not take the call".to_owned(),
+        };
+    }
+    push::ask(shared, source)
+        .await
+        .map_err(|why| failed(format_args!("{direct}, and {why}")))
+}
+
+async fn connect(shared: &Shared, source: &Source) -> Result<Connection, Fault> {
+    let io = HostIo::new(
+        &shared.host,
+        reach(shared, source).await?,
+        Bytes::new(),
+        SILENCE,
+    );
+    let mut builder = http1::Builder::new();
+    builder
+        .title_case_headers(true)
+        .max_buf_size(MAX_BUFFER_BYTES)
+        .allow_obsolete_multiline_headers_in_responses(true);
+    let (sender, connection) = builder.handshake(io).await.map_err(failed)?;
+    // The sender and the body report the errors.
+    let driver = shared
+        .host
+        .spawn("gnutella-fetch", async move { drop(connection.await) });
+    Ok(Connection {
+        sender,
+        _driver: Owned(driver),
+    })
+}

@@ -1,0 +1,439 @@
+//! The task of one download. It carries out the plan, and is the only writer of its file.
+
+use super::{
+    fetch::Fetcher,
+    plan::{Fault, Order, Piece, Plan, SourceId},
+    store::{Record, read_part},
+};
+use crate::{
+    DownloadState, Mutant, file_name, metrics::add, search::Source, service::Shared, tasks::Signal,
+};
+use bytes::Bytes;
+use holdfast_gnutella::Sha1;
+use holdfast_host::{
+    BoxFuture, Moment,
+    race::{First, first},
+};
+use sha1::Digest;
+use std::{collections::BTreeMap, future::poll_fn, io, sync::Arc, task::Poll, time::Duration};
+use tokio::sync::mpsc;
+
+/// The time between two saves of the record.
+const SAVE_EVERY: Duration = Duration::from_secs(2);
+/// The first and the longest pause between two searches for sources.
+const SEARCH_PAUSE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(120));
+/// The pause before the next search when the node has no peer.
+const PEER_PAUSE: Duration = Duration::from_millis(500);
+/// The most complete files with a wrong hash, or with pieces that the disk has lost.
+const MAX_CHECKS: u32 = 100;
+
+/// The outcome of an order.
+struct Fetched {
+    order: Order,
+    fetcher: Box<Fetcher>,
+    bytes: Result<Bytes, Fault>,
+    took: Duration,
+}
+
+/// The reason why a job ends without its file.
+enum Halt {
+    Cancelled,
+    Failed(String),
+}
+
+impl From<io::Error> for Halt {
+    fn from(error: io::Error) -> Halt {
+        Halt::Failed(format!("the disk failed: {error}"))
+    }
+}
+
+pub(super) struct Job {
+    shared: Arc<Shared>,
+    hash: Sha1,
+    name: Option<String>,
+    cancel: Signal,
+    offers: mpsc::Receiver<Source>,
+    plan: Plan,
+    idle: BTreeMap<SourceId, Box<Fetcher>>,
+    fetching: Vec<BoxFuture<'static, Fetched>>,
+    search_at: Moment,
+    search_pause: Duration,
+    progressed_at: Moment,
+    saved_at: Moment,
+    /// The size of the last aim, whose pieces the record keeps.
+    size: Option<u64>,
+}
+
+impl Job {
+    pub fn new(
+        shared: Arc<Shared>,
+        hash: Sha1,
+        record: Record,
+        cancel: Signal,
+        offers: mpsc::Receiver<Source>,
+    ) -> Job {
+        let piece_bytes = shared.section.piece_bytes;
+        let size = record
+            .size
+            .filter(|_| record.piece_bytes == piece_bytes && !record.pieces.is_empty());
+        let pieces = record.pieces.iter().filter_map(|&(number, checksum)| {
+            Some((
+                number,
+                Piece {
+                    source: None,
+                    size: size?,
+                    checksum,
+                },
+            ))
+        });
+        let mut plan = Plan::new(piece_bytes, size, pieces.collect());
+        shared
+            .searches
+            .sources_of(hash)
+            .into_iter()
+            .chain(record.sources)
+            .for_each(|source| plan.offer(source));
+        let now = shared.host.now();
+        Job {
+            shared,
+            hash,
+            name: record.name,
+            cancel,
+            offers,
+            plan,
+            idle: BTreeMap::new(),
+            fetching: Vec::new(),
+            search_at: now,
+            search_pause: SEARCH_PAUSE.0,
+            progressed_at: now,
+            saved_at: Moment::ORIGIN,
+            size,
+        }
+    }
+
+    pub async fn run(mut self) {
+        let (shared, hash) = (self.shared.clone(), self.hash);
+        let turn = first(self.cancel.raised(), shared.downloads.turns.acquire()).await;
+        let ended = match &turn {
+            First::One(()) => Err(Halt::Cancelled),
+            First::Other(_) => self.download().await,
+        };
+        self.fetching.clear();
+        self.idle.clear();
+        shared.overlay.end_hash_search(hash);
+        if ended.is_err()
+            && let Err(error) = self.save().await
+        {
+            tracing::warn!(%hash, %error, "the state of a Gnutella download cannot be saved");
+        }
+        self.report();
+        let record = self.record();
+        shared.downloads.update(hash, |entry| {
+            entry.running = None;
+            entry.record = record;
+            match ended {
+                Ok(file) => {
+                    tracing::info!(%hash, file, "a Gnutella download is complete");
+                    entry.record = Record {
+                        size: self.size,
+                        file: Some(file),
+                        ..Record::default()
+                    };
+                    entry.state = DownloadState::Done;
+                    entry.reserved = entry.bytes;
+                }
+                Err(Halt::Failed(error)) => {
+                    tracing::warn!(%hash, error, "a Gnutella download failed");
+                    (entry.state, entry.error) = (DownloadState::Failed, Some(error));
+                }
+                Err(Halt::Cancelled) => {
+                    (entry.state, entry.error) =
+                        (DownloadState::Failed, Some("it was stopped".to_owned()))
+                }
+            }
+        });
+    }
+
+    async fn download(&mut self) -> Result<String, Halt> {
+        let host = self.shared.host.clone();
+        self.progressed_at = host.now();
+        self.search(host.now());
+        let mut checks = 0;
+        while checks < MAX_CHECKS {
+            let now = host.now();
+            self.choose(now);
+            if self.plan.is_complete() {
+                checks += 1;
+                match self.check().await? {
+                    Some(file) => return Ok(file),
+                    None => continue,
+                }
+            }
+            while let Some(order) = self.plan.order(now) {
+                self.begin(order);
+            }
+            if self.fetching.is_empty() {
+                self.search(now);
+            }
+            self.report();
+            let deadline = self
+                .progressed_at
+                .saturating_add(self.shared.section.download_patience);
+            if self.fetching.is_empty() && now >= deadline {
+                return Err(Halt::Failed(self.why_stuck()));
+            }
+            let idle = [self.search_at, deadline]
+                .into_iter()
+                .filter(|_| self.fetching.is_empty());
+            let wake_at = idle.chain(self.plan.wake_at(now)).min();
+            self.wait(wake_at.unwrap_or(now.saturating_add(SEARCH_PAUSE.1)))
+                .await?;
+        }
+        Err(Halt::Failed(format!(
+            "the file had a wrong hash {MAX_CHECKS} times"
+        )))
+    }
+
+    /// Chooses the aim among the sources whose file fits the quota, and reserves room for it.
+    fn choose(&mut self, now: Moment) {
+        let shared = self.shared.clone();
+        shared
+            .downloads
+            .reserve(self.hash, shared.section.download_bytes, |room| {
+                self.plan.limit(room);
+                // A complete file is checked before anything else is tried.
+                if !self.plan.is_complete() && self.plan.choose(now) {
+                    self.fetching.clear();
+                    self.idle.clear();
+                }
+                self.size = self.plan.aim.map(|aim| aim.size).or(self.size);
+                self.plan.extent()
+            });
+    }
+
+    fn search(&mut self, now: Moment) {
+        if now < self.search_at {
+            return;
+        }
+        let mut pause = PEER_PAUSE;
+        if self.shared.overlay.search_hash(self.hash) {
+            pause = self.search_pause;
+            self.search_pause = (pause * 2).min(SEARCH_PAUSE.1);
+        }
+        self.search_at = now.saturating_add(pause);
+    }
+
+    fn why_stuck(&self) -> String {
+        let sources = self.plan.statuses();
+        let notes = sources
+            .iter()
+            .filter_map(|source| Some(format!("{}: {}", source.address, source.note.as_ref()?)));
+        match Vec::from_iter(notes.take(3)).join("; ") {
+            notes if notes.is_empty() => "no source was found".to_owned(),
+            notes => format!("no source gives the file ({notes})"),
+        }
+    }
+
+    fn begin(&mut self, order: Order) {
+        let fetcher = self.idle.remove(&order.source);
+        let mut fetcher = fetcher.unwrap_or_else(|| {
+            Box::new(Fetcher::new(
+                self.shared.clone(),
+                self.hash,
+                self.plan.source(order.source).clone(),
+            ))
+        });
+        let (host, span) = (
+            self.shared.host.clone(),
+            self.plan.span(order.piece, order.size),
+        );
+        self.fetching.push(Box::pin(async move {
+            let began = host.now();
+            let bytes = fetcher.fetch(span, order.size).await;
+            Fetched {
+                order,
+                fetcher,
+                bytes,
+                took: host.now().since(began),
+            }
+        }));
+    }
+
+    /// Waits for a piece, a new source or a moment, and takes in what came.
+    async fn wait(&mut self, until: Moment) -> Result<(), Halt> {
+        let (fetching, offers) = (&mut self.fetching, &mut self.offers);
+        let next = poll_fn(|cx| {
+            for at in 0..fetching.len() {
+                if let Poll::Ready(fetched) = fetching[at].as_mut().poll(cx) {
+                    drop(fetching.remove(at));
+                    return Poll::Ready(First::One(fetched));
+                }
+            }
+            offers.poll_recv(cx).map(First::Other)
+        });
+        let timer = self.shared.host.clock.sleep_until(until);
+        match first(self.cancel.raised(), first(next, timer)).await {
+            First::One(()) | First::Other(First::One(First::Other(None))) => {
+                return Err(Halt::Cancelled);
+            }
+            First::Other(First::One(First::One(fetched))) => self.take(fetched).await?,
+            First::Other(First::One(First::Other(Some(source)))) => self.plan.offer(source),
+            First::Other(First::Other(())) => {}
+        }
+        while let Ok(source) = self.offers.try_recv() {
+            self.plan.offer(source);
+        }
+        Ok(())
+    }
+
+    async fn take(
+        &mut self,
+        Fetched {
+            order,
+            fetcher,
+            bytes,
+            took,
+        }: Fetched,
+    ) -> io::Result<()> {
+        let (shared, hash) = (self.shared.clone(), self.hash);
+        let now = shared.host.now();
+        let bytes = match bytes {
+            Ok(bytes) => bytes,
+            Err(fault) => {
+                tracing::debug!(%hash, source = %self.plan.source(order.source).address, ?fault, "a Gnutella source fails");
+                self.plan.failed(order.source, fault, now);
+                return Ok(());
+            }
+        };
+        add(&shared.counters.downloaded_bytes, bytes.len() as u64);
+        self.idle.insert(order.source, fetcher);
+        (self.progressed_at, self.search_pause) = (now, SEARCH_PAUSE.0);
+        if !self.plan.arrived(order, crc32c::crc32c(&bytes), took) {
+            return Ok(());
+        }
+        let (store, (at, _)) = (
+            shared.downloads.store.clone(),
+            self.plan.span(order.piece, order.size),
+        );
+        let written = shared
+            .host
+            .blocking(move |disk| store.write(disk, hash, at, &bytes))
+            .await;
+        written.inspect_err(|_| self.plan.lost(&[order.piece]))?;
+        if now.since(self.saved_at) >= SAVE_EVERY && !self.plan.is_complete() {
+            self.save().await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the complete file back. Returns its final name if it has the right hash.
+    async fn check(&mut self) -> Result<Option<String>, Halt> {
+        let (shared, hash) = (self.shared.clone(), self.hash);
+        self.fetching.clear();
+        self.idle.clear();
+        self.report();
+        let size = self.size.expect("a complete file has a size");
+        let (mut hasher, mut lost) = (sha1::Sha1::new(), Vec::new());
+        for number in 0..size.div_ceil(shared.section.piece_bytes) {
+            if self.cancel.is_raised() {
+                return Err(Halt::Cancelled);
+            }
+            let (path, span) = (
+                shared.downloads.store.partial(hash),
+                self.plan.span(number, size),
+            );
+            let checksum;
+            (hasher, checksum) = shared
+                .host
+                .blocking(move |disk| match read_part(disk, &path, span) {
+                    Ok(bytes) => (hasher.chain_update(&bytes), Some(crc32c::crc32c(&bytes))),
+                    Err(_) => (hasher, None),
+                })
+                .await;
+            if checksum != self.plan.pieces.get(&number).map(|piece| piece.checksum) {
+                lost.push(number);
+            }
+        }
+        self.progressed_at = shared.host.now();
+        if !lost.is_empty() {
+            self.plan.lost(&lost);
+            return Ok(None);
+        }
+        if Sha1(hasher.finalize().into()) != hash && !Mutant::HashUnchecked.is_in(shared.mutant) {
+            tracing::warn!(%hash, "a Gnutella download has a wrong hash, and is repaired from other sources");
+            add(&shared.counters.wrong_hashes, 1);
+            self.plan.refuted();
+            let (store, extent) = (shared.downloads.store.clone(), self.plan.extent());
+            shared
+                .host
+                .blocking(move |disk| store.cut(disk, hash, extent))
+                .await?;
+            return Ok(None);
+        }
+        self.plan.confirmed();
+        let (store, name) = (shared.downloads.store.clone(), self.file_name());
+        let _turn = shared.downloads.naming.lock().await;
+        let finished = shared
+            .host
+            .blocking(move |disk| store.finish(disk, hash, size, &name))
+            .await;
+        // After a failed sync, a read may show bytes that the disk does not have.
+        let all = Vec::from_iter(self.plan.pieces.keys().copied());
+        Ok(Some(finished.inspect_err(|_| self.plan.lost(&all))?))
+    }
+
+    fn file_name(&self) -> String {
+        let name = self
+            .name
+            .as_deref()
+            .or(self.plan.name())
+            .and_then(file_name);
+        name.unwrap_or_else(|| self.hash.to_string())
+    }
+
+    fn record(&self) -> Record {
+        let pieces = self
+            .plan
+            .pieces
+            .iter()
+            .filter(|(_, piece)| Some(piece.size) == self.size);
+        Record {
+            name: self.name.clone(),
+            size: self.size,
+            piece_bytes: self.shared.section.piece_bytes,
+            pieces: pieces
+                .map(|(number, piece)| (*number, piece.checksum))
+                .collect(),
+            sources: self.plan.usable().cloned().collect(),
+            file: None,
+        }
+    }
+
+    async fn save(&mut self) -> io::Result<()> {
+        let (store, hash, record) = (
+            self.shared.downloads.store.clone(),
+            self.hash,
+            self.record(),
+        );
+        let saved = self
+            .shared
+            .host
+            .blocking(move |disk| store.save(disk, hash, &record))
+            .await;
+        self.saved_at = self.shared.host.now();
+        saved
+    }
+
+    fn report(&self) {
+        let state = match (self.plan.is_complete(), self.fetching.is_empty()) {
+            (true, _) => DownloadState::Checking,
+            (false, true) => DownloadState::Searching,
+            (false, false) => DownloadState::Fetching,
+        };
+        let (name, sources) = (self.file_name(), self.plan.statuses());
+        self.shared.downloads.update(self.hash, |entry| {
+            (entry.state, entry.name, entry.sources) = (state, name, sources);
+            (entry.record.size, entry.bytes) = (self.size, self.plan.bytes);
+        });
+    }
+}

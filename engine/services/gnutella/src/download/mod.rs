@@ -1,0 +1,313 @@
+//! Downloads by hash.
+
+mod fetch;
+mod job;
+mod plan;
+mod store;
+
+pub(crate) use store::{FINISHED, read_part};
+
+use crate::{
+    DownloadState, DownloadStatus, Error, Gnutella, Settings, SourceStatus, StartError, file_name,
+    search::Source,
+    service::Shared,
+    tasks::{Signal, lock, until},
+};
+use holdfast_gnutella::Sha1;
+use holdfast_host::Disk;
+use job::Job;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+use store::{Record, Store};
+use tokio::sync::{Notify, Semaphore, mpsc};
+
+/// The most downloads that a node keeps, and that run at once.
+const MAX_DOWNLOADS: usize = 1_000;
+const MAX_RUNNING: usize = 8;
+/// The most new sources that wait for a download's task.
+const MAX_OFFERS: usize = 64;
+
+struct Running {
+    cancel: Signal,
+    offers: mpsc::Sender<Source>,
+}
+
+struct Entry {
+    record: Record,
+    state: DownloadState,
+    name: String,
+    bytes: u64,
+    /// Its part of the quota.
+    reserved: u64,
+    sources: Vec<SourceStatus>,
+    error: Option<String>,
+    running: Option<Running>,
+}
+
+impl Entry {
+    fn new(hash: Sha1, record: Record) -> Entry {
+        let size = record.size.unwrap_or(0);
+        let (state, bytes) = match record.file {
+            Some(_) => (DownloadState::Done, size),
+            None => (
+                DownloadState::Queued,
+                (record.pieces.len() as u64 * record.piece_bytes).min(size),
+            ),
+        };
+        let name = record.name.clone().unwrap_or_else(|| hash.to_string());
+        Entry {
+            record,
+            state,
+            name,
+            bytes,
+            reserved: size,
+            sources: Vec::new(),
+            error: None,
+            running: None,
+        }
+    }
+}
+
+pub(crate) struct Downloads {
+    store: Store,
+    all: Mutex<BTreeMap<Sha1, Entry>>,
+    changed: Notify,
+    turns: Semaphore,
+    /// Held while a download is added or removed.
+    editing: tokio::sync::Mutex<()>,
+    /// Held while a file gets its final name.
+    naming: tokio::sync::Mutex<()>,
+}
+
+impl Downloads {
+    pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Downloads, StartError> {
+        let store = Store {
+            folder: settings.folder.clone(),
+            mutant: settings.mutant,
+        };
+        let records = store.open(disk).map_err(|error| StartError::Disk {
+            path: store.folder.clone(),
+            error,
+        })?;
+        let all = records
+            .into_iter()
+            .map(|(hash, record)| (hash, Entry::new(hash, record)));
+        Ok(Downloads {
+            store,
+            all: Mutex::new(all.collect()),
+            changed: Notify::new(),
+            turns: Semaphore::new(MAX_RUNNING),
+            editing: tokio::sync::Mutex::default(),
+            naming: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Gives a source to the download that wants its file, if there is one.
+    pub fn offer(&self, hash: Sha1, source: &Source) {
+        if let Some(running) = lock(&self.all)
+            .get(&hash)
+            .and_then(|entry| entry.running.as_ref())
+        {
+            // A full queue holds as many sources as a download can use.
+            let _ = running.offers.try_send(source.clone());
+        }
+    }
+
+    fn update(&self, hash: Sha1, change: impl FnOnce(&mut Entry)) {
+        lock(&self.all).get_mut(&hash).map(change);
+        self.changed.notify_waiters();
+    }
+
+    /// Tells `take` the room that the other downloads leave, and reserves the bytes that it returns.
+    fn reserve(&self, hash: Sha1, quota: u64, take: impl FnOnce(u64) -> u64) {
+        let mut all = lock(&self.all);
+        let others = all.iter().filter(|(other, _)| **other != hash);
+        let reserved = take(others.fold(quota, |room, (_, entry)| {
+            room.saturating_sub(entry.reserved)
+        }));
+        all.entry(hash)
+            .and_modify(|entry| entry.reserved = reserved);
+    }
+
+    /// Asks all tasks to save their state and end.
+    pub fn cancel_all(&self) {
+        let all = lock(&self.all);
+        all.values()
+            .filter_map(|entry| entry.running.as_ref())
+            .for_each(|running| running.cancel.raise());
+    }
+
+    pub async fn all_ended(&self) {
+        let is_over = || {
+            lock(&self.all)
+                .values()
+                .all(|entry| entry.running.is_none())
+        };
+        until(&self.changed, || is_over().then_some(())).await;
+    }
+
+    pub fn count(&self, state: DownloadState) -> usize {
+        lock(&self.all)
+            .values()
+            .filter(|entry| entry.state == state)
+            .count()
+    }
+
+    fn status(&self, hash: Sha1, entry: &Entry) -> DownloadStatus {
+        let file = entry.record.file.as_ref();
+        DownloadStatus {
+            hash: hash.to_string(),
+            name: file.unwrap_or(&entry.name).clone(),
+            state: entry.state,
+            size: entry.record.size,
+            bytes: entry.bytes,
+            path: file.map(|name| self.store.finished(name).display().to_string()),
+            error: entry.error.clone(),
+            sources: entry.sources.clone(),
+        }
+    }
+}
+
+/// Starts the tasks of the queued downloads that have none.
+pub(crate) fn resume(shared: &Arc<Shared>) {
+    let mut starting = Vec::new();
+    for (hash, entry) in lock(&shared.downloads.all).iter_mut() {
+        if entry.state == DownloadState::Queued
+            && entry.running.is_none()
+            && !shared.stop.is_raised()
+        {
+            let (cancel, (offers, offered)) = (Signal::default(), mpsc::channel(MAX_OFFERS));
+            entry.running = Some(Running {
+                cancel: cancel.clone(),
+                offers,
+            });
+            starting.push((*hash, entry.record.clone(), cancel, offered));
+        }
+    }
+    for (hash, record, cancel, offered) in starting {
+        let job = Job::new(shared.clone(), hash, record, cancel, offered);
+        drop(shared.host.spawn("gnutella-download", job.run()));
+    }
+}
+
+fn unknown(hash: Sha1) -> Error {
+    Error::NotFound(format!("this node has no download of {hash}"))
+}
+
+async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<(), Error> {
+    let downloads = &shared.downloads;
+    let _turn = downloads.editing.lock().await;
+    let known = lock(&downloads.all)
+        .get(&hash)
+        .map(|entry| (entry.state, entry.record.clone()));
+    let mut record = match known {
+        Some((DownloadState::Failed, record)) => record,
+        Some((
+            DownloadState::Done,
+            Record {
+                file: Some(file), ..
+            },
+        )) => {
+            let path = downloads.store.finished(&file);
+            if shared
+                .host
+                .blocking(move |disk| disk.describe(&path).is_ok())
+                .await
+            {
+                return Ok(());
+            }
+            Record::default()
+        }
+        Some(_) => return Ok(()),
+        None if lock(&downloads.all).len() >= MAX_DOWNLOADS => {
+            return Err(Error::Full(format!(
+                "a node keeps at most {MAX_DOWNLOADS} downloads: remove some"
+            )));
+        }
+        None => Record::default(),
+    };
+    record.name = name.or(record.name);
+    let (store, copy) = (downloads.store.clone(), record.clone());
+    let saved = shared
+        .host
+        .blocking(move |disk| store.save(disk, hash, &copy))
+        .await;
+    saved.map_err(|error| Error::Disk(format!("the download cannot be saved: {error}")))?;
+    lock(&downloads.all).insert(hash, Entry::new(hash, record));
+    resume(&shared);
+    Ok(())
+}
+
+async fn remove(shared: Arc<Shared>, hash: Sha1) -> Result<(), Error> {
+    let downloads = &shared.downloads;
+    let _turn = downloads.editing.lock().await;
+    let file = until(&downloads.changed, || {
+        match lock(&downloads.all).get(&hash) {
+            None => Some(Err(unknown(hash))),
+            Some(Entry {
+                running: Some(running),
+                ..
+            }) => {
+                running.cancel.raise();
+                None
+            }
+            Some(entry) => Some(Ok(entry.record.file.clone())),
+        }
+    });
+    let (store, file) = (downloads.store.clone(), file.await?);
+    let removed = shared
+        .host
+        .blocking(move |disk| store.remove(disk, hash, file.as_deref()))
+        .await;
+    removed.map_err(|error| Error::Disk(format!("the download cannot be removed: {error}")))?;
+    lock(&downloads.all).remove(&hash);
+    downloads.changed.notify_waiters();
+    Ok(())
+}
+
+impl Gnutella {
+    /// Starts a download, or tries a failed one again. Without `name`, the file gets the name that most sources give it.
+    pub async fn download(&self, hash: Sha1, name: Option<&str>) -> Result<DownloadStatus, Error> {
+        let name = name.and_then(file_name);
+        self.to_its_end(|shared| add(shared, hash, name)).await?;
+        self.download_status(hash)
+    }
+
+    /// Returns the state of a download.
+    pub fn download_status(&self, hash: Sha1) -> Result<DownloadStatus, Error> {
+        let downloads = &self.shared().downloads;
+        let all = lock(&downloads.all);
+        all.get(&hash)
+            .map(|entry| downloads.status(hash, entry))
+            .ok_or_else(|| unknown(hash))
+    }
+
+    /// Waits until a download is done or has failed.
+    pub async fn download_ended(&self, hash: Sha1) -> Result<DownloadStatus, Error> {
+        until(&self.shared().downloads.changed, || {
+            match self.download_status(hash) {
+                Ok(status) if !status.state.is_over() => None,
+                ended => Some(ended),
+            }
+        })
+        .await
+    }
+
+    /// Lists at most `limit` downloads, in the order of their hashes.
+    pub fn downloads(&self, after: Option<Sha1>, limit: usize) -> Vec<DownloadStatus> {
+        let downloads = &self.shared().downloads;
+        let all = lock(&downloads.all);
+        let later = all.iter().filter(|(hash, _)| Some(**hash) > after);
+        later
+            .take(limit)
+            .map(|(hash, entry)| downloads.status(*hash, entry))
+            .collect()
+    }
+
+    /// Stops a download, and deletes its file.
+    pub async fn remove_download(&self, hash: Sha1) -> Result<(), Error> {
+        self.to_its_end(|shared| remove(shared, hash)).await
+    }
+}

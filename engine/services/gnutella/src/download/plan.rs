@@ -1,0 +1,444 @@
+//! Decides which piece of a file comes from which source. It does no I/O.
+//!
+//! A hash covers only the whole file, so a wrong piece shows at the end. The plan first takes pieces from several sources. If
+//! the hash is then wrong, it completes the file from one source at a time, keeping the pieces which that source gave. Each
+//! further wrong hash convicts one source. Where sources disagree on the size, the smallest goes first, so that a false size
+//! never costs more than the true file.
+
+use crate::{SourceState, SourceStatus, search::Source};
+use holdfast_host::Moment;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The most sources that a download knows, and that it uses at once.
+const MAX_SOURCES: usize = 64;
+const PARALLEL: usize = 4;
+/// The most checksums that are kept as evidence of what one source sent.
+const MAX_EVIDENCE: usize = 4096;
+/// A source that fails this often in a row is given up until a search finds it again.
+const MAX_FAILURES: u32 = 5;
+/// A lone source that needs this long for a piece makes way for a faster one.
+const SLOW: Duration = Duration::from_secs(10);
+/// A source that has failed cannot interrupt the work on another size for this long.
+const SETTLED: Duration = Duration::from_secs(60);
+
+pub(super) type SourceId = u64;
+
+/// A piece on the disk.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Piece {
+    /// `None` for a piece from before a restart.
+    pub source: Option<SourceId>,
+    /// The size of the file according to its source.
+    pub size: u64,
+    pub checksum: u32,
+}
+
+/// The reason why a source did not give a piece.
+#[derive(Clone, Debug)]
+pub(super) enum Fault {
+    Busy(Duration),
+    /// It does not have the file.
+    Gone(String),
+    /// Its file has another size than its hit said.
+    Size(u64),
+    Failed(String),
+}
+
+/// A piece to fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Order {
+    pub source: SourceId,
+    pub piece: u64,
+    pub size: u64,
+}
+
+struct Known {
+    source: Source,
+    size: u64,
+    state: SourceState,
+    note: Option<String>,
+    rests_until: Moment,
+    failures: u32,
+    fetching: Option<u64>,
+    /// The time that its last piece took.
+    pace: Duration,
+    bytes: u64,
+    evidence: BTreeMap<u64, u32>,
+}
+
+impl Known {
+    fn is_out(&self) -> bool {
+        matches!(self.state, SourceState::Gone | SourceState::Lied)
+    }
+
+    fn is_ready(&self, now: Moment) -> bool {
+        !self.is_out() && self.rests_until <= now
+    }
+}
+
+/// The size that is being fetched, and the only source if there must be just one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Aim {
+    pub size: u64,
+    only: Option<SourceId>,
+}
+
+pub(super) struct Plan {
+    piece_bytes: u64,
+    sources: BTreeMap<SourceId, Known>,
+    next_id: SourceId,
+    pub pieces: BTreeMap<u64, Piece>,
+    pub aim: Option<Aim>,
+    aimed_at: Moment,
+    /// The pieces before this one serve the aim.
+    cursor: u64,
+    /// The bytes that serve the aim.
+    pub bytes: u64,
+    /// Pieces of several sources gave a wrong hash.
+    is_wary: bool,
+}
+
+impl Plan {
+    pub fn new(piece_bytes: u64, size: Option<u64>, pieces: BTreeMap<u64, Piece>) -> Plan {
+        let mut plan = Plan {
+            piece_bytes,
+            sources: BTreeMap::new(),
+            next_id: 0,
+            pieces,
+            aim: None,
+            aimed_at: Moment::ORIGIN,
+            cursor: 0,
+            bytes: 0,
+            is_wary: false,
+        };
+        plan.aim_at(size.map(|size| Aim { size, only: None }));
+        plan
+    }
+
+    /// Returns the first byte of a piece, and the one after its last.
+    pub fn span(&self, piece: u64, size: u64) -> (u64, u64) {
+        let start = piece.saturating_mul(self.piece_bytes).min(size);
+        (start, start.saturating_add(self.piece_bytes).min(size))
+    }
+
+    pub fn source(&self, id: SourceId) -> &Source {
+        &self.sources[&id].source
+    }
+
+    /// Adds a source of a hit. A source that was given up gets another try, unless it lied.
+    pub fn offer(&mut self, source: Source) {
+        let is_twin = |known: &Known| known.source.is_same_host(&source);
+        if self
+            .sources
+            .values()
+            .any(|known| is_twin(known) && known.state == SourceState::Lied)
+        {
+            return;
+        }
+        if let Some(known) = self
+            .sources
+            .values_mut()
+            .find(|known| is_twin(known) && known.source.size == source.size)
+        {
+            if known.state == SourceState::Gone {
+                known.state = SourceState::Failing;
+            }
+            known.source = source;
+            return;
+        }
+        if self.sources.len() >= MAX_SOURCES {
+            let out = self.sources.iter().filter(|(_, known)| known.is_out());
+            let Some((&id, _)) = out.min_by_key(|(_, known)| known.state == SourceState::Lied)
+            else {
+                return;
+            };
+            self.sources.remove(&id);
+        }
+        let known = Known {
+            size: source.size,
+            source,
+            state: SourceState::Ready,
+            note: None,
+            rests_until: Moment::ORIGIN,
+            failures: 0,
+            fetching: None,
+            pace: Duration::ZERO,
+            bytes: 0,
+            evidence: BTreeMap::new(),
+        };
+        self.sources.insert(self.next_id, known);
+        self.next_id += 1;
+    }
+
+    fn has(&self, aim: Aim, piece: u64) -> bool {
+        let serves = |piece: &Piece| {
+            piece.size == aim.size && (aim.only.is_none() || piece.source == aim.only)
+        };
+        self.pieces.get(&piece).is_some_and(serves)
+    }
+
+    fn aim_at(&mut self, aim: Option<Aim>) {
+        (self.aim, self.cursor, self.bytes) = (aim, 0, 0);
+        self.sources
+            .values_mut()
+            .for_each(|known| known.fetching = None);
+        if let Some(aim) = aim {
+            let held = self.pieces.keys().filter(|piece| self.has(aim, **piece));
+            self.bytes = held
+                .map(|piece| self.span(*piece, aim.size))
+                .map(|(start, end)| end - start)
+                .sum();
+        }
+    }
+
+    /// Gives up the sources whose file is larger than `room`.
+    pub fn limit(&mut self, room: u64) {
+        for known in self
+            .sources
+            .values_mut()
+            .filter(|known| known.size > room && !known.is_out() && known.fetching.is_none())
+        {
+            known.state = SourceState::Gone;
+            known.note = Some(format!(
+                "its file has {} bytes, and `gnutella.download_bytes` leaves room for {room}",
+                known.size
+            ));
+        }
+    }
+
+    /// Chooses the size and the sources. Returns true if that cancels the orders under way.
+    pub fn choose(&mut self, now: Moment) -> bool {
+        let ready = || self.sources.iter().filter(|(_, known)| known.is_ready(now));
+        let working = self
+            .aim
+            .map(|aim| aim.size)
+            .filter(|size| ready().any(|(_, known)| known.size == *size));
+        let is_settled = working.is_some() && now.since(self.aimed_at) < SETTLED;
+        let counts =
+            |known: &Known| !is_settled || known.failures == 0 || Some(known.size) == working;
+        let Some(size) = ready()
+            .filter(|(_, known)| counts(known))
+            .map(|(_, known)| known.size)
+            .min()
+        else {
+            return false;
+        };
+        let fit = || ready().filter(|(_, known)| known.size == size);
+        let present = fit().find(|(id, _)| self.aim.is_some_and(|aim| aim.only == Some(**id)));
+        let only = match present {
+            _ if !self.is_wary => None,
+            Some((_, own))
+                if own.pace >= SLOW && fit().any(|(_, other)| other.pace * 4 < own.pace) =>
+            {
+                fit().min_by_key(|(_, known)| known.pace)
+            }
+            Some(present) => Some(present),
+            None => fit().min_by_key(|(_, known)| (known.failures, std::cmp::Reverse(known.bytes))),
+        };
+        let aim = Some(Aim {
+            size,
+            only: only.map(|(id, _)| *id),
+        });
+        let is_new = aim != self.aim;
+        if is_new {
+            self.aim_at(aim);
+            self.aimed_at = now;
+        }
+        is_new
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.aim.is_some_and(|aim| self.bytes == aim.size)
+    }
+
+    /// Returns the next piece to fetch. Near the end, idle sources also fetch the pieces that slower ones are busy with.
+    pub fn order(&mut self, now: Moment) -> Option<Order> {
+        let aim = self.aim?;
+        let busy = Vec::from_iter(self.sources.values().filter_map(|known| known.fetching));
+        if busy.len() >= PARALLEL {
+            return None;
+        }
+        while self.has(aim, self.cursor) {
+            self.cursor += 1;
+        }
+        let mut missing = (self.cursor..aim.size.div_ceil(self.piece_bytes))
+            .filter(|piece| !self.has(aim, *piece));
+        let oldest = missing.clone().next()?;
+        let piece = missing
+            .find(|piece| !busy.contains(piece))
+            .unwrap_or(oldest);
+        let idle = self.sources.iter_mut().filter(|(id, known)| {
+            known.is_ready(now)
+                && known.fetching.is_none()
+                && known.size == aim.size
+                && aim.only.is_none_or(|only| only == **id)
+        });
+        let (&source, known) = idle.min_by_key(|(_, known)| (known.failures, known.pace))?;
+        known.fetching = Some(piece);
+        Some(Order {
+            source,
+            piece,
+            size: aim.size,
+        })
+    }
+
+    /// Notes that a piece arrived. Returns true if it is needed, and must be written.
+    pub fn arrived(&mut self, order: Order, checksum: u32, took: Duration) -> bool {
+        let (start, end) = self.span(order.piece, order.size);
+        let known = self
+            .sources
+            .get_mut(&order.source)
+            .expect("a fetching source is kept");
+        (known.fetching, known.failures, known.pace) = (None, 0, took);
+        (known.state, known.note) = (SourceState::Ready, None);
+        known.bytes += end - start;
+        if known.evidence.len() < MAX_EVIDENCE {
+            known.evidence.insert(order.piece, checksum);
+        }
+        let is_needed = self.aim.is_some_and(|aim| !self.has(aim, order.piece));
+        if is_needed {
+            self.pieces.insert(
+                order.piece,
+                Piece {
+                    source: Some(order.source),
+                    size: order.size,
+                    checksum,
+                },
+            );
+            self.bytes += end - start;
+        }
+        is_needed
+    }
+
+    pub fn failed(&mut self, id: SourceId, fault: Fault, now: Moment) {
+        let known = self
+            .sources
+            .get_mut(&id)
+            .expect("a fetching source is kept");
+        known.fetching = None;
+        known.failures += 1;
+        let backoff = Duration::from_millis(500 << known.failures.min(7));
+        let (state, rest, note) = match fault {
+            Fault::Busy(rest) => {
+                known.failures = 1;
+                (SourceState::Busy, rest, "it is busy".to_owned())
+            }
+            Fault::Gone(note) => (SourceState::Gone, backoff, note),
+            Fault::Size(size) => {
+                let note = format!("its file has {size} bytes, not {}", known.size);
+                let is_first = std::mem::replace(&mut known.size, size) == known.source.size;
+                (
+                    if is_first {
+                        SourceState::Failing
+                    } else {
+                        SourceState::Lied
+                    },
+                    Duration::ZERO,
+                    note,
+                )
+            }
+            Fault::Failed(note) if known.failures >= MAX_FAILURES => {
+                (SourceState::Gone, backoff, note)
+            }
+            Fault::Failed(note) => (SourceState::Failing, backoff, note),
+        };
+        (known.state, known.rests_until, known.note) =
+            (state, now.saturating_add(rest), Some(note));
+    }
+
+    /// Forgets pieces that the disk has lost.
+    pub fn lost(&mut self, pieces: &[u64]) {
+        for piece in pieces {
+            self.pieces.remove(piece);
+        }
+        self.aim_at(self.aim);
+    }
+
+    /// Draws the conclusions from a complete file with a wrong hash.
+    pub fn refuted(&mut self) {
+        let aim = self.aim.expect("a complete file has an aim");
+        let mut givers = self
+            .pieces
+            .values()
+            .filter(|piece| piece.size == aim.size)
+            .map(|piece| piece.source);
+        let first = givers.next().flatten();
+        let liar = aim
+            .only
+            .or(first.filter(|_| givers.all(|other| other == first)));
+        match liar {
+            Some(liar) => {
+                self.pieces.retain(|_, piece| piece.source != Some(liar));
+                self.sources.get_mut(&liar).into_iter().for_each(convict);
+            }
+            None => self.is_wary = true,
+        }
+        self.aim_at(None);
+    }
+
+    /// Convicts the sources whose pieces differ from those of the verified file.
+    pub fn confirmed(&mut self) {
+        for known in self.sources.values_mut() {
+            known.fetching = None;
+            let differs = |(piece, sum): (&u64, &u32)| {
+                self.pieces
+                    .get(piece)
+                    .is_none_or(|right| right.checksum != *sum)
+            };
+            if known.evidence.iter().any(differs) {
+                convict(known);
+            }
+        }
+    }
+
+    /// The bytes that the file takes on the disk, now or when the aim is reached.
+    pub fn extent(&self) -> u64 {
+        let written = self
+            .pieces
+            .last_key_value()
+            .map(|(number, piece)| self.span(*number, piece.size).1);
+        written.max(self.aim.map(|aim| aim.size)).unwrap_or(0)
+    }
+
+    /// The next moment at which a resting source can be asked again.
+    pub fn wake_at(&self, now: Moment) -> Option<Moment> {
+        let resting = self
+            .sources
+            .values()
+            .filter(|known| !known.is_out() && known.rests_until > now);
+        resting.map(|known| known.rests_until).min()
+    }
+
+    /// The sources that are worth a try after a restart.
+    pub fn usable(&self) -> impl Iterator<Item = &Source> {
+        self.sources
+            .values()
+            .filter(|known| !known.is_out())
+            .map(|known| &known.source)
+    }
+
+    /// The name that most usable sources give the file.
+    pub fn name(&self) -> Option<&str> {
+        let names = Vec::from_iter(self.usable().map(|source| source.name.as_str()));
+        names
+            .iter()
+            .rev()
+            .copied()
+            .max_by_key(|name| names.iter().filter(|other| *other == name).count())
+    }
+
+    pub fn statuses(&self) -> Vec<SourceStatus> {
+        let status = |known: &Known| SourceStatus {
+            address: known.source.address.to_string(),
+            state: known.state,
+            bytes: known.bytes,
+            note: known.note.clone(),
+        };
+        self.sources.values().map(status).collect()
+    }
+}
+
+fn convict(known: &mut Known) {
+    known.state = SourceState::Lied;
+    known.note = Some("it sent bytes that do not match the hash".to_owned());
+}

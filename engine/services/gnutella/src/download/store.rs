@@ -1,0 +1,182 @@
+//! The files of downloads.
+//!
+//! ```text
+//! records/HASH      the name, the sources and the checksums of the pieces
+//! partial/HASH      the pieces, each at its place
+//! downloads/NAME    a verified file
+//! ```
+//! Pieces are not synced as they arrive. Their checksums show which ones a power cut took.
+
+use crate::{Mutant, search::Source, stored};
+use holdfast_gnutella::Sha1;
+use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use serde::{Deserialize, Serialize};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+pub(crate) const FINISHED: &str = "downloads";
+const PARTIAL: &str = "partial";
+const RECORDS: &str = "records";
+
+/// The durable state of a download.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// The name that the user gave.
+    pub name: Option<String>,
+    pub size: Option<u64>,
+    pub piece_bytes: u64,
+    /// The numbers and checksums of the pieces.
+    pub pieces: Vec<(u64, u32)>,
+    pub sources: Vec<Source>,
+    /// The final name. It is set once the bytes are verified and synced.
+    pub file: Option<String>,
+}
+
+#[derive(Clone)]
+pub(super) struct Store {
+    pub folder: PathBuf,
+    pub mutant: Option<Mutant>,
+}
+
+fn with_file<T>(
+    disk: &mut dyn Disk,
+    path: &Path,
+    mode: OpenMode,
+    work: impl FnOnce(&mut dyn Disk, FileId) -> io::Result<T>,
+) -> io::Result<T> {
+    let file = disk.open(path, mode)?;
+    let result = work(disk, file);
+    disk.close(file);
+    result
+}
+
+fn remove(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
+    match disk.remove(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+pub(crate) fn read_part(
+    disk: &mut dyn Disk,
+    path: &Path,
+    (start, end): (u64, u64),
+) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; (end - start) as usize];
+    with_file(disk, path, OpenMode::Read, |disk, file| {
+        read_exact_at(disk, file, start, &mut bytes)
+    })?;
+    Ok(bytes)
+}
+
+impl Store {
+    pub fn partial(&self, hash: Sha1) -> PathBuf {
+        self.folder.join(PARTIAL).join(hash.to_string())
+    }
+
+    pub fn finished(&self, name: &str) -> PathBuf {
+        self.folder.join(FINISHED).join(name)
+    }
+
+    /// Reads all records, completes renames that a crash cut short, and removes what belongs to no download.
+    pub fn open(&self, disk: &mut dyn Disk) -> io::Result<Vec<(Sha1, Record)>> {
+        for name in [RECORDS, PARTIAL, FINISHED] {
+            disk.create_dir(&self.folder.join(name))?;
+        }
+        let mut all = Vec::new();
+        for name in disk.list(&self.folder.join(RECORDS))? {
+            let path = self.folder.join(RECORDS).join(&name);
+            let Ok(hash) = name.parse::<Sha1>() else {
+                remove(disk, &path)?;
+                continue;
+            };
+            let mut record: Record = stored::load_or_default(disk, &path);
+            if let Some(name) = record.file.clone() {
+                if disk.describe(&self.partial(hash)).is_ok() {
+                    self.rename(disk, hash, &name)?;
+                }
+                if disk.describe(&self.finished(&name)).is_err() {
+                    remove(disk, &path)?;
+                    continue;
+                }
+                record.pieces.clear();
+            }
+            all.push((hash, record));
+        }
+        for name in disk.list(&self.folder.join(PARTIAL))? {
+            if !all.iter().any(|(hash, _)| name.parse().ok() == Some(*hash)) {
+                remove(disk, &self.folder.join(PARTIAL).join(name))?;
+            }
+        }
+        Ok(all)
+    }
+
+    pub fn save(&self, disk: &mut dyn Disk, hash: Sha1, record: &Record) -> io::Result<()> {
+        stored::save(disk, &self.folder.join(RECORDS), &hash.to_string(), record)
+    }
+
+    pub fn write(&self, disk: &mut dyn Disk, hash: Sha1, at: u64, bytes: &[u8]) -> io::Result<()> {
+        with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
+            write_all_at(disk, file, at, bytes)
+        })
+    }
+
+    /// Frees the room behind the pieces that are kept.
+    pub fn cut(&self, disk: &mut dyn Disk, hash: Sha1, length: u64) -> io::Result<()> {
+        with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
+            disk.set_len(file, length)
+        })
+    }
+
+    /// Syncs a verified file and gives it a free name, which it returns. Only one call may run at a time.
+    pub fn finish(
+        &self,
+        disk: &mut dyn Disk,
+        hash: Sha1,
+        size: u64,
+        name: &str,
+    ) -> io::Result<String> {
+        with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
+            disk.set_len(file, size)?;
+            match Mutant::NamedUnsynced.is_in(self.mutant) {
+                true => Ok(()),
+                false => disk.sync(file),
+            }
+        })?;
+        disk.sync_dir(&self.folder.join(PARTIAL))?;
+        let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
+        let others = (1..100).map(|number| format!("{stem}-{hash}-{number}{extension}"));
+        let mut names = [name.to_owned()].into_iter().chain(others);
+        let is_free = |name: &String| matches!(disk.describe(&self.finished(name)), Err(error) if error.kind() == io::ErrorKind::NotFound);
+        let name = names.find(is_free).ok_or(io::ErrorKind::AlreadyExists)?;
+        self.save(
+            disk,
+            hash,
+            &Record {
+                size: Some(size),
+                file: Some(name.clone()),
+                ..Record::default()
+            },
+        )?;
+        self.rename(disk, hash, &name)?;
+        Ok(name)
+    }
+
+    fn rename(&self, disk: &mut dyn Disk, hash: Sha1, name: &str) -> io::Result<()> {
+        disk.rename(&self.partial(hash), &self.finished(name))?;
+        disk.sync_dir(&self.folder.join(FINISHED))?;
+        disk.sync_dir(&self.folder.join(PARTIAL))
+    }
+
+    pub fn remove(&self, disk: &mut dyn Disk, hash: Sha1, file: Option<&str>) -> io::Result<()> {
+        if let Some(name) = file {
+            remove(disk, &self.finished(name))?;
+            disk.sync_dir(&self.folder.join(FINISHED))?;
+        }
+        remove(disk, &self.partial(hash))?;
+        remove(disk, &self.folder.join(RECORDS).join(hash.to_string()))?;
+        disk.sync_dir(&self.folder.join(RECORDS))
+    }
+}

@@ -1,0 +1,41 @@
+//! A Gnutella node: shared files, searches by words, and downloads by hash.
+//!
+//! [`Gnutella`] drives the protocol of `holdfast-gnutella` on one port of a [`Host`](holdfast_host::Host), and serves files over
+//! HTTP on the same port. [`Settings`] says how. The state belongs to one node and is not replicated.
+//!
+//! # Invariants
+//! - A download gets its final name only when its bytes match its hash and are synced.
+//! - One honest source is enough to finish a download, whatever the others send.
+//! - A file whose size or time of change differs from when it was hashed is not served under that hash.
+//! - Links, hidden files and data folders inside a share are not offered.
+
+pub mod api;
+mod config;
+mod door;
+mod download;
+mod error;
+mod metrics;
+mod mutant;
+mod names;
+mod overlay;
+mod places;
+mod push;
+mod range;
+mod search;
+mod service;
+mod share;
+mod stored;
+mod tasks;
+mod types;
+mod upload;
+
+pub use config::{GnutellaSection, Role, Settings};
+pub use error::{Error, StartError};
+pub use holdfast_gnutella::Sha1;
+pub use mutant::Mutant;
+pub use names::file_name;
+pub use range::ByteRange;
+pub use search::Magnet;
+pub use service::Gnutella;
+pub use share::{BlobStore, Share};
+pub use types::*;

@@ -1,0 +1,55 @@
+//! Text that comes from strangers: file names, and messages for terminals.
+
+/// The longest file name. File systems take 255 bytes, and a clash adds a hash.
+const MAX_NAME_BYTES: usize = 200;
+const MAX_TEXT_BYTES: usize = 512;
+
+fn is_invisible(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Shortens a text, and replaces the characters that could steer a terminal.
+pub(crate) fn printable(text: &str) -> String {
+    text[..text.floor_char_boundary(MAX_TEXT_BYTES)].replace(is_invisible, " ")
+}
+
+/// Makes a plain file name of a remote name: one component, not hidden, of bounded length. `None` when nothing is left.
+pub fn file_name(remote: &str) -> Option<String> {
+    let last = remote
+        .rsplit(['/', '\\'])
+        .next()?
+        .replace(is_invisible, "_");
+    let name = last
+        .trim_start_matches(|letter: char| letter.is_whitespace() || ".-".contains(letter))
+        .trim_end();
+    if name.len() <= MAX_NAME_BYTES {
+        return (!name.is_empty()).then(|| name.to_owned());
+    }
+    let dot = name.rfind('.').filter(|dot| name.len() - dot <= 16);
+    let extension = dot.map_or("", |dot| &name[dot..]);
+    let stem = &name[..name.floor_char_boundary(MAX_NAME_BYTES - extension.len())];
+    Some(format!("{stem}{extension}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remote_name_stays_in_its_folder() {
+        for (remote, expected) in [
+            ("song.ogg", Some("song.ogg")),
+            ("../../etc/passwd", Some("passwd")),
+            ("..\\..\\boot.ini", Some("boot.ini")),
+            (" .bashrc", Some("bashrc")),
+            ("-rf", Some("rf")),
+            ("a\u{1b}[2J\0", Some("a_[2J_")),
+            ("..", None),
+            ("a/", None),
+        ] {
+            assert_eq!(file_name(remote).as_deref(), expected, "{remote}");
+        }
+        let long = file_name(&format!("{}.ogg", "ü".repeat(300))).expect("a name");
+        assert!(long.len() <= MAX_NAME_BYTES && long.ends_with("ü.ogg"));
+    }
+}

@@ -1,0 +1,159 @@
+//! The task of one link: it feeds the core what it reads, and writes what the core queued.
+
+use crate::{
+    metrics::add,
+    service::Shared,
+    tasks::{Signal, lock, until},
+};
+use holdfast_gnutella::LinkId;
+use holdfast_host::{
+    Stream,
+    race::{First, first},
+};
+use std::{
+    net::SocketAddrV4,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    sync::Notify,
+};
+
+/// The most bytes that wait for a slow peer.
+const MAX_UNSENT_BYTES: usize = 2 << 20;
+const READ_BYTES: usize = 8 << 10;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that a closed link has to write its last bytes, and to see the peer close.
+pub(super) const LINGER: Duration = Duration::from_secs(2);
+
+/// The bytes that wait to be written on a link.
+#[derive(Default)]
+pub(super) struct Queue {
+    unsent: Mutex<Vec<u8>>,
+    changed: Notify,
+    closed: Signal,
+}
+
+impl Queue {
+    /// Adds bytes. Returns false if too many wait.
+    pub fn push(&self, bytes: &[u8]) -> bool {
+        let mut unsent = lock(&self.unsent);
+        let fits = unsent.len() + bytes.len() <= MAX_UNSENT_BYTES;
+        if fits {
+            unsent.extend_from_slice(bytes);
+            self.changed.notify_waiters();
+        }
+        fits
+    }
+
+    pub fn close(&self) {
+        self.closed.raise();
+        self.changed.notify_waiters();
+    }
+
+    /// Waits for bytes. Returns none when the link is closed and all are taken.
+    async fn take(&self) -> Vec<u8> {
+        until(&self.changed, || {
+            let is_closed = self.closed.is_raised();
+            Some(std::mem::take(&mut *lock(&self.unsent)))
+                .filter(|bytes| is_closed || !bytes.is_empty())
+        })
+        .await
+    }
+}
+
+pub(super) enum Begin {
+    Call(SocketAddrV4),
+    Accepted(Stream),
+}
+
+pub(super) async fn run(shared: Arc<Shared>, id: LinkId, queue: Arc<Queue>, begin: Begin) {
+    let stream = match begin {
+        Begin::Accepted(stream) => Ok(stream),
+        Begin::Call(address) => call(&shared, id, &queue, address).await,
+    };
+    let reason = match stream {
+        Ok(stream) => {
+            let (reader, writer) = tokio::io::split(stream);
+            let traffic = first(
+                write(&shared, &queue, writer),
+                read(&shared, id, &queue, reader),
+            );
+            let lingered = async {
+                queue.closed.raised().await;
+                shared.host.sleep(LINGER).await;
+            };
+            match first(lingered, traffic).await {
+                First::One(()) => String::new(),
+                First::Other(First::One(reason) | First::Other(reason)) => reason,
+            }
+        }
+        Err(reason) => reason,
+    };
+    shared.overlay.link_ended(id, &queue, &reason);
+}
+
+async fn call(
+    shared: &Shared,
+    id: LinkId,
+    queue: &Queue,
+    address: SocketAddrV4,
+) -> Result<Stream, String> {
+    let call = shared
+        .host
+        .timeout(CONNECT_TIMEOUT, shared.host.network.connect(address.into()));
+    let First::Other(called) = first(queue.closed.raised(), call).await else {
+        return Err(String::new());
+    };
+    let stream = called
+        .map_err(|_| "the host does not take the call")?
+        .map_err(|error| error.to_string())?;
+    shared.overlay.turn(|core, turn| {
+        core.learn_address(&stream);
+        core.servent.connected(turn, id);
+    });
+    Ok(stream)
+}
+
+/// Reads until the stream ends, and returns the reason. The core takes each piece before the next is read.
+async fn read(
+    shared: &Shared,
+    id: LinkId,
+    queue: &Queue,
+    mut reader: impl AsyncRead + Unpin,
+) -> String {
+    let mut buffer = vec![0; READ_BYTES];
+    loop {
+        match reader.read(&mut buffer).await {
+            Ok(0) => return "the peer closed the connection".to_owned(),
+            Ok(_) if queue.closed.is_raised() => {}
+            Ok(count) => {
+                add(&shared.counters.received_bytes, count as u64);
+                shared
+                    .overlay
+                    .turn(|core, turn| core.servent.received(turn, id, &buffer[..count]));
+            }
+            Err(error) => return error.to_string(),
+        }
+    }
+}
+
+/// Writes until that fails, and returns the reason. After the last bytes it shuts its side down and waits.
+async fn write(shared: &Shared, queue: &Queue, mut writer: impl AsyncWrite + Unpin) -> String {
+    loop {
+        let bytes = queue.take().await;
+        let written = async {
+            if bytes.is_empty() {
+                writer.shutdown().await?;
+                return std::future::pending().await;
+            }
+            writer.write_all(&bytes).await?;
+            writer.flush().await
+        };
+        if let Err(error) = written.await {
+            return error.to_string();
+        }
+        add(&shared.counters.sent_bytes, bytes.len() as u64);
+    }
+}

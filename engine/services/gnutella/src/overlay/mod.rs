@@ -1,0 +1,460 @@
+//! The driver of the protocol core. Tasks take turns with it under one lock, and each turn carries out its actions.
+
+mod link;
+mod peers;
+
+pub(crate) use peers::Remembered;
+
+use crate::{
+    EndedLink, Error, GnutellaSection, Magnet, Role, push,
+    search::Source,
+    service::Shared,
+    tasks::{Signal, lock, until},
+};
+use holdfast_api::metrics::{Kind, Page};
+use holdfast_gnutella::{
+    Action, Config, Event, Found, Guid, Library, LinkId, Nanos, Outbox, Refused, SearchId, Servent,
+    Sha1, Turn, Wanted, may_call,
+};
+use holdfast_host::{Host, Moment, Stream, race::first};
+use link::{Begin, Queue};
+use rand_chacha::ChaCha8Rng;
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    net::{SocketAddr, SocketAddrV4},
+    sync::{Arc, Mutex, Weak},
+};
+use tokio::sync::Notify;
+
+/// The most closes and failed calls that are kept for people.
+const MAX_ENDED: usize = 20;
+/// The most tasks of links beyond the open ones: handshakes, and links that linger.
+const MAX_SPARE_TASKS: usize = 256;
+
+pub(crate) struct Overlay {
+    shared: Weak<Shared>,
+    core: Mutex<Core>,
+    /// Tells of an earlier time to wake, and of the end of a link's task.
+    changed: Notify,
+    /// The peers that users added, and the hosts on the disk. Each lock is held while its file is written.
+    added: tokio::sync::Mutex<BTreeSet<String>>,
+    saved_hosts: tokio::sync::Mutex<Vec<SocketAddrV4>>,
+    /// The generator and the outbox that each turn borrows. It is locked after `core`.
+    tools: Mutex<(ChaCha8Rng, Outbox)>,
+}
+
+struct Core {
+    servent: Servent,
+    links: BTreeMap<LinkId, Arc<Queue>>,
+    tasks: usize,
+    /// The configured and added peers, each with the signal that ends its task, and its addresses.
+    named: BTreeMap<String, (Signal, Vec<SocketAddrV4>)>,
+    /// The running searches for the sources of downloads.
+    hash_searches: BTreeMap<Sha1, SearchId>,
+    ended: VecDeque<(Nanos, EndedLink)>,
+    /// The configuration gives no address that others can call.
+    learns_address: bool,
+    has_left: bool,
+}
+
+impl Core {
+    /// Takes the most public of the addresses from which links leave this machine as its own.
+    fn learn_address(&mut self, stream: &Stream) {
+        let own = self.servent.address();
+        if let SocketAddr::V4(local) = stream.local_addr()
+            && self.learns_address
+            && !may_call(*local.ip(), own)
+        {
+            self.servent
+                .set_address(SocketAddrV4::new(*local.ip(), own.port()));
+        }
+    }
+
+    fn is_named(&self, address: SocketAddrV4) -> bool {
+        self.named
+            .values()
+            .any(|(_, addresses)| addresses.contains(&address))
+    }
+
+    /// Gives a named peer new addresses.
+    fn point(&mut self, turn: &mut Turn<'_>, peer: &str, addresses: Vec<SocketAddrV4>) {
+        let Some((_, known)) = self.named.get_mut(peer).filter(|_| !self.has_left) else {
+            return;
+        };
+        addresses
+            .iter()
+            .for_each(|address| self.servent.add_peer(turn, *address));
+        for old in std::mem::replace(known, addresses) {
+            if !self.is_named(old) {
+                self.servent.remove_peer(old);
+            }
+        }
+    }
+
+    /// Keeps a close or a failed call for people. Repeats are counted, and logged once.
+    fn note_end(&mut self, now: Nanos, address: String, reason: String) {
+        let same = self
+            .ended
+            .iter()
+            .position(|(_, one)| (&one.address, &one.reason) == (&address, &reason));
+        let times = same
+            .and_then(|at| self.ended.remove(at))
+            .map_or(0, |(_, one)| one.times)
+            + 1;
+        if times == 1
+            && (self.named.contains_key(&address)
+                || address.parse().is_ok_and(|address| self.is_named(address)))
+        {
+            tracing::info!(address, reason, "no link to a Gnutella peer");
+        }
+        self.ended.truncate(MAX_ENDED - 1);
+        self.ended.push_front((
+            now,
+            EndedLink {
+                address,
+                reason,
+                seconds_ago: 0,
+                times,
+            },
+        ));
+    }
+
+    fn start_link(&mut self, shared: &Arc<Shared>, id: LinkId, begin: Begin) {
+        let queue = Arc::new(Queue::default());
+        self.links.insert(id, queue.clone());
+        self.tasks += 1;
+        shared.spawn("gnutella-link", link::run(shared.clone(), id, queue, begin));
+    }
+
+    /// Carries out the actions of a turn. Returns the links that it closed because their peers do not read.
+    fn act(&mut self, shared: &Arc<Shared>, out: &Outbox) -> Vec<LinkId> {
+        let mut stalled = Vec::new();
+        for action in &out.actions {
+            match *action {
+                Action::Connect { link, to } => self.start_link(shared, link, Begin::Call(to)),
+                Action::Send { link, ref range } => {
+                    if self
+                        .links
+                        .get(&link)
+                        .is_some_and(|queue| !queue.push(&out.bytes[range.clone()]))
+                    {
+                        self.close(link);
+                        stalled.push(link);
+                    }
+                }
+                Action::Close { link } => self.close(link),
+            }
+        }
+        stalled
+    }
+
+    fn close(&mut self, link: LinkId) {
+        if let Some(queue) = self.links.remove(&link) {
+            queue.close();
+        }
+    }
+
+    fn hear(&mut self, shared: &Arc<Shared>, now: Nanos, event: Event) {
+        match event {
+            Event::Opened { address, role, .. } => {
+                tracing::debug!(%address, ?role, "a Gnutella link is open")
+            }
+            Event::Closed {
+                address, reason, ..
+            } => {
+                tracing::debug!(%address, reason, "a Gnutella link ends");
+                self.note_end(now, address.to_string(), reason);
+            }
+            // A file without a hash could not be verified.
+            Event::Found {
+                file: Found { sha1: None, .. },
+                ..
+            } => {}
+            Event::Found {
+                search,
+                file:
+                    Found {
+                        name,
+                        size,
+                        sha1: Some(hash),
+                        index,
+                        source,
+                    },
+            } => {
+                let (address, servent, is_reachable) =
+                    (source.address, source.servent.0, source.is_reachable);
+                let source = Source {
+                    address,
+                    servent,
+                    index,
+                    name: name[..name.floor_char_boundary(512)].to_owned(),
+                    size,
+                    is_reachable,
+                };
+                shared.downloads.offer(hash, &source);
+                shared.searches.found(search, hash, source);
+            }
+            Event::Ended { search, .. } => {
+                self.hash_searches.retain(|_, id| *id != search);
+                shared.searches.ended(search);
+            }
+            Event::Pushed { index, to } => push::call_back(shared, self.servent.id(), index, to),
+        }
+    }
+}
+
+fn config_of(section: &GnutellaSection) -> Config {
+    let usual = Config::default();
+    Config {
+        role: match section.role {
+            Role::Leaf => holdfast_gnutella::Role::Leaf,
+            Role::Ultrapeer => holdfast_gnutella::Role::Ultrapeer,
+        },
+        ultrapeers: section.ultrapeers.unwrap_or(usual.ultrapeers),
+        uplinks: section.ultrapeers.unwrap_or(usual.uplinks),
+        leaves: section.leaves,
+        discovers: section.discover,
+        is_firewalled: section.firewalled,
+        ..usual
+    }
+}
+
+impl Overlay {
+    pub fn new(
+        host: &Host,
+        shared: Weak<Shared>,
+        section: &GnutellaSection,
+        listen: SocketAddrV4,
+        remembered: Remembered,
+    ) -> Overlay {
+        let (mut rng, mut out) = (host.rng("gnutella"), Outbox::default());
+        let mut turn = Turn {
+            now: host.now().as_nanos(),
+            rng: &mut rng,
+            out: &mut out,
+        };
+        let address = section.advertise.unwrap_or(listen);
+        let mut servent = Servent::new(Arc::new(config_of(section)), address, &mut turn);
+        remembered
+            .hosts
+            .iter()
+            .for_each(|address| servent.add_host(&mut turn, *address));
+        let core = Core {
+            servent,
+            links: BTreeMap::new(),
+            tasks: 0,
+            named: BTreeMap::new(),
+            hash_searches: BTreeMap::new(),
+            ended: VecDeque::new(),
+            learns_address: address.ip().is_unspecified(),
+            has_left: false,
+        };
+        Overlay {
+            shared,
+            core: Mutex::new(core),
+            changed: Notify::new(),
+            added: remembered.added.into(),
+            saved_hosts: remembered.hosts.into(),
+            tools: Mutex::new((rng, out)),
+        }
+    }
+
+    fn shared(&self) -> Arc<Shared> {
+        self.shared.upgrade().expect("the caller holds the service")
+    }
+
+    /// Calls the core, and carries out what it asks for.
+    fn turn<T>(&self, call: impl FnOnce(&mut Core, &mut Turn<'_>) -> T) -> T {
+        let (shared, mut core) = (self.shared(), lock(&self.core));
+        let (rng, out) = &mut *lock(&self.tools);
+        let (now, wake_at) = (shared.host.now().as_nanos(), core.servent.wake_at());
+        let result = call(&mut core, &mut Turn { now, rng, out });
+        while !(out.actions.is_empty() && out.events.is_empty()) {
+            let stalled = core.act(&shared, out);
+            out.events
+                .drain(..)
+                .for_each(|event| core.hear(&shared, now, event));
+            out.clear();
+            for link in stalled {
+                core.servent.closed(
+                    &mut Turn { now, rng, out },
+                    link,
+                    "the peer does not read what it is sent",
+                );
+            }
+        }
+        if core.servent.wake_at() < wake_at {
+            self.changed.notify_waiters();
+        }
+        result
+    }
+
+    fn link_ended(&self, id: LinkId, queue: &Arc<Queue>, reason: &str) {
+        self.turn(|core, turn| {
+            core.tasks -= 1;
+            if core
+                .links
+                .get(&id)
+                .is_some_and(|known| Arc::ptr_eq(known, queue))
+            {
+                core.close(id);
+                core.servent.closed(turn, id, reason);
+            }
+        });
+        self.changed.notify_waiters();
+    }
+
+    pub fn set_library(&self, library: Library) {
+        // A large library is freed outside the lock.
+        drop(self.turn(|core, turn| {
+            let old = core.servent.library().clone();
+            core.servent.set_library(turn, library);
+            old
+        }));
+    }
+
+    /// Begins a user's search, for words or for a hash.
+    pub fn search(&self, text: &str) -> Result<SearchId, Error> {
+        let wanted = match text.parse::<Magnet>() {
+            Ok(magnet) => Wanted::file(magnet.hash),
+            Err(error) if text.starts_with("magnet:") => return Err(error),
+            Err(_) => Wanted::words(text),
+        };
+        let begun = self.turn(|core, turn| {
+            let id = core.servent.search(turn, &wanted)?;
+            let words = wanted
+                .sha1
+                .map_or_else(|| text.to_owned(), |hash| hash.urn());
+            if let Some(pushed_out) = self.shared().searches.begin(id, &words) {
+                core.servent.cancel(turn, pushed_out);
+            }
+            Ok(id)
+        });
+        begun.map_err(|refused: Refused| match refused {
+            Refused::TooShort | Refused::TooLong => Error::Invalid(refused.to_string()),
+            Refused::TooMany => Error::NotReady(refused.to_string()),
+            Refused::NoPeers => Error::NotReady(format!(
+                "{refused}: `engine gnutella peers` shows failed calls, and `engine gnutella peers --add HOST:PORT` adds a peer"
+            )),
+        })
+    }
+
+    /// Begins a search for the sources of a download. Returns false if one still runs, or none can begin now.
+    pub fn search_hash(&self, hash: Sha1) -> bool {
+        self.turn(|core, turn| {
+            !core.hash_searches.contains_key(&hash)
+                && core
+                    .servent
+                    .search(turn, &Wanted::file(hash))
+                    .map(|id| core.hash_searches.insert(hash, id))
+                    .is_ok()
+        })
+    }
+
+    pub fn end_hash_search(&self, hash: Sha1) {
+        self.turn(|core, turn| {
+            if let Some(id) = core.hash_searches.remove(&hash) {
+                core.servent.cancel(turn, id);
+            }
+        });
+    }
+
+    /// Asks a source to call back. Returns false if there is no route to it.
+    pub fn push(&self, source: &Source) -> bool {
+        self.turn(|core, turn| core.servent.push(turn, Guid(source.servent), source.index))
+    }
+
+    pub fn write_metrics(&self, page: &mut Page) {
+        let counts = lock(&self.core).servent.counts();
+        page.family(
+            "holdfast_gnutella_messages_total",
+            Kind::Counter,
+            "Messages on links, by what became of them.",
+        );
+        for (name, count) in [
+            ("received", counts.received),
+            ("sent", counts.sent),
+            ("throttled", counts.throttled),
+            ("rejected", counts.rejected),
+            ("unroutable", counts.unroutable),
+        ] {
+            page.sample(&[("outcome", name)], count as f64);
+        }
+        page.counter(
+            "holdfast_gnutella_queries_total",
+            "New queries of other nodes.",
+            counts.queries as f64,
+        );
+        page.counter(
+            "holdfast_gnutella_queries_answered_total",
+            "Queries that the node's own files answered.",
+            counts.answered as f64,
+        );
+    }
+}
+
+/// Gives the core a connection that began with `read`.
+pub(crate) fn accept(shared: &Arc<Shared>, stream: Stream, address: SocketAddrV4, read: Vec<u8>) {
+    crate::metrics::add(&shared.counters.received_bytes, read.len() as u64);
+    shared.overlay.turn(|core, turn| {
+        if core.has_left || core.tasks >= core.links.len() + MAX_SPARE_TASKS {
+            return;
+        }
+        if let Some(id) = core.servent.accepted(turn, address) {
+            core.learn_address(&stream);
+            core.start_link(shared, id, Begin::Accepted(stream));
+            core.servent.received(turn, id, &read);
+        }
+    });
+}
+
+/// Starts the core's timer, and the tasks that tend its peers.
+pub(crate) fn start(shared: &Arc<Shared>) {
+    let added = shared
+        .overlay
+        .added
+        .try_lock()
+        .expect("nobody has the service yet")
+        .clone();
+    for peer in shared.section.peers.iter().cloned().chain(added) {
+        peers::follow(shared, peer);
+    }
+    shared.spawn("gnutella-hosts", peers::keep_hosts(shared.clone()));
+    let own = shared.clone();
+    shared.spawn("gnutella-timer", async move {
+        loop {
+            let changed = own.overlay.changed.notified();
+            let wake_at = own.overlay.turn(|core, turn| {
+                core.servent.wake(turn);
+                core.servent.wake_at()
+            });
+            // The core may want a day of sleep or an endless one; a timer takes less.
+            let latest = own
+                .host
+                .now()
+                .saturating_add(std::time::Duration::from_secs(3600));
+            first(
+                changed,
+                own.host
+                    .clock
+                    .sleep_until(Moment::from_nanos(wake_at).min(latest)),
+            )
+            .await;
+        }
+    });
+}
+
+/// Saves the known hosts, says Bye, and waits until the links have closed.
+pub(crate) async fn leave(shared: &Shared) {
+    let overlay = &shared.overlay;
+    peers::save_hosts(shared).await;
+    overlay.turn(|core, turn| {
+        core.has_left = true;
+        core.servent.leave(turn);
+    });
+    shared.searches.end_all();
+    let closed = until(&overlay.changed, || {
+        (lock(&overlay.core).tasks == 0).then_some(())
+    });
+    let _ = shared.host.timeout(link::LINGER, closed).await;
+}

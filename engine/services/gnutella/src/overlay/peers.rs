@@ -1,0 +1,222 @@
+//! The hosts that the node calls: configured ones, added ones, and those that it remembers.
+
+use crate::{
+    EndedLink, Error, Gnutella, LinkStatus, PeersStatus, Role,
+    config::{MAX_PEERS, split_peer},
+    service::Shared,
+    stored,
+    tasks::lock,
+};
+use holdfast_gnutella::{PeerInfo, SECOND};
+use holdfast_host::Disk;
+use std::{
+    collections::BTreeSet,
+    net::{SocketAddr, SocketAddrV4},
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
+
+const HOSTS: &str = "hosts";
+const PEERS: &str = "peers";
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time after which a name is resolved again: when it gave addresses, and when it did not.
+const RESOLVE_EVERY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(5));
+const MAX_ADDRESSES_OF_NAME: usize = 8;
+const SAVE_EVERY: Duration = Duration::from_secs(60);
+
+/// The hosts of the last run.
+pub(crate) struct Remembered {
+    pub(super) hosts: Vec<SocketAddrV4>,
+    pub(super) added: BTreeSet<String>,
+}
+
+impl Remembered {
+    pub fn load(disk: &mut dyn Disk, folder: &Path) -> Remembered {
+        Remembered {
+            hosts: stored::load_or_default(disk, &folder.join(HOSTS)),
+            added: stored::load_or_default(disk, &folder.join(PEERS)),
+        }
+    }
+}
+
+/// Adds a peer, and starts the task that resolves its name again and again.
+pub(super) fn follow(shared: &Arc<Shared>, peer: String) {
+    let mut core = lock(&shared.overlay.core);
+    if core.named.contains_key(&peer) {
+        return;
+    }
+    let removed = crate::tasks::Signal::default();
+    core.named
+        .insert(peer.clone(), (removed.clone(), Vec::new()));
+    let own = shared.clone();
+    shared.spawn("gnutella-peer", async move {
+        let work = async {
+            loop {
+                let pause = match resolve(&own, &peer).await {
+                    Ok(addresses) => {
+                        own.overlay
+                            .turn(|core, turn| core.point(turn, &peer, addresses));
+                        RESOLVE_EVERY.0
+                    }
+                    Err(reason) => {
+                        lock(&own.overlay.core).note_end(
+                            own.host.now().as_nanos(),
+                            peer.clone(),
+                            reason,
+                        );
+                        RESOLVE_EVERY.1
+                    }
+                };
+                own.host.sleep(pause).await;
+            }
+        };
+        holdfast_host::race::first(removed.raised(), work).await;
+    });
+}
+
+async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, String> {
+    let (name, port) = split_peer(peer)?;
+    let found = shared
+        .host
+        .timeout(RESOLVE_TIMEOUT, shared.host.network.resolve(name, port))
+        .await;
+    let found = found.map_err(|_| "the name server does not answer")?;
+    let found = found.map_err(|error| format!("the name cannot be resolved: {error}"))?;
+    let usable = found.into_iter().filter_map(|address| match address {
+        SocketAddr::V4(address) => Some(address),
+        SocketAddr::V6(_) => None,
+    });
+    let usable = Vec::from_iter(usable.take(MAX_ADDRESSES_OF_NAME));
+    (!usable.is_empty())
+        .then_some(usable)
+        .ok_or_else(|| "the name has no IPv4 address".to_owned())
+}
+
+/// Saves the hosts that the core has learned, if they have changed.
+pub(super) async fn save_hosts(shared: &Shared) {
+    let mut saved = shared.overlay.saved_hosts.lock().await;
+    let hosts = {
+        let core = lock(&shared.overlay.core);
+        let mut hosts = core.servent.known_hosts();
+        hosts.retain(|host| !core.is_named(*host));
+        hosts
+    };
+    if hosts.is_empty() || hosts == *saved {
+        return;
+    }
+    let (folder, copy) = (shared.folder.clone(), hosts.clone());
+    match shared
+        .host
+        .blocking(move |disk| stored::save(disk, &folder, HOSTS, &copy))
+        .await
+    {
+        Ok(()) => *saved = hosts,
+        Err(error) => tracing::warn!(%error, "Gnutella cannot save the hosts that it knows"),
+    }
+}
+
+pub(super) async fn keep_hosts(shared: Arc<Shared>) {
+    loop {
+        shared.host.sleep(SAVE_EVERY).await;
+        save_hosts(&shared).await;
+    }
+}
+
+async fn save_added(
+    shared: &Shared,
+    added: &mut BTreeSet<String>,
+    edited: BTreeSet<String>,
+) -> Result<(), Error> {
+    let (folder, copy) = (shared.folder.clone(), edited.clone());
+    let saved = shared
+        .host
+        .blocking(move |disk| stored::save(disk, &folder, PEERS, &copy))
+        .await;
+    saved.map_err(|error| Error::Disk(format!("the list of peers cannot be saved: {error}")))?;
+    *added = edited;
+    Ok(())
+}
+
+impl Gnutella {
+    /// Stays connected to a `host:port`, also after a restart.
+    pub async fn add_peer(&self, peer: &str) -> Result<(), Error> {
+        split_peer(peer).map_err(Error::Invalid)?;
+        let peer = peer.to_owned();
+        self.to_its_end(|shared| async move {
+            let mut added = shared.overlay.added.lock().await;
+            if added.contains(&peer) || shared.section.peers.contains(&peer) {
+                return Ok(());
+            }
+            if added.len() >= MAX_PEERS {
+                return Err(Error::Full(format!(
+                    "at most {MAX_PEERS} peers can be added: remove some"
+                )));
+            }
+            let edited = added.iter().chain([&peer]).cloned().collect();
+            save_added(&shared, &mut added, edited).await?;
+            follow(&shared, peer);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Forgets a peer that was added. An open link to it stays.
+    pub async fn remove_peer(&self, peer: &str) -> Result<(), Error> {
+        let peer = peer.to_owned();
+        self.to_its_end(|shared| async move {
+            if shared.section.peers.contains(&peer) {
+                return Err(Error::NotReady(format!(
+                    "{peer} is in `gnutella.peers`: remove it there, and restart the node"
+                )));
+            }
+            let mut added = shared.overlay.added.lock().await;
+            let mut edited = added.clone();
+            if !edited.remove(&peer) {
+                return Err(Error::NotFound(format!(
+                    "`{peer:.80}` is not among the added peers"
+                )));
+            }
+            save_added(&shared, &mut added, edited).await?;
+            shared.overlay.turn(|core, turn| {
+                core.point(turn, &peer, Vec::new());
+                core.named
+                    .remove(&peer)
+                    .inspect(|(removed, _)| removed.raise());
+            });
+            Ok(())
+        })
+        .await
+    }
+
+    /// Returns the open links, and recent closes and failed calls.
+    pub fn peers(&self) -> PeersStatus {
+        let shared = self.shared();
+        let core = lock(&shared.overlay.core);
+        let age = |since: u64| shared.host.now().as_nanos().saturating_sub(since) / SECOND;
+        let link = |peer: PeerInfo| LinkStatus {
+            address: peer.address.to_string(),
+            role: match peer.role {
+                holdfast_gnutella::Role::Leaf => Role::Leaf,
+                holdfast_gnutella::Role::Ultrapeer => Role::Ultrapeer,
+            },
+            agent: peer.agent,
+            is_incoming: peer.is_incoming,
+            has_table: peer.has_table,
+            seconds: age(peer.since),
+            received_bytes: peer.received,
+            sent_bytes: peer.sent,
+        };
+        let ended = |(at, ended): &(u64, EndedLink)| EndedLink {
+            seconds_ago: age(*at),
+            ..ended.clone()
+        };
+        PeersStatus {
+            address: shared.address.to_string(),
+            role: shared.section.role,
+            configured: core.named.keys().cloned().collect(),
+            links: core.servent.peers().into_iter().map(link).collect(),
+            ended: core.ended.iter().map(ended).collect(),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Transfers from nodes that cannot be called: a Push asks, and the node calls back with `GIV`.
+
+use crate::{metrics::add, search::Source, service::Shared, tasks::lock, upload};
+use bytes::Bytes;
+use data_encoding::HEXUPPER_PERMISSIVE as HEX;
+use holdfast_api::percent_encode;
+use holdfast_gnutella::Guid;
+use holdfast_host::Stream;
+use std::{
+    net::SocketAddrV4,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::{io::AsyncWriteExt, sync::oneshot};
+
+/// The longest wait for a call back, and the longest time that our own takes.
+const PATIENCE: Duration = Duration::from_secs(15);
+
+/// The downloads that wait for a call back, each with the id of the servent. Running downloads bound their number.
+#[derive(Default)]
+pub(crate) struct Pushes(Mutex<Vec<([u8; 16], oneshot::Sender<Stream>)>>);
+
+/// Whether a `GIV` has its empty line.
+pub(crate) fn is_whole(greeting: &[u8]) -> bool {
+    greeting.ends_with(b"\n\n") || greeting.ends_with(b"\n\r\n")
+}
+
+fn servent_of(greeting: &[u8]) -> Option<[u8; 16]> {
+    let colon = greeting.iter().position(|byte| *byte == b':')?;
+    HEX.decode(greeting.get(colon + 1..colon + 33)?)
+        .ok()?
+        .try_into()
+        .ok()
+}
+
+impl Pushes {
+    /// Hands a stream to the download that asked for it, or closes it.
+    pub fn given(&self, greeting: &[u8], stream: Stream) {
+        let (servent, mut waiting) = (servent_of(greeting), lock(&self.0));
+        if let Some(at) = waiting
+            .iter()
+            .position(|(id, taker)| Some(*id) == servent && !taker.is_closed())
+        {
+            drop(waiting.remove(at).1.send(stream));
+        }
+    }
+}
+
+/// Asks a source to call back, and waits for the call.
+pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'static str> {
+    if shared.section.firewalled {
+        return Err("it cannot call this node, which is firewalled");
+    }
+    let (taker, given) = oneshot::channel();
+    {
+        let mut waiting = lock(&shared.pushes.0);
+        waiting.retain(|(_, taker)| !taker.is_closed());
+        waiting.push((source.servent, taker));
+    }
+    if !shared.overlay.push(source) {
+        return Err("a push has no route to it");
+    }
+    let given = shared.host.timeout(PATIENCE, given).await;
+    given
+        .ok()
+        .and_then(Result::ok)
+        .ok_or("it does not call back after a push")
+}
+
+/// Answers a Push: calls the downloader, and serves its requests on that stream.
+pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: SocketAddrV4) {
+    let Some(place) = shared.callers.take(*address.ip()) else {
+        return add(&shared.counters.callers_refused, 1);
+    };
+    let catalog = shared.shares.catalog();
+    let name = catalog
+        .items
+        .get(index as usize)
+        .map_or("", |item| &item.file.name);
+    let greeting = format!(
+        "GIV {index}:{}/{}\n\n",
+        HEX.encode(&own.0),
+        percent_encode(name.as_bytes())
+    );
+    let own = shared.clone();
+    shared.spawn("gnutella-give", async move {
+        let _place = place;
+        let call = own.host.timeout(PATIENCE, async {
+            let mut stream = own.host.network.connect(address.into()).await?;
+            stream.write_all(greeting.as_bytes()).await?;
+            stream.flush().await.map(|()| stream)
+        });
+        match call.await {
+            Ok(Ok(stream)) => upload::serve(own, stream, *address.ip(), Bytes::new()).await,
+            _ => tracing::debug!(%address, "Gnutella cannot call back after a push"),
+        }
+    });
+}

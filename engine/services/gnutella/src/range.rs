@@ -1,0 +1,45 @@
+//! The `Range` header (RFC 9110, section 14).
+
+use http::{HeaderMap, header};
+
+/// The part of a file that a request asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ByteRange {
+    /// All of it. Several ranges at once, and units other than bytes, also give this.
+    Whole,
+    /// The first byte, and the one after the last.
+    Part(u64, u64),
+    /// The range lies behind the end.
+    Unsatisfiable,
+}
+
+impl ByteRange {
+    /// Reads the `Range` header of a request for a file of `bytes` bytes.
+    pub fn of(headers: &HeaderMap, bytes: u64) -> ByteRange {
+        let Some((first, last)) = headers
+            .get(header::RANGE)
+            .and_then(|value| value.to_str().ok())
+            .and_then(|text| text.strip_prefix("bytes="))
+            .and_then(|range| range.split_once('-'))
+        else {
+            return ByteRange::Whole;
+        };
+        let number = |text: &str| {
+            let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+            // More digits than fit are more than there are bytes.
+            is_number.then(|| text.parse::<u64>().unwrap_or(u64::MAX))
+        };
+        let (start, end) = match (first, last, number(first), number(last)) {
+            ("", _, _, Some(last)) => (bytes.saturating_sub(last), bytes),
+            (_, "", Some(first), _) => (first, bytes),
+            (_, _, Some(first), Some(last)) if first <= last => {
+                (first, last.saturating_add(1).min(bytes))
+            }
+            _ => return ByteRange::Whole,
+        };
+        match start < end {
+            true => ByteRange::Part(start, end),
+            false => ByteRange::Unsatisfiable,
+        }
+    }
+}

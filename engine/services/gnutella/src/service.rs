@@ -1,0 +1,167 @@
+//! The handle of a running service, its start and its stop.
+
+use crate::{
+    BlobStore, Error, GnutellaSection, Mutant, Settings, StartError, door,
+    download::{self, Downloads},
+    metrics::Counters,
+    overlay::{self, Overlay},
+    places::Places,
+    push::Pushes,
+    search::Searches,
+    share::{Shares, scan},
+    tasks::{Signal, lock},
+};
+use holdfast_host::{Host, TaskHandle, race::both};
+use std::{
+    net::SocketAddrV4,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::oneshot;
+
+pub(crate) const AGENT: &str = concat!("Holdfast/", env!("CARGO_PKG_VERSION"));
+/// The most connections that are not links, in all and from one address.
+const MAX_CALLERS: (usize, usize) = (512, 32);
+/// The longest time that a stop waits for downloads to save their state.
+const STOP_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The state that all tasks of the service share.
+pub(crate) struct Shared {
+    pub host: Host,
+    pub section: GnutellaSection,
+    pub folder: PathBuf,
+    pub address: SocketAddrV4,
+    pub blobs: Option<Arc<dyn BlobStore>>,
+    pub mutant: Option<Mutant>,
+    pub stop: Signal,
+    pub overlay: Overlay,
+    pub shares: Shares,
+    pub searches: Searches,
+    pub downloads: Downloads,
+    pub pushes: Pushes,
+    pub callers: Places,
+    pub slots: Places,
+    pub counters: Counters,
+}
+
+impl Shared {
+    /// Starts a task that ends with the service.
+    pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        drop(self.stop.spawn(&self.host, name, task));
+    }
+}
+
+/// Ends all tasks when the last handle is dropped. It also holds the task that has the port.
+struct Owner(Arc<Shared>, Mutex<Option<TaskHandle>>);
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.stop.raise();
+        self.0.downloads.cancel_all();
+    }
+}
+
+/// A running Gnutella node. Clones share it, and it ends when the last one is dropped.
+#[derive(Clone)]
+pub struct Gnutella(Arc<Owner>);
+
+impl Gnutella {
+    /// Opens the port, reads the service's folder, and starts to call peers, scan shares and resume downloads.
+    pub async fn start(host: &Host, settings: Settings) -> Result<Gnutella, StartError> {
+        let unset = || StartError::Settings("gnutella.listen is not set".to_owned());
+        let mut address = settings.section.listen.ok_or_else(unset)?;
+        settings
+            .section
+            .fault()
+            .map(StartError::Settings)
+            .map_or(Ok(()), Err)?;
+        let listener = host.network.listen(address.into()).await;
+        let listener = listener.map_err(|error| StartError::Listen { address, error })?;
+        address.set_port(listener.local_addr().port());
+        let own = settings.clone();
+        let opened = host.blocking(move |disk| {
+            let (shares, downloads) = (Shares::open(disk, &own)?, Downloads::open(disk, &own)?);
+            Ok::<_, StartError>((
+                shares,
+                downloads,
+                overlay::Remembered::load(disk, &own.folder),
+            ))
+        });
+        let (shares, downloads, remembered) = opened.await?;
+        let Settings {
+            section,
+            folder,
+            blobs,
+            mutant,
+            ..
+        } = settings;
+        let shared = Arc::new_cyclic(|shared| Shared {
+            host: host.clone(),
+            overlay: Overlay::new(host, shared.clone(), &section, address, remembered),
+            slots: Places::new(section.upload_slots, section.upload_slots.div_ceil(2)),
+            callers: Places::new(MAX_CALLERS.0, MAX_CALLERS.1),
+            section,
+            folder,
+            address,
+            blobs,
+            mutant,
+            stop: Signal::default(),
+            shares,
+            searches: Searches::default(),
+            downloads,
+            pushes: Pushes::default(),
+            counters: Counters::default(),
+        });
+        tracing::info!(%address, role = ?shared.section.role, "a Gnutella node");
+        let door = shared
+            .stop
+            .spawn(host, "gnutella-door", door::run(shared.clone(), listener));
+        shared.spawn("gnutella-scan", scan::run(shared.clone()));
+        overlay::start(&shared);
+        download::resume(&shared);
+        Ok(Gnutella(Arc::new(Owner(shared, Mutex::new(Some(door))))))
+    }
+
+    /// The address that it listens on.
+    pub fn address(&self) -> SocketAddrV4 {
+        self.shared().address
+    }
+
+    /// Says Bye on all links, saves the known hosts and the state of downloads, and ends all tasks.
+    pub async fn shutdown(&self) {
+        let shared = self.shared();
+        shared.downloads.cancel_all();
+        let saved = shared
+            .host
+            .timeout(STOP_PATIENCE, shared.downloads.all_ended());
+        both(overlay::leave(shared), saved).await;
+        shared.stop.raise();
+        let door = lock(&self.0.1).take();
+        if let Some(door) = door {
+            door.await;
+        }
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.0.0
+    }
+
+    /// Runs a change in a task of its own, so that a caller who goes away does not leave disk and memory at odds.
+    pub(crate) async fn to_its_end<F>(
+        &self,
+        change: impl FnOnce(Arc<Shared>) -> F,
+    ) -> Result<(), Error>
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        let (change, (done, outcome)) = (change(self.shared().clone()), oneshot::channel());
+        self.shared().spawn(
+            "gnutella-change",
+            async move { drop(done.send(change.await)) },
+        );
+        outcome
+            .await
+            .unwrap_or_else(|_| Err(Error::NotReady("the node is stopping".to_owned())))
+    }
+}

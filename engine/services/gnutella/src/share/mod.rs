@@ -1,0 +1,325 @@
+//! The folders, files and blobs that the node shares.
+
+mod catalog;
+mod origin;
+pub(crate) mod scan;
+mod walk;
+
+pub(crate) use catalog::{Catalog, Item};
+pub use origin::BlobStore;
+pub(crate) use origin::Origin;
+
+use crate::{
+    Error, Gnutella, Settings, ShareStatus, SharedEntry, StartError,
+    service::Shared,
+    stored,
+    tasks::{lock, until},
+};
+use holdfast_gnutella::MAX_FILES;
+use holdfast_host::{Disk, write_durably};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+use tokio::sync::Notify;
+use walk::{MARK, Skipped, check_root};
+
+const SHARES: &str = "shares";
+const MAX_SHARES: usize = 1_000;
+
+/// Something that a user shares.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Share {
+    /// A file, or a folder with everything below it.
+    Path(PathBuf),
+    /// A blob under a name.
+    Blob {
+        /// Its id in the [`BlobStore`].
+        id: String,
+        /// The file name that searches find.
+        name: String,
+    },
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Share::Path(path) => path.display().fmt(f),
+            Share::Blob { id, .. } => write!(f, "blob {id}"),
+        }
+    }
+}
+
+/// The result of a share's last scan. The items are sorted by origin.
+#[derive(Default)]
+struct Scanned {
+    items: Arc<[Item]>,
+    skipped: Skipped,
+}
+
+#[derive(Default)]
+struct State {
+    all: BTreeMap<Share, Scanned>,
+    catalog: Arc<Catalog>,
+    /// The catalog has all that the scans found.
+    is_published: bool,
+    /// An upload met a changed file.
+    is_stale: bool,
+    /// The numbers of the last scan that was asked for, and of the last that is complete.
+    asked: u64,
+    done: u64,
+}
+
+pub(crate) struct Shares {
+    state: Mutex<State>,
+    changed: Notify,
+    configured: BTreeSet<Share>,
+    /// The shares that users added. The lock is held while they are saved.
+    added: tokio::sync::Mutex<BTreeSet<Share>>,
+    /// Held while a catalog is built, so that an older one never replaces a newer one.
+    publishing: tokio::sync::Mutex<()>,
+    signs: Arc<[String]>,
+}
+
+impl Shares {
+    pub fn open(disk: &mut dyn Disk, settings: &Settings) -> Result<Shares, StartError> {
+        let (folder, path) = (&settings.folder, settings.folder.join(SHARES));
+        if disk.describe(&folder.join(MARK)).is_err() {
+            let marked = disk
+                .create_dir(folder)
+                .and_then(|()| write_durably(disk, folder, MARK, b""));
+            marked.map_err(|error| StartError::Disk {
+                path: folder.clone(),
+                error,
+            })?;
+        }
+        let added: BTreeSet<Share> =
+            stored::load(disk, &path).map_err(|error| StartError::Disk { path, error })?;
+        let folders = settings.section.folders.iter();
+        let configured =
+            BTreeSet::from_iter(folders.map(|path| Share::Path(path.components().collect())));
+        let all = configured
+            .union(&added)
+            .map(|share| (share.clone(), Scanned::default()));
+        Ok(Shares {
+            state: Mutex::new(State {
+                all: all.collect(),
+                is_published: true,
+                asked: 1,
+                ..State::default()
+            }),
+            changed: Notify::new(),
+            configured,
+            added: added.into(),
+            publishing: tokio::sync::Mutex::default(),
+            signs: settings.private_signs.clone().into(),
+        })
+    }
+
+    pub fn catalog(&self) -> Arc<Catalog> {
+        lock(&self.state).catalog.clone()
+    }
+
+    /// Asks for a scan soon, because a file is no longer as it was hashed.
+    pub fn note_stale(&self) {
+        lock(&self.state).is_stale = true;
+        self.changed.notify_waiters();
+    }
+}
+
+/// Offers the files of the last scans to searches and uploads.
+async fn publish(shared: &Shared) {
+    let _turn = shared.shares.publishing.lock().await;
+    let lists = {
+        let mut state = lock(&shared.shares.state);
+        if std::mem::replace(&mut state.is_published, true) {
+            return;
+        }
+        Vec::from_iter(state.all.values().map(|scanned| scanned.items.clone()))
+    };
+    let build = move || {
+        // Shares may overlap.
+        let mut seen = BTreeSet::new();
+        let items = lists.iter().flat_map(|list| list.iter());
+        let mut items = items.filter(|item| seen.insert((&item.origin, &item.file.name)));
+        let catalog = Catalog::new(items.by_ref().take(MAX_FILES).cloned().collect());
+        (catalog.library(), catalog, items.count())
+    };
+    let (library, catalog, left_out) = shared.host.blocking(move |_| build()).await;
+    tracing::info!(
+        files = catalog.items.len(),
+        bytes = catalog.bytes,
+        "Gnutella shares files"
+    );
+    if left_out > 0 {
+        tracing::warn!(left_out, "Gnutella shares at most {MAX_FILES} files");
+    }
+    lock(&shared.shares.state).catalog = Arc::new(catalog);
+    shared.overlay.set_library(library);
+}
+
+/// Changes the shares that users added, on the disk and then in memory.
+async fn edit(
+    shared: &Shared,
+    change: impl FnOnce(&mut BTreeSet<Share>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let shares = &shared.shares;
+    let mut added = shares.added.lock().await;
+    let mut edited = added.clone();
+    change(&mut edited)?;
+    if edited != *added {
+        let (folder, copy) = (shared.folder.clone(), edited.clone());
+        let saved = shared
+            .host
+            .blocking(move |disk| stored::save(disk, &folder, SHARES, &copy));
+        saved
+            .await
+            .map_err(|error| Error::Disk(format!("the list of shares cannot be saved: {error}")))?;
+    }
+    let mut state = lock(&shares.state);
+    for share in added
+        .difference(&edited)
+        .filter(|share| !shares.configured.contains(share))
+    {
+        state.all.remove(share);
+        state.is_published = false;
+    }
+    for share in &edited {
+        state.all.entry(share.clone()).or_default();
+    }
+    state.asked += 1;
+    *added = edited;
+    shares.changed.notify_waiters();
+    Ok(())
+}
+
+async fn check(shared: &Shared, share: &Share) -> Result<(), String> {
+    match share.clone() {
+        Share::Path(root) => {
+            let signs = shared.shares.signs.clone();
+            shared
+                .host
+                .blocking(move |disk| check_root(disk, &root, &signs))
+                .await
+        }
+        Share::Blob { name, .. } if crate::file_name(&name).as_ref() != Some(&name) => Err(
+            format!("{name:?} is not a plain file name of at most 200 bytes"),
+        ),
+        Share::Blob { id, .. } => {
+            let size = async { origin::blobs(shared)?.size(&id).await };
+            size.await.map(drop).map_err(|error| error.to_string())
+        }
+    }
+}
+
+/// Whether two shares have the same path, or the same blob under any name.
+fn is_same(one: &Share, other: &Share) -> bool {
+    match (one, other) {
+        (Share::Blob { id: one, .. }, Share::Blob { id: other, .. }) => one == other,
+        _ => one == other,
+    }
+}
+
+impl Gnutella {
+    /// Adds a share for good, and starts a scan. [`scanned`](Self::scanned) waits for its end. A blob loses an earlier name.
+    pub async fn share(&self, share: Share) -> Result<(), Error> {
+        let share = match share {
+            Share::Path(path) => Share::Path(path.components().collect()),
+            blob => blob,
+        };
+        let checked = check(self.shared(), &share).await;
+        checked.map_err(|why| Error::Invalid(format!("{share} cannot be shared: {why}")))?;
+        self.to_its_end(|shared| async move {
+            edit(&shared, |added| {
+                added.retain(|known| !is_same(known, &share));
+                if added.len() >= MAX_SHARES {
+                    return Err(Error::Full(format!(
+                        "a node has at most {MAX_SHARES} shares: share a folder above them"
+                    )));
+                }
+                added.extend((!shared.shares.configured.contains(&share)).then_some(share));
+                Ok(())
+            })
+            .await
+        })
+        .await
+    }
+
+    /// Removes a share. Its files are no longer offered when this returns. The name of a blob is ignored.
+    pub async fn unshare(&self, share: Share) -> Result<(), Error> {
+        if self.shared().shares.configured.contains(&share) {
+            return Err(Error::NotReady(format!(
+                "{share} is in `gnutella.folders`: remove it there, and restart the node"
+            )));
+        }
+        self.to_its_end(|shared| async move {
+            edit(&shared, |added| {
+                let known = added.iter().find(|known| is_same(known, &share)).cloned();
+                added.remove(
+                    &known.ok_or_else(|| Error::NotFound(format!("{share} is not a share")))?,
+                );
+                Ok(())
+            })
+            .await?;
+            publish(&shared).await;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Waits until the scans that were asked for so far are complete.
+    pub async fn scanned(&self) {
+        let shares = &self.shared().shares;
+        let asked = lock(&shares.state).asked;
+        until(&shares.changed, || {
+            (lock(&shares.state).done >= asked).then_some(())
+        })
+        .await;
+    }
+
+    /// Lists the shares.
+    pub fn shares(&self) -> Vec<ShareStatus> {
+        let shares = &self.shared().shares;
+        let state = lock(&shares.state);
+        let status = |(share, scanned): (&Share, &Scanned)| {
+            let (path, blob, name) = match share.clone() {
+                Share::Path(path) => (Some(path.display().to_string()), None, None),
+                Share::Blob { id, name } => (None, Some(id), Some(name)),
+            };
+            ShareStatus {
+                path,
+                blob,
+                name,
+                is_configured: shares.configured.contains(share),
+                is_scanning: state.done < state.asked,
+                files: scanned.items.len() as u64,
+                bytes: scanned.items.iter().map(|item| item.file.size).sum(),
+                skipped: scanned.skipped.count,
+                reasons: scanned.skipped.reasons.clone(),
+            }
+        };
+        state.all.iter().map(status).collect()
+    }
+
+    /// Lists at most `limit` of the offered files, beginning at an index.
+    pub fn files(&self, from: usize, limit: usize) -> Vec<SharedEntry> {
+        let catalog = self.shared().shares.catalog();
+        let entry = |(index, item): (usize, &Item)| SharedEntry {
+            index: index as u64,
+            name: item.file.name.clone(),
+            size: item.file.size,
+            hash: item.file.sha1.to_string(),
+        };
+        catalog
+            .items
+            .iter()
+            .enumerate()
+            .skip(from)
+            .take(limit)
+            .map(entry)
+            .collect()
+    }
+}

@@ -1,0 +1,118 @@
+//! The bytes behind a shared file.
+
+use crate::{Mutant, service::Shared};
+use bytes::Bytes;
+use holdfast_gnutella::Sha1;
+use holdfast_host::{BoxFuture, Disk, Entry, OpenMode, UnixTime, read_exact_at};
+use serde::{Deserialize, Serialize};
+use sha1::Digest;
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+/// The bytes that one blocking job hashes.
+const SLICE_BYTES: u64 = 1 << 20;
+
+/// Content other than files that the service can share. The bytes under an id never change.
+pub trait BlobStore: Send + Sync + 'static {
+    /// Returns the length of a blob.
+    fn size<'a>(&'a self, id: &'a str) -> BoxFuture<'a, io::Result<u64>>;
+
+    /// Reads exactly `length` bytes of a blob.
+    fn read<'a>(&'a self, id: &'a str, at: u64, length: usize) -> BoxFuture<'a, io::Result<Bytes>>;
+}
+
+/// One version of a file, or a blob.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Origin {
+    File {
+        path: PathBuf,
+        bytes: u64,
+        modified: Option<UnixTime>,
+    },
+    Blob {
+        id: String,
+        bytes: u64,
+    },
+}
+
+impl Origin {
+    pub fn bytes(&self) -> u64 {
+        match self {
+            Origin::File { bytes, .. } | Origin::Blob { bytes, .. } => *bytes,
+        }
+    }
+
+    /// Whether a change of the bytes would show. Only then may the hash be cached.
+    pub fn shows_changes(&self) -> bool {
+        !matches!(self, Origin::File { modified: None, .. })
+    }
+
+    /// Reads a part. Fails when the file is no longer this version.
+    pub async fn read(&self, shared: &Shared, at: u64, length: usize) -> io::Result<Bytes> {
+        match self.clone() {
+            Origin::Blob { id, .. } => blobs(shared)?.read(&id, at, length).await,
+            Origin::File {
+                path,
+                bytes,
+                modified,
+            } => {
+                let expected = Some(Entry::File { bytes, modified });
+                let expected = expected.filter(|_| !Mutant::ChangedFileServed.is_in(shared.mutant));
+                shared
+                    .host
+                    .blocking(move |disk| read_version(disk, &path, expected, at, length))
+                    .await
+            }
+        }
+    }
+
+    pub async fn hash(&self, shared: &Shared, is_wanted: impl Fn() -> bool) -> io::Result<Sha1> {
+        let (mut hasher, mut at) = (sha1::Sha1::new(), 0);
+        loop {
+            let length = (self.bytes() - at).min(SLICE_BYTES);
+            let slice = self.read(shared, at, length as usize).await?;
+            hasher = shared
+                .host
+                .blocking(move |_| hasher.chain_update(&slice))
+                .await;
+            at += length;
+            if at == self.bytes() {
+                return Ok(Sha1(hasher.finalize().into()));
+            }
+            if !is_wanted() {
+                return Err(io::ErrorKind::Interrupted.into());
+            }
+        }
+    }
+}
+
+pub(super) fn blobs(shared: &Shared) -> io::Result<&Arc<dyn BlobStore>> {
+    let off = "this node has no blobs: its configuration does not say `blobs.enabled = true`";
+    shared.blobs.as_ref().ok_or_else(|| io::Error::other(off))
+}
+
+fn read_version(
+    disk: &mut dyn Disk,
+    path: &Path,
+    expected: Option<Entry>,
+    at: u64,
+    length: usize,
+) -> io::Result<Bytes> {
+    let check = |disk: &mut dyn Disk| {
+        let found = disk.describe(path)?;
+        match expected.is_none_or(|expected| expected == found) {
+            true => Ok(()),
+            false => Err(io::Error::other("the file has changed")),
+        }
+    };
+    // The first check keeps links and pipes from being opened. The second sees a write during the read.
+    check(disk)?;
+    let file = disk.open(path, OpenMode::Read)?;
+    let mut bytes = vec![0; length];
+    let read = read_exact_at(disk, file, at, &mut bytes);
+    disk.close(file);
+    check(disk).and(read).map(|()| bytes.into())
+}

@@ -1,0 +1,157 @@
+//! Finds the files of a shared folder, in bounded slices.
+
+use super::Origin;
+use crate::download::FINISHED;
+use holdfast_gnutella::MAX_FILES;
+use holdfast_host::{Disk, Entry};
+use std::{
+    fmt::Display,
+    path::{Component, Path, PathBuf},
+    sync::Arc,
+};
+
+/// The name of a file that marks the service's own folder, by whichever path a walk reaches it.
+pub(crate) const MARK: &str = ".holdfast-gnutella";
+/// The paths that one blocking job looks at.
+const SLICE: usize = 512;
+/// The most paths that wait to be looked at.
+const MAX_PENDING: usize = 4 * MAX_FILES;
+/// The most reasons that are kept of skipped files.
+const MAX_REASONS: usize = 10;
+
+/// The files that a scan left out.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Skipped {
+    pub count: u64,
+    pub reasons: Vec<String>,
+}
+
+impl Skipped {
+    pub fn note(&mut self, what: impl Display, why: impl Display) {
+        self.count += 1;
+        if self.reasons.len() < MAX_REASONS {
+            self.reasons
+                .push(crate::names::printable(&format!("{what}: {why}")));
+        }
+    }
+}
+
+fn is_own(disk: &mut dyn Disk, folder: &Path) -> bool {
+    disk.describe(&folder.join(MARK)).is_ok()
+}
+
+fn is_private(disk: &mut dyn Disk, folder: &Path, signs: &[String]) -> bool {
+    let has_signs = !signs.is_empty()
+        && signs
+            .iter()
+            .all(|name| disk.describe(&folder.join(name)).is_ok());
+    has_signs || is_own(disk, folder)
+}
+
+/// Checks that a path may be shared, and returns the reason if not.
+pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> Result<(), String> {
+    if root.components().any(|part| part == Component::ParentDir) {
+        return Err("write the path without `..`".to_owned());
+    }
+    match disk.describe(root).map_err(|error| error.to_string())? {
+        Entry::Other => {
+            return Err(
+                "it is a symbolic link or a special file; share a folder or a regular file"
+                    .to_owned(),
+            );
+        }
+        Entry::File { .. } if name_of(root).starts_with('.') => {
+            return Err("hidden files are never shared".to_owned());
+        }
+        _ => {}
+    }
+    for folder in root.ancestors() {
+        if root.starts_with(folder.join(FINISHED)) && is_own(disk, folder) {
+            return Ok(());
+        }
+        if is_private(disk, folder, signs) {
+            return Err(format!(
+                "a node's data folder is never shared, except for its `gnutella/{FINISHED}`"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
+}
+
+/// A walk through a folder and those below it.
+pub(super) struct Walk {
+    pending: Vec<PathBuf>,
+    signs: Arc<[String]>,
+    pub found: Vec<(String, Origin)>,
+    pub skipped: Skipped,
+}
+
+impl Walk {
+    pub fn new(root: PathBuf, signs: Arc<[String]>) -> Walk {
+        Walk {
+            pending: vec![root],
+            signs,
+            found: Vec::new(),
+            skipped: Skipped::default(),
+        }
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    pub fn advance(&mut self, disk: &mut dyn Disk) {
+        for _ in 0..SLICE {
+            let Some(path) = self.pending.pop() else {
+                return;
+            };
+            if let Err(why) = self.visit(disk, &path) {
+                self.skipped.note(path.display(), why);
+            }
+        }
+    }
+
+    fn visit(&mut self, disk: &mut dyn Disk, path: &Path) -> Result<(), String> {
+        match disk.describe(path).map_err(|error| error.to_string())? {
+            Entry::Other => Err("it is a symbolic link or a special file".to_owned()),
+            Entry::File { .. } if self.found.len() >= MAX_FILES => {
+                Err(format!("a node shares at most {MAX_FILES} files"))
+            }
+            Entry::File { bytes, modified } => {
+                let name = name_of(path);
+                if name.contains(char::is_control) {
+                    return Err("its name has control characters".to_owned());
+                }
+                let path = path.to_owned();
+                self.found.push((
+                    name,
+                    Origin::File {
+                        path,
+                        bytes,
+                        modified,
+                    },
+                ));
+                Ok(())
+            }
+            Entry::Directory if is_private(disk, path, &self.signs) => {
+                Err("it is a node's data folder".to_owned())
+            }
+            Entry::Directory => {
+                let names = disk.list(path).map_err(|error| error.to_string())?;
+                if self.pending.len() + names.len() > MAX_PENDING {
+                    return Err("it has too many files".to_owned());
+                }
+                let visible = names.iter().rev().filter(|name| !name.starts_with('.'));
+                self.pending.extend(visible.map(|name| path.join(name)));
+                Ok(())
+            }
+        }
+    }
+}

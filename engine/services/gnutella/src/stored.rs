@@ -1,0 +1,47 @@
+//! The small files of the service: a version, a value and a checksum.
+
+use holdfast_host::{Disk, read_file, write_durably};
+use serde::{Serialize, de::DeserializeOwned};
+use std::{io, path::Path};
+
+const VERSION: u8 = 1;
+const MAX_BYTES: u64 = 256 << 20;
+
+pub(crate) fn save(
+    disk: &mut dyn Disk,
+    folder: &Path,
+    name: &str,
+    value: &impl Serialize,
+) -> io::Result<()> {
+    let mut bytes = postcard::to_extend(value, vec![VERSION]).map_err(io::Error::other)?;
+    bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+    write_durably(disk, folder, name, &bytes)
+}
+
+/// Reads a file. A missing file gives the default value, and a damaged one `InvalidData`.
+pub(crate) fn load<T: DeserializeOwned + Default>(
+    disk: &mut dyn Disk,
+    path: &Path,
+) -> io::Result<T> {
+    let bytes = match read_file(disk, path, MAX_BYTES) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(T::default()),
+        read => read?,
+    };
+    let value = bytes
+        .split_last_chunk::<4>()
+        .filter(|(summed, sum)| crc32c::crc32c(summed) == u32::from_le_bytes(**sum))
+        .and_then(|(summed, _)| postcard::from_bytes(summed.strip_prefix(&[VERSION])?).ok());
+    let damaged = "the file is damaged; remove it to start without it";
+    value.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
+}
+
+/// Reads a file that the service can do without.
+pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
+    disk: &mut dyn Disk,
+    path: &Path,
+) -> T {
+    load(disk, path).unwrap_or_else(|error| {
+        tracing::warn!(path = %path.display(), error = %error.kind(), "Gnutella ignores a file that it cannot read");
+        T::default()
+    })
+}

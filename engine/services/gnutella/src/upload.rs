@@ -1,0 +1,197 @@
+//! Serves shared files over HTTP.
+
+use crate::{
+    ByteRange,
+    metrics::add,
+    places::Place,
+    service::{AGENT, Shared},
+    share::{Catalog, Item},
+    tasks::lock,
+};
+use bytes::Bytes;
+use holdfast_api::{BrokenOff, ReplyBody};
+use holdfast_host::Stream;
+use holdfast_http::rt::{HostIo, HostTimer};
+use http::{HeaderValue, Method, Response, StatusCode, Uri, header, request::Parts};
+use hyper::{server::conn::http1, service::service_fn};
+use percent_encoding::percent_decode_str;
+use std::{
+    convert::Infallible,
+    net::Ipv4Addr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use tokio::sync::mpsc;
+
+pub(crate) const CONTENT_URN: &str = "x-gnutella-content-urn";
+/// The bytes that are read from the disk at once.
+const PIECE_BYTES: u64 = 256 << 10;
+const MAX_BUFFER_BYTES: usize = 16 << 10;
+/// The longest wait for a request.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
+/// The longest time that a client may take no bytes.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_AFTER_SECONDS: u32 = 5;
+
+/// One client's connection. It keeps its upload slot from its first download until it closes.
+struct Upload {
+    shared: Arc<Shared>,
+    client: Ipv4Addr,
+    slot: Mutex<Option<Place>>,
+}
+
+/// Answers the requests on a stream, of which `before` was read already.
+pub(crate) async fn serve(shared: Arc<Shared>, stream: Stream, client: Ipv4Addr, before: Bytes) {
+    let io = HostIo::new(&shared.host, stream, before, WRITE_TIMEOUT).lingering();
+    let timer = HostTimer::new(&shared.host);
+    let upload = Arc::new(Upload {
+        shared,
+        client,
+        slot: Mutex::default(),
+    });
+    let service = service_fn(move |request: http::Request<_>| {
+        let (upload, head) = (upload.clone(), request.into_parts().0);
+        async move {
+            let mut response = upload.answer(&head).await;
+            response
+                .headers_mut()
+                .insert(header::SERVER, HeaderValue::from_static(AGENT));
+            Ok::<_, Infallible>(response)
+        }
+    });
+    let connection = http1::Builder::new()
+        .timer(timer)
+        .header_read_timeout(HEAD_TIMEOUT)
+        .auto_date_header(false)
+        .title_case_headers(true)
+        .half_close(true)
+        .max_buf_size(MAX_BUFFER_BYTES)
+        .serve_connection(io, service);
+    if let Err(error) = connection.await {
+        tracing::debug!(%client, %error, "a Gnutella upload ends");
+    }
+}
+
+fn find<'a>(catalog: &'a Catalog, uri: &Uri) -> Option<&'a Item> {
+    let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    if uri.path() == "/uri-res/N2R" {
+        return catalog.by_hash(decoded(uri.query()?).parse().ok()?);
+    }
+    let (index, name) = uri
+        .path_and_query()?
+        .as_str()
+        .strip_prefix("/get/")?
+        .split_once('/')?;
+    let index = index.parse().ok()?;
+    let plain = catalog.by_name(index, &decoded(name));
+    plain.or_else(|| catalog.by_name(index, &decoded(&name.replace('+', " "))))
+}
+
+fn value(text: String) -> HeaderValue {
+    HeaderValue::try_from(text).expect("the text is ASCII")
+}
+
+fn empty(status: StatusCode, headers: &[(header::HeaderName, String)]) -> Response<ReplyBody> {
+    let mut response = Response::new(ReplyBody::Full(None));
+    *response.status_mut() = status;
+    for (name, text) in headers {
+        response.headers_mut().insert(name, value(text.clone()));
+    }
+    response
+}
+
+impl Upload {
+    async fn answer(&self, head: &Parts) -> Response<ReplyBody> {
+        let shared = &self.shared;
+        if ![Method::GET, Method::HEAD].contains(&head.method) {
+            return empty(
+                StatusCode::METHOD_NOT_ALLOWED,
+                &[(header::ALLOW, "GET, HEAD".to_owned())],
+            );
+        }
+        let Some(item) = find(&shared.shares.catalog(), &head.uri).cloned() else {
+            return empty(StatusCode::NOT_FOUND, &[]);
+        };
+        let size = item.file.size;
+        let (mut response, start, end) = match ByteRange::of(&head.headers, size) {
+            ByteRange::Whole => (empty(StatusCode::OK, &[]), 0, size),
+            ByteRange::Part(start, end) => {
+                let range = (
+                    header::CONTENT_RANGE,
+                    format!("bytes {start}-{}/{size}", end - 1),
+                );
+                (empty(StatusCode::PARTIAL_CONTENT, &[range]), start, end)
+            }
+            ByteRange::Unsatisfiable => {
+                let range = (header::CONTENT_RANGE, format!("bytes */{size}"));
+                return empty(StatusCode::RANGE_NOT_SATISFIABLE, &[range]);
+            }
+        };
+        let is_get = head.method == Method::GET;
+        if is_get && !self.take_slot() {
+            add(&shared.counters.uploads_refused, 1);
+            let retry = (header::RETRY_AFTER, RETRY_AFTER_SECONDS.to_string());
+            return empty(
+                StatusCode::SERVICE_UNAVAILABLE,
+                &[retry, (header::CONNECTION, "close".to_owned())],
+            );
+        }
+        // The first read also shows whether the file still is the one that was hashed.
+        let Ok(piece) = read(shared, &item, start, if is_get { end } else { start }).await else {
+            return empty(StatusCode::NOT_FOUND, &[]);
+        };
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_LENGTH, (end - start).into());
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        headers.insert(
+            header::X_CONTENT_TYPE_OPTIONS,
+            HeaderValue::from_static("nosniff"),
+        );
+        headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+        headers.insert(CONTENT_URN, value(item.file.sha1.urn()));
+        if is_get {
+            *response.body_mut() = self.body(item, piece, start, end);
+        }
+        response
+    }
+
+    fn take_slot(&self) -> bool {
+        let mut slot = lock(&self.slot);
+        *slot = slot.take().or_else(|| self.shared.slots.take(self.client));
+        slot.is_some()
+    }
+
+    fn body(&self, item: Item, first: Bytes, mut at: u64, end: u64) -> ReplyBody {
+        let (pieces, body) = mpsc::channel(1);
+        let shared = self.shared.clone();
+        self.shared.spawn("gnutella-upload", async move {
+            let mut piece = Ok(first);
+            loop {
+                let length = piece.as_ref().map_or(0, |piece| piece.len() as u64);
+                if pieces.send(piece).await.is_err() {
+                    return;
+                }
+                add(&shared.counters.uploaded_bytes, length);
+                at += length;
+                if length == 0 || at >= end {
+                    return;
+                }
+                piece = read(&shared, &item, at, end).await;
+            }
+        });
+        ReplyBody::Fallible(body)
+    }
+}
+
+async fn read(shared: &Shared, item: &Item, at: u64, end: u64) -> Result<Bytes, BrokenOff> {
+    let length = (end - at).min(PIECE_BYTES) as usize;
+    let read = item.origin.read(shared, at, length).await;
+    read.map_err(|error| {
+        tracing::debug!(name = item.file.name, %error, "Gnutella cannot serve a file");
+        shared.shares.note_stale();
+        BrokenOff
+    })
+}

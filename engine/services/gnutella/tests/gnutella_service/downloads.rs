@@ -1,0 +1,246 @@
+//! Downloads from sources that are honest, odd or lying.
+
+use crate::support::*;
+use holdfast_gnutella_service::{DownloadState, DownloadStatus, Gnutella, SourceState};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    time::Duration,
+};
+
+const LENGTH: usize = 12 * PIECE + 100;
+
+fn liars(status: &DownloadStatus) -> usize {
+    status
+        .sources
+        .iter()
+        .filter(|source| source.state == SourceState::Lied)
+        .count()
+}
+
+/// Downloads the file from one source that answers as told.
+fn fetch_from(
+    answer: impl Fn(&[u8], usize, usize) -> Vec<u8> + Send + Sync + 'static,
+) -> DownloadStatus {
+    let (world, file) = (World::new(), content(LENGTH));
+    let (hub, own) = (world.start("hub", |_| {}), file.clone());
+    let _front = world.front("front", &hub, &file, move |start, end| {
+        answer(&own, start, end)
+    });
+    world.find(&hub, 1);
+    world.fetch(&hub, &file)
+}
+
+#[test]
+fn pieces_come_from_several_sources() {
+    let (world, file) = (World::new(), content(200 * PIECE));
+    let hub = world.start("hub", |_| {});
+    let _sharers = ["one", "two"].map(|name| world.sharer(name, &hub, &file, |_| {}));
+    world.find(&hub, 2);
+    let status = world.fetch(&hub, &file);
+    assert_eq!((status.sources.len(), liars(&status)), (2, 0));
+    assert!(
+        status.sources.iter().all(|source| source.bytes > 0),
+        "{status:?}"
+    );
+}
+
+#[test]
+fn one_honest_source_among_liars_gives_the_file() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |_| {});
+    let lies = [
+        vec![1; LENGTH],
+        vec![2; LENGTH],
+        vec![3; 5000],
+        vec![4; 3 * LENGTH],
+    ];
+    let front = |(at, lie): (usize, Vec<u8>)| {
+        world.front(&format!("liar{at}"), &hub, &file, move |start, end| {
+            part(&lie, start.min(lie.len() - 1), end)
+        })
+    };
+    let _liars = Vec::from_iter(lies.into_iter().enumerate().map(front));
+    // The honest source is busy at first, so that the liars have their say.
+    let (asked, own) = (AtomicUsize::new(0), file.clone());
+    let _honest = world.front("honest", &hub, &file, move |start, end| {
+        match asked.fetch_add(1, SeqCst) {
+            0 => answer("503 Busy", "Retry-After: 1\r\n", b""),
+            _ => part(&own, start, end),
+        }
+    });
+    world.find(&hub, 5);
+    let status = world.fetch(&hub, &file);
+    let ready = status
+        .sources
+        .iter()
+        .filter(|source| source.state == SourceState::Ready);
+    assert!(
+        liars(&status) >= 1 && ready.clone().any(|source| source.bytes >= LENGTH as u64),
+        "{status:?}"
+    );
+}
+
+#[test]
+fn a_file_that_only_a_liar_has_is_never_named() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |section| {
+        section.download_patience = Duration::from_millis(300)
+    });
+    let _liar = world.front("liar", &hub, &file, |start, end| {
+        part(&vec![1; LENGTH], start, end)
+    });
+    world.find(&hub, 1);
+    world
+        .run(hub.download(hash(&file), None))
+        .expect("it begins");
+    let status = world
+        .run(hub.download_ended(hash(&file)))
+        .expect("it is known");
+    assert_eq!((status.state, liars(&status)), (DownloadState::Failed, 1));
+    assert_eq!(
+        std::fs::read_dir(world.path("hub/downloads"))
+            .expect("a folder")
+            .count(),
+        0
+    );
+    let _honest = world.sharer("honest", &hub, &file, |_| {});
+    world.find(&hub, 2);
+    world.fetch(&hub, &file);
+}
+
+#[test]
+fn a_source_that_ignores_ranges_is_read_once() {
+    let asked = Arc::new(AtomicUsize::new(0));
+    let count = asked.clone();
+    fetch_from(move |file, _, _| {
+        count.fetch_add(1, SeqCst);
+        answer("200 OK", "", file)
+    });
+    assert_eq!(asked.load(SeqCst), 1);
+}
+
+#[test]
+fn sources_may_send_more_or_less_than_the_range() {
+    fetch_from(|file, start, end| part(file, start.saturating_sub(9), end + 1000));
+    fetch_from(|file, start, end| part(file, start, end.min(start + 5000)));
+}
+
+#[test]
+fn a_source_that_breaks_off_and_then_ignores_ranges_is_asked_again() {
+    let asked = AtomicUsize::new(0);
+    fetch_from(move |file, start, end| match asked.fetch_add(1, SeqCst) {
+        0..3 => part(file, start, end),
+        3 => answer("200 OK", "Connection: close\r\n", file)[..500].to_vec(),
+        _ => answer("200 OK", "", file),
+    });
+}
+
+#[test]
+fn a_silent_source_does_not_hold_up_the_others() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |_| {});
+    let _sources = (
+        world.front("silent", &hub, &file, |_, _| Vec::new()),
+        world.sharer("honest", &hub, &file, |_| {}),
+    );
+    world.find(&hub, 2);
+    let status = world.fetch(&hub, &file);
+    assert!(
+        status
+            .sources
+            .iter()
+            .all(|source| source.state == SourceState::Ready),
+        "{status:?}"
+    );
+}
+
+#[test]
+fn a_firewalled_source_calls_back() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |_| {});
+    let _sharer = world.sharer("one", &hub, &file, |section| section.firewalled = true);
+    let node = world.leaf("two", &hub, |_| {});
+    assert!(world.find(&node, 1).sources[0].needs_push);
+    world.fetch(&node, &file);
+}
+
+#[test]
+fn a_download_resumes_after_a_restart_and_repairs_what_the_disk_lost() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |_| {});
+    let (limit, own) = (Arc::new(AtomicUsize::new(5 * PIECE)), file.clone());
+    let given = limit.clone();
+    let _front = world.front("front", &hub, &file, move |start, end| {
+        match end <= given.load(SeqCst) {
+            true => part(&own, start, end),
+            false => Vec::new(),
+        }
+    });
+    let node = world.leaf("node", &hub, |_| {});
+    world
+        .run(node.download(hash(&file), Some("../mine.ogg")))
+        .expect("it begins");
+    let bytes = |node: &Gnutella| {
+        node.download_status(hash(&file))
+            .expect("it is known")
+            .bytes
+    };
+    wait_for("five pieces", || bytes(&node) == 5 * PIECE as u64);
+    world.run(node.shutdown());
+    let mut partial = file[..5 * PIECE].to_vec();
+    partial[PIECE + 1] ^= 1;
+    world.write(&format!("node/partial/{}", hash(&file)), &partial);
+    world.write("node/downloads/mine.ogg", b"another file");
+    limit.store(LENGTH, SeqCst);
+
+    let node = world.leaf("node", &hub, |_| {});
+    let status = world
+        .run(node.download_ended(hash(&file)))
+        .expect("it is known");
+    assert_eq!(
+        (status.sources[0].bytes, liars(&status)),
+        ((LENGTH - 4 * PIECE) as u64, 0)
+    );
+    assert_eq!(
+        world.fetch(&node, &file).name,
+        format!("mine-{}-1.ogg", hash(&file))
+    );
+    world
+        .run(node.remove_download(hash(&file)))
+        .expect("removed");
+    assert_eq!(
+        std::fs::read_dir(world.path("node/downloads"))
+            .expect("a folder")
+            .count(),
+        1
+    );
+}
+
+#[test]
+fn a_file_beyond_the_quota_is_refused_with_the_key() {
+    let (world, file) = (World::new(), content(LENGTH));
+    let hub = world.start("hub", |section| {
+        (section.download_bytes, section.download_patience) = (1000, Duration::from_millis(100))
+    });
+    let _sharer = world.sharer("one", &hub, &file, |_| {});
+    world.find(&hub, 1);
+    world
+        .run(hub.download(hash(&file), None))
+        .expect("it begins");
+    let error = world
+        .run(hub.download_ended(hash(&file)))
+        .expect("it is known")
+        .error;
+    assert!(error.is_some_and(|error| error.contains("gnutella.download_bytes")));
+}
+
+#[test]
+fn an_empty_file_is_downloaded() {
+    let world = World::new();
+    let hub = world.start("hub", |_| {});
+    let _sharer = world.sharer("one", &hub, b"", |_| {});
+    world.fetch(&hub, b"");
+}

@@ -1,0 +1,79 @@
+//! Links, searches and the port.
+
+use crate::support::*;
+use holdfast_gnutella_service::{Error, Gnutella, StartError};
+
+#[test]
+fn two_leaves_find_and_fetch_through_an_ultrapeer() {
+    let (world, file) = (World::new(), content(10 * PIECE + 7));
+    let hub = world.start("hub", |_| {});
+    let sharer = world.sharer("one", &hub, &file, |_| {});
+    let node = world.leaf("two", &hub, |_| {});
+    let found = world.find(&node, 1);
+    assert_eq!(
+        (&*found.name, found.size),
+        ("quiet river.ogg", file.len() as u64)
+    );
+    assert_eq!(found.hash, hash(&file).to_string());
+    assert_eq!(found.sources[0].address, sharer.address().to_string());
+    assert_eq!(world.fetch(&node, &file).name, "quiet river.ogg");
+
+    world.run(sharer.shutdown());
+    wait_for("a bye", || {
+        hub.peers()
+            .ended
+            .iter()
+            .any(|ended| ended.reason.contains("bye: 200"))
+    });
+}
+
+#[test]
+fn an_added_peer_is_called_after_a_restart() {
+    let world = World::new();
+    let (hub, node) = (
+        world.start("hub", |_| {}),
+        world.start("node", |section| section.discover = false),
+    );
+    assert!(matches!(node.search("river"), Err(Error::NotReady(_))));
+    assert!(matches!(
+        world.run(node.add_peer("no port")),
+        Err(Error::Invalid(_))
+    ));
+    let peer = hub.address().to_string();
+    world.run(node.add_peer(&peer)).expect("added");
+    world.run(node.shutdown());
+    world.write("node/hosts", b"damaged");
+    world.write("node/hashes", b"damaged");
+    let node = world.start("node", |section| section.discover = false);
+    wait_for("a link", || node.peers().links.len() == 1);
+    world.run(node.remove_peer(&peer)).expect("removed");
+    assert!(node.peers().configured.is_empty());
+}
+
+#[test]
+fn garbage_on_the_port_is_closed_and_harms_nobody() {
+    let world = World::new();
+    let hub = world.start("hub", |_| {});
+    let _silent = connect(&hub);
+    let endless = [&b"GIV "[..], &[b'a'; 4096]].concat();
+    for garbage in [
+        &content(5000)[..],
+        b"POST / HTTP/1.1\r\n\r\n",
+        b"GIV 1:zz/\n\n",
+        &endless,
+    ] {
+        assert_eq!(exchange(&hub, garbage), "");
+    }
+    assert!(exchange(&hub, b"GET \xff\0 x\r\n\r\n").starts_with("HTTP/1.1 400"));
+    exchange(&hub, b"GNUTELLA NONSENSE\r\n\r\n");
+    world.leaf("leaf", &hub, |_| {});
+}
+
+#[test]
+fn a_port_that_is_taken_fails_the_start() {
+    let world = World::new();
+    let (first, mut settings) = (world.start("first", |_| {}), world.settings("second"));
+    settings.section.listen = Some(first.address());
+    let started = world.run(Gnutella::start(&world.host, settings));
+    assert!(matches!(started, Err(StartError::Listen { .. })));
+}
