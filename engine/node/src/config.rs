@@ -17,6 +17,7 @@ pub use discovery::DiscoverySection;
 pub use holdfast_blobs::BlobsSection;
 pub use holdfast_crawl::CrawlSection;
 pub use holdfast_experiments::ExperimentsSection;
+pub use holdfast_gnutella_service::GnutellaSection;
 pub use holdfast_invoices::InvoicesSection;
 pub use holdfast_kv::KvSection;
 pub use holdfast_ledger_service::LedgerSection;
@@ -69,6 +70,8 @@ pub struct NodeConfig {
     pub blobs: BlobsSection,
     /// `[discovery]`: how members are found through the DHT.
     pub discovery: DiscoverySection,
+    /// `[gnutella]`: this node in a Gnutella network.
+    pub gnutella: GnutellaSection,
     /// `[ledger]`: the double-entry ledger.
     pub ledger: LedgerSection,
     /// `[invoices]`: the mail server and the payment provider.
@@ -402,6 +405,7 @@ impl NodeConfig {
             })
         })
         .or_else(|| self.dht.fault())
+        .or_else(|| self.gnutella.fault())
         .or_else(|| self.blobs.fault(self.tls.is_on()))
         .or_else(|| self.discovery.fault(&self.dht, &self.node))
         .or_else(|| self.ledger.fault(self.node.insecure))

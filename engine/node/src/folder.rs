@@ -8,6 +8,7 @@
 //! <data>/tables.db   the tables of the services, as of one index of the log
 //! <data>/blobs/      content-addressed blobs
 //! <data>/dht/        what the node knows of the DHT
+//! <data>/gnutella/   shares, hashes, known hosts and downloads of Gnutella
 //! <data>/warc/       the archives of crawl jobs
 //! <data>/peers       the members' addresses as they were told last (TOML)
 //! <data>/roster      where the members are, as last found through the DHT; signed
@@ -441,6 +442,11 @@ impl DataFolder {
     /// Where the blobs are.
     pub fn blobs(&self) -> PathBuf {
         self.path.join("blobs")
+    }
+
+    /// The folder of the Gnutella service.
+    pub fn gnutella(&self) -> PathBuf {
+        self.path.join("gnutella")
     }
 
     /// Where the node's tables of the DHT are.

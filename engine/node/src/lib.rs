@@ -79,6 +79,7 @@ mod embedded;
 mod experiments;
 pub mod folder;
 mod founding;
+mod gnutella;
 mod groups;
 mod invoices;
 mod known_peers;

@@ -69,6 +69,7 @@ fn main() -> ExitCode {
         cli::Command::Payouts(payouts) => production::run(|host| payouts.run(host, connection)),
         cli::Command::Experiments(command) => production::run(|host| command.run(host, connection)),
         cli::Command::Models(command) => production::run(|host| command.run(host, connection)),
+        cli::Command::Gnutella(command) => production::run(|host| command.run(host, connection)),
         cli::Command::Warc(warc) => warc.run(&connection),
         cli::Command::Dht(dht) => production::run(|host| cli::dht::run(host, dht, connection)),
         #[cfg(feature = "search")]

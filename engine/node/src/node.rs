@@ -18,6 +18,7 @@ use crate::{
     rig::Rig,
     upkeep::Upkeep,
 };
+use holdfast_gnutella_service::Gnutella;
 use holdfast_host::{BoxFuture, Host, Listener, TaskHandle, read_file};
 use holdfast_kv::Kv;
 use holdfast_links::{LinksSettings, LinksWorker};
@@ -244,6 +245,11 @@ impl Node {
         self.blobs.as_ref()
     }
 
+    /// Its Gnutella service, if `gnutella.listen` is set.
+    pub fn gnutella(&self) -> Option<&Gnutella> {
+        self.api.part()
+    }
+
     pub(crate) fn starter(&self) -> &Starter {
         &self.starter
     }
@@ -316,6 +322,9 @@ impl Node {
         holdfast_host::race::both(self.server.shutdown(drain), columns).await;
         crate::experiments::finish(&self.api, drain).await;
         crate::models::finish(&self.api, drain).await;
+        if let Some(gnutella) = self.api.part::<Gnutella>() {
+            gnutella.shutdown().await;
+        }
         if let Some(dht) = &self.dht {
             dht.shutdown().await;
         }
@@ -465,6 +474,8 @@ async fn serve(
         }
         false => None,
     };
+    let gnutella =
+        crate::gnutella::start(host, config, folder, blobs.clone(), &rig.planted).await?;
     let stats = Arc::new(ServerStats::default());
     let upkeep = Upkeep::new(&starter, config, credentials, rig.node_mutant);
     let api = Api::new(config, &upkeep, tables.clone(), stats.clone(), &rig.planted);
@@ -474,6 +485,7 @@ async fn serve(
         .with_discovery(discovery.clone())
         .with_ledger(ledger.as_ref().map(|ledger| ledger.handle.clone()))
         .with_blobs(blobs.clone())
+        .with_gnutella(gnutella)
         .with_grpc(rig.grpc);
     #[cfg(feature = "search")]
     let (api, search) = crate::search::start(api, config, &starter, &rig.planted);

@@ -13,6 +13,7 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_peers::api::SERVICE,
     &discovery::SERVICE,
     &blobs::SERVICE,
+    &holdfast_gnutella_service::api::SERVICE,
     &holdfast_keys::api::SERVICE,
     &holdfast_clocks::api::SERVICE,
     &holdfast_documents::api::SERVICE,

@@ -12,6 +12,7 @@ use crate::{
 };
 use bytes::{Bytes, BytesMut};
 use holdfast_blobs::{BlobId, BlobInfo, MalformedBlobId, StoreError};
+use holdfast_gnutella_service::ByteRange;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
@@ -242,34 +243,16 @@ fn range(headers: &HeaderMap, tag: &EntityTag, bytes: u64) -> Result<Option<(u64
     {
         return Ok(None);
     }
-    let value = headers.get(header::RANGE);
-    let Some((first, last)) = value
-        .and_then(|value| value.to_str().ok())
-        .and_then(|text| text.strip_prefix("bytes="))
-        .and_then(|range| range.split_once('-'))
-    else {
-        return Ok(None);
-    };
-    let number = |text: &str| {
-        let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        // More digits than fit are more than there are bytes.
-        is_number.then(|| text.parse::<u64>().unwrap_or(u64::MAX))
-    };
-    let part = match (first, last, number(first), number(last)) {
-        ("", _, _, Some(last)) => (bytes.saturating_sub(last), bytes),
-        (_, "", Some(first), _) => (first, bytes),
-        (_, _, Some(first), Some(last)) if first <= last => {
-            (first, last.saturating_add(1).min(bytes))
+    match ByteRange::of(headers, bytes) {
+        ByteRange::Whole => Ok(None),
+        ByteRange::Part(start, end) => Ok(Some((start, end))),
+        ByteRange::Unsatisfiable => {
+            let told = HeaderValue::from_str(&format!("bytes */{bytes}")).expect("digits");
+            let detail = format!("the blob has {bytes} bytes");
+            Err(Problem::new(ProblemKind::RangeNotSatisfiable, detail)
+                .with_header(header::CONTENT_RANGE, told))
         }
-        _ => return Ok(None),
-    };
-    if part.0 >= part.1 {
-        let told = HeaderValue::from_str(&format!("bytes */{bytes}")).expect("digits");
-        let detail = format!("the blob has {bytes} bytes");
-        return Err(Problem::new(ProblemKind::RangeNotSatisfiable, detail)
-            .with_header(header::CONTENT_RANGE, told));
     }
-    Ok(Some(part))
 }
 
 #[cfg(test)]

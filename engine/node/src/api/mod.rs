@@ -103,6 +103,7 @@ use crate::{
 };
 use bytes::Bytes;
 use health::Readiness;
+use holdfast_gnutella_service::Gnutella;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{
     Kv,
@@ -132,6 +133,7 @@ struct State {
     dht: Option<DhtHandle>,
     discovery: Option<DiscoveryHandle>,
     blobs: Option<NodeBlobs>,
+    gnutella: Option<Gnutella>,
     groups: Groups,
     /// The OpenAPI document.
     described: OnceLock<Bytes>,
@@ -251,6 +253,7 @@ impl Api {
             dht: None,
             discovery: None,
             blobs: None,
+            gnutella: None,
             groups: groups.clone(),
             http,
             readiness,
@@ -299,6 +302,16 @@ impl Api {
     #[must_use]
     pub fn with_blobs(mut self, blobs: Option<NodeBlobs>) -> Self {
         self.state_mut().blobs = blobs;
+        self
+    }
+
+    /// Adds the operations and metrics of Gnutella, if the node runs it.
+    #[must_use]
+    pub fn with_gnutella(mut self, gnutella: Option<Gnutella>) -> Self {
+        if let Some(gnutella) = gnutella {
+            self.0.parts.insert(gnutella.clone());
+            self.state_mut().gnutella = Some(gnutella);
+        }
         self
     }
 

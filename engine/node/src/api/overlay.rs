@@ -1,4 +1,4 @@
-//! Metrics of the DHT, of discovery, and of the blobs.
+//! Metrics of the DHT, of discovery, of the blobs, and of Gnutella.
 
 use super::State;
 use crate::metrics::{Kind, Page};
@@ -25,6 +25,9 @@ impl State {
                 "The number of the newest list of members that was seen.",
                 sequence as f64,
             );
+        }
+        if let Some(gnutella) = &self.gnutella {
+            gnutella.write_metrics(page);
         }
         if let Some(node) = &self.blobs {
             let (blobs, bytes) = node.blobs().size();

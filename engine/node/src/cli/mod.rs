@@ -8,6 +8,7 @@ pub mod crawl;
 mod credentials;
 pub mod dht;
 pub mod experiments;
+pub mod gnutella;
 pub mod invoices;
 pub mod keys;
 pub mod kv;
@@ -85,6 +86,9 @@ pub enum Command {
     /// Ask and store in the BitTorrent DHT
     #[command(subcommand)]
     Dht(dht::Dht),
+    /// Share, find and download files in a Gnutella network
+    #[command(subcommand)]
+    Gnutella(gnutella::Gnutella),
     /// Make, send and check invoices, and record their payments
     #[command(subcommand)]
     Invoices(invoices::Invoices),

@@ -41,6 +41,7 @@ impl NodeConfig {
             dht,
             blobs,
             discovery,
+            gnutella,
             ledger,
             invoices,
             payouts,

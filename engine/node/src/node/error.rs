@@ -133,6 +133,9 @@ pub enum NodeError {
     /// The blobs cannot be used.
     #[error(transparent)]
     Blobs(#[from] holdfast_blobs::StoreError),
+    /// The Gnutella service did not start.
+    #[error(transparent)]
+    Gnutella(#[from] holdfast_gnutella_service::StartError),
     /// The tables of the services cannot be used.
     #[error("{path}: {error}")]
     Tables {
@@ -165,6 +168,9 @@ impl NodeError {
             NodeError::Listen { error, .. } => Some(listen("--listen, node.listen", error)),
             NodeError::Ledger { error, .. } => Some(listen("ledger.listen", error)),
             NodeError::Door { key, error, .. } => Some(listen(key, error)),
+            NodeError::Gnutella(holdfast_gnutella_service::StartError::Listen {
+                error, ..
+            }) => Some(listen("gnutella.listen", error)),
             NodeError::Replica(StartError::Listen { error, .. }) => {
                 Some(listen("--peer-listen, node.peer_listen", error))
             }

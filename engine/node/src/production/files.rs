@@ -63,6 +63,16 @@ pub fn is_folder(path: &Path) -> bool {
     path.is_dir()
 }
 
+/// Tells whether anything has this path, a broken link included.
+pub fn is_taken(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
+}
+
+/// Makes a path absolute and resolves its links. A path that does not exist keeps its links.
+pub fn absolute(path: &Path) -> io::Result<PathBuf> {
+    path.canonicalize().or_else(|_| std::path::absolute(path))
+}
+
 /// Removes a file, if it is there.
 pub fn remove_file(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {

@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The id of the user root.
 const ROOT: u32 = 0;
 /// The names in a data folder, by their beginning.
-const OWN_NAMES: [&str; 11] = [
+const OWN_NAMES: [&str; 12] = [
     "lock",
     "identity",
     "replica",
@@ -22,6 +22,7 @@ const OWN_NAMES: [&str; 11] = [
     "blobs",
     "warc",
     "dht",
+    "gnutella",
     "peers",
     "roster",
     "lost+found",

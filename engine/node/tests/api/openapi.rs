@@ -8,7 +8,7 @@ use crate::{
     schema::{Schemas, array, object, text},
     site::Site,
 };
-use files::{see_experiments, see_invoices, see_models, see_payouts};
+use files::{see_experiments, see_gnutella, see_invoices, see_models, see_payouts};
 use holdfast_links::report::Format;
 use serde_json::Value;
 use std::{
@@ -348,6 +348,7 @@ fn answers_are_as_described() {
     let node = TestNode::start_with(|config| {
         discovery::discover(config);
         config.blobs.enabled = true;
+        config.gnutella.listen = "127.0.0.1:0".parse().ok();
         config.ledger.enabled = true;
     });
     let document = document(&node);
@@ -421,6 +422,7 @@ fn answers_are_as_described() {
     see_keys(&node, &mut judge);
     see_dht(&node, &mut judge);
     see_blobs(&node, &mut judge);
+    see_gnutella(&node, &mut judge);
     see_invoices(&node, &mut judge);
     see_payouts(&node, &mut judge);
     see_experiments(&node, &mut judge);

@@ -14,6 +14,7 @@ mod doors;
 mod encryption;
 mod engine;
 mod folder;
+mod gnutella;
 mod keys;
 mod life;
 mod links;

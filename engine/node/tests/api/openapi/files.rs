@@ -124,3 +124,24 @@ pub(super) fn see_models(node: &TestNode, judge: &mut Judge<'_>) {
         judge.see(id, &node.get(&format!("/v1/models/m{path}")));
     }
 }
+
+/// The node downloads a file from a second one.
+pub(super) fn see_gnutella(node: &TestNode, judge: &mut Judge<'_>) {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("x.txt"), "x").expect("written");
+    let address = node.node().gnutella().expect("it is on").address();
+    let _other = TestNode::start_with(|config| {
+        config.gnutella.listen = "127.0.0.1:0".parse().ok();
+        config.gnutella.peers = vec![address.to_string()];
+        config.gnutella.folders = vec![folder.path().to_owned()];
+    });
+    let hash = "11f6ad8ec52a2984abaafd7c3b516503785c2072";
+    let file = format!("/v1/gnutella/downloads/{hash}/file");
+    judge.see("gnutellaFile", &node.get(&file));
+    let request = format!(r#"{{"hash": "{hash}"}}"#);
+    let begun = node.post("/v1/gnutella/downloads", &request);
+    judge.see("gnutellaStartDownload", &begun);
+    crate::node::wait_for("the download", || node.get(&file).status == 200);
+    judge.see("gnutellaFile", &node.get(&file));
+    judge.see("gnutellaPeers", &node.get("/v1/gnutella/peers"));
+}

@@ -1,0 +1,77 @@
+//! `engine gnutella peers`.
+
+use super::{Failure, Node, counted, word};
+use clap::Args;
+use holdfast_api::units::format_bytes;
+use holdfast_gnutella_service::{
+    PeersStatus,
+    api::{self, AddPeer, Nothing, PeerRequest, RemovePeer},
+};
+
+/// Show the node's links, and recent closes and failed calls with their reasons
+#[derive(Debug, Args)]
+pub struct Peers {
+    /// Stay connected to this host, also after a restart
+    #[arg(long, value_name = "HOST:PORT")]
+    add: Option<String>,
+    /// Forget a host that was added
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "add")]
+    remove: Option<String>,
+}
+
+impl Peers {
+    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+        let status = match (self.add, self.remove) {
+            (Some(address), _) => node.client.ask::<AddPeer>(&PeerRequest { address }).await?,
+            (None, Some(address)) => {
+                return Ok(node
+                    .client
+                    .ask::<RemovePeer>(&PeerRequest { address })
+                    .await?);
+            }
+            (None, None) => node.client.ask::<api::Peers>(&Nothing {}).await?,
+        };
+        Ok(node.print(&status, lines)?)
+    }
+}
+
+fn age(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds}s"),
+        120..7200 => format!("{}m", seconds / 60),
+        _ => format!("{}h", seconds / 3600),
+    }
+}
+
+fn lines(status: &PeersStatus) -> String {
+    let links = counted(status.links.len() as u64, "link");
+    let mut text = format!("{} at {}, {links}", word(status.role), status.address);
+    if !status.configured.is_empty() {
+        text += &format!("; stays connected to {}", status.configured.join(", "));
+    }
+    for link in &status.links {
+        let (received, sent) = (
+            format_bytes(link.received_bytes),
+            format_bytes(link.sent_bytes),
+        );
+        text += &format!(
+            "\n{}\t{}\t{}\tup {}\t{received} in, {sent} out",
+            link.address,
+            word(link.role),
+            link.agent,
+            age(link.seconds)
+        );
+    }
+    for ended in &status.ended {
+        text += &format!(
+            "\n{}\tended {} ago\t{}",
+            ended.address,
+            age(ended.seconds_ago),
+            ended.reason
+        );
+        if ended.times > 1 {
+            text += &format!(" ({} times)", ended.times);
+        }
+    }
+    text
+}

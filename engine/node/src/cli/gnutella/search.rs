@@ -1,0 +1,69 @@
+//! `engine gnutella search`.
+
+use super::{Failure, Node, counted};
+use clap::Args;
+use holdfast_api::units::{format_bytes, parse_duration};
+use holdfast_gnutella_service::{
+    Found,
+    api::{GetSearch, SearchName, SearchRequest, StartSearch},
+};
+use std::{
+    io::{self, IsTerminal},
+    time::Duration,
+};
+
+/// Find files whose names have all the words
+///
+/// It prints the name, size, number of sources and hash of each file. `engine gnutella get HASH` fetches one.
+#[derive(Debug, Args)]
+pub struct Search {
+    /// The words, or a hash
+    #[arg(value_name = "WORDS", required = true)]
+    words: Vec<String>,
+    /// The longest time to wait for more results
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
+    wait: Duration,
+}
+
+impl Search {
+    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+        let (client, words) = (&node.client, self.words.join(" "));
+        let until = client.host().now().saturating_add(self.wait);
+        let mut search = client.ask::<StartSearch>(&SearchRequest { words }).await?;
+        let name = SearchName {
+            id: search.id.clone(),
+            wait: true,
+        };
+        let is_watched = io::stderr().is_terminal();
+        while !search.is_over && client.host().now() < until {
+            if is_watched {
+                eprint!(
+                    "\r\x1b[Ksearching: {} so far",
+                    counted(search.results.len() as u64, "file")
+                );
+            }
+            search = client.ask::<GetSearch>(&name).await?;
+        }
+        if is_watched {
+            eprint!("\r\x1b[K");
+        }
+        if search.results.is_empty() {
+            let hint = "a file's name must have all the words, so try fewer; `engine gnutella peers` shows the nodes that were asked";
+            return Err(Failure::Incomplete(format!("nothing was found: {hint}")));
+        }
+        Ok(search
+            .results
+            .iter()
+            .try_for_each(|found| node.print(found, line))?)
+    }
+}
+
+fn line(found: &Found) -> String {
+    let sources = counted(found.sources.len() as u64, "source");
+    format!(
+        "{}\t{}\t{sources}\t{}",
+        found.name,
+        format_bytes(found.size),
+        found.hash
+    )
+}
