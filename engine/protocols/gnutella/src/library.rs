@@ -28,17 +28,20 @@ pub struct SharedFile {
 #[derive(Clone, Debug, Default)]
 pub struct Library {
     files: Vec<Arc<SharedFile>>,
-    /// A key and an index for each word of each name, sorted. The key is that of the word's stem, if it has one.
-    postings: Vec<(u32, u32)>,
+    /// One for each word of each name, sorted. The low bits have the file's index, and the others the key of the word's stem, or
+    /// of the word if it has none.
+    postings: Vec<u32>,
+    /// The bits of a posting that have the index.
+    index_mask: u32,
     /// The indexes in the order of the files' hashes.
     by_sha1: Vec<u32>,
     kilobytes: u64,
 }
 
-/// FNV-1a. The hash of routing tables collides too often for an index: it only xors the letters.
+/// A hash whose high bits depend on all letters. The hash of routing tables only xors them, and collides too often for an index.
 fn key(word: &str) -> u32 {
-    word.bytes().fold(0x811c_9dc5, |key, byte| {
-        (key ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    word.bytes().fold(0, |key: u32, byte| {
+        (key.rotate_left(5) ^ u32::from(byte)).wrapping_mul(0x9e37_79b1)
     })
 }
 
@@ -51,12 +54,13 @@ impl Library {
     pub fn new(mut files: Vec<Arc<SharedFile>>) -> Library {
         files.truncate(MAX_FILES);
         files.shrink_to_fit();
+        let index_mask = files.len().next_power_of_two() as u32 - 1;
         let (mut postings, mut by_sha1) = (Vec::new(), Vec::with_capacity(files.len()));
         for (index, file) in (0..).zip(&files).filter(|(_, file)| fits_in_a_hit(file)) {
             let name = Folded::of(&file.name);
             postings.extend(
                 name.words()
-                    .map(|word| (key(stem(word).unwrap_or(word)), index)),
+                    .map(|word| key(stem(word).unwrap_or(word)) & !index_mask | index),
             );
             by_sha1.push(index);
         }
@@ -71,6 +75,7 @@ impl Library {
         Library {
             files,
             postings,
+            index_mask,
             by_sha1,
             kilobytes,
         }
@@ -101,17 +106,20 @@ impl Library {
                 stem(word).map_or(&[][..], |stem| self.postings(stem)),
             ]
         };
-        let mut lists: Vec<_> = keywords.words().map(lists).collect();
+        let has_files = |lists: [&[u32]; 2]| lists.iter().any(|list| !list.is_empty());
+        let lists = keywords
+            .words()
+            .map(lists)
+            .map(|lists| has_files(lists).then_some(lists));
+        let mut lists: Vec<_> = lists.collect::<Option<_>>().unwrap_or_default();
         lists.sort_by_key(|[one, other]| one.len() + other.len());
         let Some(([stems, wholes], others)) = lists.split_first() else {
             return Vec::new();
         };
-        let has = |list: &[(u32, u32)], index: u32| {
-            list.binary_search_by_key(&index, |posting| posting.1)
-                .is_ok()
-        };
-        let wholes = wholes.iter().filter(|posting| !has(stems, posting.1));
-        let candidates = stems.iter().chain(wholes).map(|posting| posting.1);
+        let index = |posting: &u32| posting & self.index_mask;
+        let has = |list: &[u32], sought: u32| list.binary_search_by_key(&sought, index).is_ok();
+        let wholes = wholes.iter().filter(|posting| !has(stems, index(posting)));
+        let candidates = stems.iter().chain(wholes).map(index);
         candidates
             .filter(|index| {
                 others
@@ -123,10 +131,10 @@ impl Library {
             .collect()
     }
 
-    fn postings(&self, word: &str) -> &[(u32, u32)] {
-        let key = key(word);
-        let from = &self.postings[self.postings.partition_point(|posting| posting.0 < key)..];
-        &from[..from.partition_point(|posting| posting.0 == key)]
+    fn postings(&self, word: &str) -> &[u32] {
+        let key = key(word) & !self.index_mask;
+        let from = &self.postings[self.postings.partition_point(|posting| *posting < key)..];
+        &from[..from.partition_point(|posting| *posting <= key | self.index_mask)]
     }
 
     /// Returns the indexes of the files that can be found.

@@ -100,6 +100,9 @@ fn stands_alone(letter: char) -> bool {
 
 /// Returns a long word without its last letter, so that `river` finds `rivers`.
 pub(crate) fn stem(word: &str) -> Option<&str> {
+    if word.len() < STEMMED_LETTERS {
+        return None;
+    }
     word.chars().nth(STEMMED_LETTERS - 1)?;
     word.char_indices().next_back().map(|(at, _)| &word[..at])
 }

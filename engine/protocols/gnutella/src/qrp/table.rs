@@ -7,6 +7,9 @@ pub const MIN_BITS: u8 = 3;
 /// The largest table has 2^this slots.
 pub const MAX_BITS: u8 = 21;
 
+/// A table of up to 2^this slots may be kept as a list.
+const SPARSE_BITS: u8 = 17;
+
 /// A table of 2^n slots, each of which is set or not. A word's slot is the highest n bits of its [`hash`](crate::hash).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
@@ -17,8 +20,8 @@ pub struct Table {
 /// Most leaves set few slots of a large table, and an ultrapeer keeps the tables of all its leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Slots {
-    /// The slots that are set, in order.
-    Sparse(Box<[u32]>),
+    /// The low 16 bits of the slots that are set, in order, and the number of those slots below 2^16.
+    Sparse(Box<[u16]>, usize),
     /// A bit for each slot, the first slot in the highest bit.
     Dense(Box<[u8]>),
 }
@@ -26,6 +29,24 @@ enum Slots {
 /// Sets a slot in a bitmap.
 pub(super) fn set(bitmap: &mut [u8], slot: u32) {
     bitmap[slot as usize / 8] |= 0x80 >> (slot % 8);
+}
+
+/// Looks for a number of `bits` bits in a sorted list. Slots are spread evenly, so a look near the expected place saves most
+/// cache misses of a binary search.
+#[inline]
+fn is_among(sorted: &[u16], number: u16, bits: u8) -> bool {
+    const NEAR: usize = 32;
+    let expected = (usize::from(number) * sorted.len()) >> bits;
+    let (start, end) = (
+        expected.saturating_sub(NEAR),
+        (expected + NEAR).min(sorted.len()),
+    );
+    let part = match &sorted[start..end] {
+        [first, ..] if number < *first => &sorted[..start],
+        [.., last] if number > *last => &sorted[end..],
+        near => near,
+    };
+    part.binary_search(&number).is_ok()
 }
 
 /// Returns the slots that a bitmap sets.
@@ -68,16 +89,20 @@ impl Table {
     pub(super) fn of_bitmap(bitmap: Vec<u8>) -> Table {
         let bits = bitmap.len().ilog2() as u8 + 3;
         let mut count = 0;
-        let is_dense = words_of(&bitmap).any(|word| {
-            count += word.count_ones() as usize;
-            count * size_of::<u32>() >= bitmap.len()
-        });
+        let is_dense = bits > SPARSE_BITS
+            || words_of(&bitmap).any(|word| {
+                count += word.count_ones() as usize;
+                count * size_of::<u16>() >= bitmap.len()
+            });
         let slots = match is_dense {
             true => Slots::Dense(bitmap.into()),
             false => {
-                let mut slots = Vec::with_capacity(count);
-                slots.extend(slots_of(&bitmap));
-                Slots::Sparse(slots.into())
+                let (mut slots, mut low) = (Vec::with_capacity(count), 0);
+                for slot in slots_of(&bitmap) {
+                    slots.push(slot as u16);
+                    low += usize::from(slot < 1 << 16);
+                }
+                Slots::Sparse(slots.into(), low)
             }
         };
         Table { bits, slots }
@@ -86,16 +111,16 @@ impl Table {
     pub(super) fn into_bitmap(self) -> Vec<u8> {
         match self.slots {
             Slots::Dense(bitmap) => bitmap.into(),
-            Slots::Sparse(_) => self.bitmap().into_owned(),
+            Slots::Sparse(..) => self.bitmap().into_owned(),
         }
     }
 
     pub(super) fn bitmap(&self) -> Cow<'_, [u8]> {
         match &self.slots {
             Slots::Dense(bitmap) => Cow::Borrowed(bitmap),
-            Slots::Sparse(slots) => {
+            Slots::Sparse(..) => {
                 let mut bitmap = vec![0; 1 << (self.bits - 3)];
-                slots.iter().for_each(|slot| set(&mut bitmap, *slot));
+                self.slots().for_each(|slot| set(&mut bitmap, slot));
                 Cow::Owned(bitmap)
             }
         }
@@ -111,24 +136,33 @@ impl Table {
     pub fn has(&self, hash: u32) -> bool {
         let slot = hash >> (32 - self.bits);
         match &self.slots {
-            Slots::Sparse(slots) => slots.binary_search(&slot).is_ok(),
+            Slots::Sparse(slots, low) => {
+                let half = if slot < 1 << 16 {
+                    &slots[..*low]
+                } else {
+                    &slots[*low..]
+                };
+                is_among(half, slot as u16, self.bits.min(16))
+            }
             Slots::Dense(bitmap) => bitmap[slot as usize / 8] & (0x80 >> (slot % 8)) != 0,
         }
     }
 
     /// Returns the slots that are set, in order.
     pub fn slots(&self) -> impl Iterator<Item = u32> {
-        let (sparse, dense): (&[u32], &[u8]) = match &self.slots {
-            Slots::Sparse(slots) => (slots, &[]),
-            Slots::Dense(bitmap) => (&[], bitmap),
+        let (sparse, low, dense): (&[u16], usize, &[u8]) = match &self.slots {
+            Slots::Sparse(slots, low) => (slots, *low, &[]),
+            Slots::Dense(bitmap) => (&[], 0, bitmap),
         };
-        sparse.iter().copied().chain(slots_of(dense))
+        let whole =
+            move |(place, slot): (usize, &u16)| u32::from(place >= low) << 16 | u32::from(*slot);
+        sparse.iter().enumerate().map(whole).chain(slots_of(dense))
     }
 
     /// The share of the slots that are set.
     pub fn fill(&self) -> f64 {
         let count = match &self.slots {
-            Slots::Sparse(slots) => slots.len() as u32,
+            Slots::Sparse(slots, _) => slots.len() as u32,
             Slots::Dense(bitmap) => words_of(bitmap).map(u64::count_ones).sum(),
         };
         f64::from(count) / f64::from(1 << self.bits)

@@ -8,6 +8,7 @@ use crate::{
     wire::{Header, MAX_LIFE},
 };
 use rand::seq::SliceRandom;
+use std::cmp::Reverse;
 
 /// The most searches that an ultrapeer runs for all its leaves, and for one.
 const MAX_DYNAMIC: usize = 1_024;
@@ -21,8 +22,9 @@ const GROWTH: u64 = 4;
 const BLIND_GROWTH: u64 = 8;
 /// A search that has reached so far is taken to have seen its whole network.
 pub(super) const WIDE_REACH: u64 = 1_000;
-/// The results of so many hosts show that an empty step is no accident.
-const TELLING_HOSTS: usize = 3;
+/// A search stops when its reach is so many times the estimated number of ultrapeers. Ultrapeers cluster by age, so
+/// copies overlap more than by chance, and the estimate is too low.
+const COVERINGS: u64 = 10;
 /// The time for one hop there and back: beyond the slowest link's round trip, and at most. Other servents hold messages back for
 /// up to a second to fill packets, so they get the most.
 const HOP_MARGIN: Nanos = SECOND / 4;
@@ -77,13 +79,12 @@ impl Dynamic {
         }
     }
 
-    /// True if a step that tripled a wide reach brought nothing new. The copies then meet only ultrapeers that were asked before.
-    fn is_saturated(&self) -> bool {
+    /// True if the last step found at least a third as much for its reach as those before. The network is then larger than it
+    /// seems.
+    fn is_yielding(&self) -> bool {
         let (reach, counted) = self.before;
-        reach >= WIDE_REACH
-            && self.reach >= 3 * reach
-            && counted == self.tally.counted
-            && self.tally.hosts() >= TELLING_HOSTS
+        let new = (self.tally.counted - counted) as u64;
+        new > 0 && 3 * new * reach >= counted as u64 * (self.reach - reach)
     }
 }
 
@@ -230,7 +231,12 @@ impl Servent {
         if turn.now >= query.deadline {
             return Some(Ending::TimedOut);
         }
-        if !self.config.strategy.is_dynamic() || query.is_saturated() {
+        let goal = query.reach + query.more_reach();
+        let goal = match self.network_size() {
+            Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(WIDE_REACH)),
+            _ => goal,
+        };
+        if !self.config.strategy.is_dynamic() || goal <= query.reach {
             return Some(Ending::Exhausted);
         }
         query.before = (query.reach, query.tally.counted);
@@ -240,7 +246,7 @@ impl Servent {
             self.probe(turn, query)
         };
         if copies.is_empty() {
-            copies = self.widen(turn, query);
+            copies = self.widen(turn, query, goal);
         }
         let Some(deepest) = copies.iter().map(|(_, ttl)| *ttl).max() else {
             return Some(Ending::Exhausted);
@@ -281,10 +287,14 @@ impl Servent {
         chosen
     }
 
-    /// Chooses the lowest TTL that leaves half of the neighbours for later steps, and as many of them as the step needs.
-    fn widen(&self, turn: &mut Turn<'_>, query: &mut Dynamic) -> Vec<(LinkId, u8)> {
-        let (needed, deepest, usual) =
-            (query.more_reach(), self.deepest_ttl(), self.usual_degree());
+    /// Chooses the lowest TTL that brings the search a good way towards `goal`, and as many neighbours as that takes. Many shallow
+    /// copies overlap less than one deep copy.
+    fn widen(&self, turn: &mut Turn<'_>, query: &mut Dynamic, goal: u64) -> Vec<(LinkId, u8)> {
+        let (needed, deepest, usual) = (
+            goal.saturating_sub(query.reach).max(query.reach / 2),
+            self.deepest_ttl(),
+            self.usual_degree(),
+        );
         let mut offers = Vec::new();
         for ttl in deepest.min(2)..=deepest {
             let offer = |link: &Link| {
@@ -300,16 +310,29 @@ impl Servent {
                 })
             };
             offers = self.links.of(Role::Ultrapeer).filter_map(offer).collect();
-            if offers.iter().map(|(_, _, gain)| gain).sum::<u64>() >= 2 * needed {
+            let gain =
+                |offers: &[(LinkId, u8, u64)]| offers.iter().map(|(_, _, gain)| gain).sum::<u64>();
+            // A neighbour that takes no probes can be asked only once, so half of those are kept for later steps.
+            if ttl < deepest && gain(&offers) < 2 * needed {
+                offers.retain(|(id, _, _)| {
+                    self.links
+                        .get(*id)
+                        .is_some_and(|link| link.peer.takes_probes)
+                });
+            }
+            if 4 * gain(&offers) >= needed.max(1) {
                 break;
             }
         }
         offers.shuffle(turn.rng);
-        offers.sort_by_key(|(link, _, _)| query.ttl_of(*link));
-        let goal = query.reach + needed;
+        // Shallow copies go to any neighbour, so that popular searches spread their load.
+        let novelty = |link, ttl| if ttl > 2 { self.novelty(link) } else { 0 };
+        offers.sort_by_cached_key(|(link, ttl, _)| {
+            (query.ttl_of(*link), Reverse(novelty(*link, *ttl)))
+        });
         let mut copies = Vec::new();
         for (link, ttl, gain) in offers {
-            if query.reach >= goal {
+            if query.reach >= goal && !copies.is_empty() {
                 break;
             }
             query.reach += gain;

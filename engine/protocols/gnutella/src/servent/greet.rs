@@ -312,6 +312,9 @@ impl Servent {
         if let (Role::Ultrapeer, Some(listen)) = (role, listen) {
             self.add_host(turn, listen);
         }
+        if [self.config.role, role] == [Role::Ultrapeer; 2] {
+            self.on_neighbour_changed(turn, id);
+        }
         self.send_table(turn, id);
         self.list_vendor_messages(turn, id);
         let may_call_on = role == Role::Ultrapeer && self.is_hungry();

@@ -76,8 +76,10 @@ pub(super) struct Link {
     pub reader: Reader,
     pub deflater: Option<Box<Deflater>>,
     pub table: Receiver,
-    /// Our last ping, when it went, and the number of pongs that may still answer it.
-    pub ping: (Guid, Nanos, u8),
+    /// Our last ping, and the number of pongs that may still answer it.
+    pub ping: (Guid, u8),
+    /// The moment at which we last pinged it because it was silent.
+    pub probed: Nanos,
     pub budgets: Budgets,
     pub received: u64,
     pub sent: u64,
@@ -153,7 +155,8 @@ impl Links {
             reader: Reader::default(),
             deflater: None,
             table: Receiver::default(),
-            ping: (Guid::default(), 0, 0),
+            ping: (Guid::default(), 0),
+            probed: 0,
             budgets: Budgets::default(),
             received: 0,
             sent: 0,

@@ -3,6 +3,7 @@
 mod dynamic;
 mod greet;
 mod hits;
+mod horizon;
 mod link;
 mod pings;
 mod queries;
@@ -71,6 +72,7 @@ pub struct Servent {
     push_routes: Routes<LinkId>,
     pongs: pings::PongCache,
     tables: tables::Tables,
+    horizon: horizon::Horizon,
     /// The dynamic queries of an ultrapeer, for itself and for its leaves.
     dynamic: Vec<dynamic::Dynamic>,
     searches: search::Searches,
@@ -103,6 +105,7 @@ impl Servent {
             push_routes: Routes::new(secret, PUSH_ROUTE_TIME),
             pongs: pings::PongCache::default(),
             tables: tables::Tables::new(&config),
+            horizon: horizon::Horizon::default(),
             dynamic: Vec::new(),
             searches: search::Searches::default(),
             timers: upkeep::Timers::new(&config, turn),
@@ -228,6 +231,9 @@ impl Servent {
         if was_open && link.peer.role == Role::Leaf {
             self.on_leaf_gone(turn);
             self.dynamic.retain(|query| query.asker != Some(id));
+        }
+        if was_open && [self.config.role, link.peer.role] == [Role::Ultrapeer; 2] {
+            self.on_neighbour_changed(turn, id);
         }
         self.on_uplink_gone(turn, id);
     }

@@ -52,7 +52,10 @@ impl Servent {
         let Some(link) = self.links.get_mut(to) else {
             return;
         };
-        link.ping = (id, turn.now, 2 * MAX_PONGS as u8);
+        link.ping = (id, 2 * MAX_PONGS as u8);
+        if reach == Reach::Neighbour {
+            link.probed = turn.now;
+        }
         let ttl = if reach == Reach::Neighbour {
             1
         } else {
@@ -164,9 +167,9 @@ impl Servent {
         let link = self
             .links
             .get_mut(from)
-            .filter(|link| link.ping.0 == header.id && link.ping.2 > 0);
+            .filter(|link| link.ping.0 == header.id && link.ping.1 > 0);
         let link = link.ok_or(Dropped::Unroutable)?;
-        link.ping.2 -= 1;
+        link.ping.1 -= 1;
         // The neighbour itself is known from its handshake.
         if header.hops == 0 || !pong.is_of_ultrapeer() || !may_call(*link.remote.ip(), pong.address)
         {

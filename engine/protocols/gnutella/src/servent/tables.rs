@@ -6,15 +6,21 @@ use crate::{
     qrp::{self, MAX_BITS, Table, Width},
     wire::{Header, kind},
 };
+use std::sync::Arc;
 
 /// A leaf's table has at least so many slots for each word, up to the largest size.
 const SLOTS_A_WORD: usize = 8;
 /// A leaf whose table is fuller than this wants all queries, as spammers do.
 const MAX_FILL: f64 = 0.9;
 
-/// The tables of an ultrapeer. A leaf keeps none: it makes its table when a link opens or its files change.
+/// The tables of a servent.
 #[derive(Debug)]
-pub(super) struct Tables(Option<Box<Merged>>);
+pub(super) struct Tables {
+    /// Those of an ultrapeer.
+    merged: Option<Box<Merged>>,
+    /// The messages that bring a new link the whole table, as they were last sent.
+    whole: Option<(Width, Arc<[Vec<u8>]>)>,
+}
 
 #[derive(Debug)]
 struct Merged {
@@ -32,7 +38,7 @@ struct Merged {
 
 impl Tables {
     pub fn new(config: &Config) -> Tables {
-        Tables((config.role == Role::Ultrapeer).then(|| {
+        let merged = (config.role == Role::Ultrapeer).then(|| {
             let own = Table::new(config.table_bits, []);
             let (current, published) = (own.clone(), own.clone());
             Box::new(Merged {
@@ -43,13 +49,17 @@ impl Tables {
                 publish_at: 0,
                 has_strangers: false,
             })
-        }))
+        });
+        Tables {
+            merged,
+            whole: None,
+        }
     }
 
     /// False if neither the ultrapeer nor one of its leaves has an answer. This saves a look into each leaf's table.
     #[inline]
     pub fn may_answer(&self, keywords: &Keywords) -> bool {
-        self.0
+        self.merged
             .as_ref()
             .is_none_or(|merged| match merged.has_strangers {
                 true => keywords.are_mostly_in(|hash| merged.current.has(hash)),
@@ -71,15 +81,24 @@ impl Servent {
         let Some(width) = self.links.get(to).and_then(|link| link.peer.table_width) else {
             return;
         };
-        let table = self
-            .tables
-            .0
-            .as_ref()
-            .map_or_else(|| self.leaf_table(), |merged| merged.published.clone());
-        if !Mutant::PatchBeforeReset.is_in(self.config.mutant) {
-            self.send_parts(turn, to, &[qrp::reset(table.bits())]);
-        }
-        self.send_parts(turn, to, &qrp::patch(None, &table, width));
+        let parts = match self.tables.whole.take() {
+            Some((kept, parts)) if kept == width => parts,
+            _ => {
+                let published = self
+                    .tables
+                    .merged
+                    .as_ref()
+                    .map(|merged| merged.published.clone());
+                let table = published.unwrap_or_else(|| self.leaf_table());
+                [qrp::reset(table.bits())]
+                    .into_iter()
+                    .chain(qrp::patch(None, &table, width))
+                    .collect()
+            }
+        };
+        let skipped = usize::from(Mutant::PatchBeforeReset.is_in(self.config.mutant));
+        self.send_parts(turn, to, &parts[skipped..]);
+        self.tables.whole = Some((width, parts));
     }
 
     fn send_parts(&mut self, turn: &mut Turn<'_>, to: LinkId, parts: &[Vec<u8>]) {
@@ -90,7 +109,8 @@ impl Servent {
     }
 
     pub(super) fn on_new_library(&mut self, turn: &mut Turn<'_>) {
-        let Some(merged) = &mut self.tables.0 else {
+        self.tables.whole = None;
+        let Some(merged) = &mut self.tables.merged else {
             return self
                 .links
                 .ultrapeers
@@ -109,7 +129,7 @@ impl Servent {
         from: LinkId,
         payload: &[u8],
     ) -> Result<(), Fault> {
-        let (Some(link), Some(merged)) = (self.links.get_mut(from), &mut self.tables.0) else {
+        let (Some(link), Some(merged)) = (self.links.get_mut(from), &mut self.tables.merged) else {
             return Ok(());
         };
         let patched = link
@@ -138,7 +158,7 @@ impl Servent {
     }
 
     fn note_change(&mut self, turn: &Turn<'_>) {
-        if let Some(merged) = &mut self.tables.0 {
+        if let Some(merged) = &mut self.tables.merged {
             merged.has_changed = true;
             self.timers.look_by(merged.publish_at.max(turn.now));
         }
@@ -146,7 +166,12 @@ impl Servent {
 
     /// Tells the neighbours what has changed, if that is due.
     pub(super) fn publish_table(&mut self, turn: &mut Turn<'_>) {
-        let Some(merged) = self.tables.0.as_mut().filter(|merged| merged.has_changed) else {
+        let Some(merged) = self
+            .tables
+            .merged
+            .as_mut()
+            .filter(|merged| merged.has_changed)
+        else {
             return;
         };
         if turn.now < merged.publish_at {
@@ -163,6 +188,7 @@ impl Servent {
             return;
         }
         merged.publish_at = turn.now + self.config.table_period;
+        self.tables.whole = None;
         let (old, new) = (
             std::mem::replace(&mut merged.published, merged.current.clone()),
             merged.current.clone(),

@@ -39,10 +39,6 @@ impl Tally {
         self.counted >= self.wanted
     }
 
-    pub fn hosts(&self) -> usize {
-        self.hosts.len()
-    }
-
     /// Counts the results of a host. Returns false if a public host has sent more than any servent answers with.
     pub fn add(&mut self, host: Ipv4Addr, results: usize) -> bool {
         // Nobody can check a private address, so all of them count as one host.

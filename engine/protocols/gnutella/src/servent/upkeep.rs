@@ -58,6 +58,7 @@ impl Servent {
         self.timers.upkeep = Nanos::MAX;
         self.watch_links(turn);
         self.publish_table(turn);
+        self.publish_neighbours(turn);
         if self.timers.mix <= turn.now {
             let period = self.config.mix_period;
             self.timers.mix = turn.now + turn.rng.random_range(period / 2..=period + period / 2);
@@ -79,9 +80,9 @@ impl Servent {
             // The side that was called waits longer, so that one ping serves both.
             let ping_at = link.heard + keepalive + if link.is_incoming { keepalive / 4 } else { 0 };
             let (at, list) = match link.stage {
-                Stage::Open if link.ping.1 < ping_at => (ping_at, &mut silent),
+                Stage::Open if link.probed < ping_at => (ping_at, &mut silent),
                 Stage::Open if keeps_dead => continue,
-                Stage::Open => (link.ping.1 + keepalive / 2, &mut dead),
+                Stage::Open => (link.probed + keepalive / 2, &mut dead),
                 _ => (link.since + HANDSHAKE_TIME, &mut dead),
             };
             match at <= now {

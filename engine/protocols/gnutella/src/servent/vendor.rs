@@ -1,4 +1,4 @@
-//! Vendor messages: a leaf and its ultrapeer tell each other how a search goes.
+//! Vendor messages: the state of a search between a leaf and its ultrapeer, and lists of neighbours.
 
 use super::{Dropped, Servent};
 use crate::{
@@ -15,6 +15,8 @@ const STATUS_REQUEST: Name = (*b"BEAR", 11, 1);
 const STATUS: Name = (*b"BEAR", 12, 1);
 /// An ultrapeer tells its leaf of the [`Progress`] of a search.
 const PROGRESS: Name = (*b"HOLD", 1, 1);
+/// An ultrapeer lists the addresses of its neighbours.
+pub(super) const NEIGHBOURS: Name = (*b"HOLD", 2, 1);
 
 /// The number of results that stops a search.
 pub(super) const STOP: u16 = u16::MAX;
@@ -31,7 +33,14 @@ pub(super) enum Progress {
 }
 
 impl Servent {
-    fn send_vendor(&mut self, turn: &mut Turn<'_>, to: LinkId, id: Guid, name: Name, data: &[u8]) {
+    pub(super) fn send_vendor(
+        &mut self,
+        turn: &mut Turn<'_>,
+        to: LinkId,
+        id: Guid,
+        name: Name,
+        data: &[u8],
+    ) {
         if self
             .links
             .get(to)
@@ -98,6 +107,7 @@ impl Servent {
                         || results < query.tally.wanted
                 });
             }
+            (Role::Ultrapeer, NEIGHBOURS, _) => self.on_neighbour_list(from, data),
             (Role::Leaf, PROGRESS, [state, ..]) => {
                 let known = [Progress::Running, Progress::Done, Progress::DoneNearby];
                 let progress = known.into_iter().find(|known| *known as u8 == *state);

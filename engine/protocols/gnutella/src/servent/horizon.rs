@@ -1,0 +1,157 @@
+//! An estimate of the number of ultrapeers, from the neighbours of our neighbours.
+//!
+//! The protocol lets a search for a rare file go on until every neighbour has a copy with the highest TTL. In a network of a few
+//! hundred ultrapeers, each then gets the query dozens of times. So Holdfast ultrapeers tell each other their neighbours. The
+//! overlap of these lists shows how large the network is, and a search stops when it has covered that several times.
+
+use super::{Servent, vendor::NEIGHBOURS};
+use crate::{Guid, LinkId, Nanos, Role, Turn};
+use std::net::SocketAddrV4;
+
+/// The most neighbours that are taken from one list.
+const MAX_LISTED: usize = 256;
+/// The bytes of one address in a list.
+const ADDRESS_BYTES: usize = 6;
+
+type Address = [u8; ADDRESS_BYTES];
+
+/// The last list of one neighbour.
+#[derive(Debug)]
+struct List {
+    of: LinkId,
+    addresses: Box<[Address]>,
+    /// The number of addresses that no other list had when the estimate was made.
+    unshared: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Horizon {
+    lists: Vec<List>,
+    /// The estimate, unless a list has changed since it was made.
+    estimate: Option<u64>,
+    /// Our own list has changed since we sent it.
+    has_changed: bool,
+    send_at: Nanos,
+}
+
+fn packed(address: SocketAddrV4) -> Address {
+    let ([a, b, c, d], [low, high]) = (address.ip().octets(), address.port().to_le_bytes());
+    [a, b, c, d, low, high]
+}
+
+/// Estimates a population from a sorted sample with repeats, by Chao's formula (1987): the more members are seen once and the fewer
+/// twice, the more are unseen.
+fn population(sample: &[Address]) -> u64 {
+    let (mut seen, mut once, mut twice) = (0, 0_u64, 0);
+    for repeats in sample.chunk_by(|one, other| one == other) {
+        seen += 1;
+        once += u64::from(repeats.len() == 1);
+        twice += u64::from(repeats.len() == 2);
+    }
+    seen + once * once.saturating_sub(1) / (2 * (twice + 1))
+}
+
+impl Servent {
+    /// Notes that a link between two ultrapeers has opened or ended.
+    pub(super) fn on_neighbour_changed(&mut self, turn: &Turn<'_>, link: LinkId) {
+        self.horizon.lists.retain(|list| list.of != link);
+        (self.horizon.has_changed, self.horizon.estimate) = (true, None);
+        self.timers.look_by(self.horizon.send_at.max(turn.now));
+    }
+
+    pub(super) fn on_neighbour_list(&mut self, from: LinkId, data: &[u8]) {
+        if self.links.ultrapeers.contains(&from) {
+            let addresses = data
+                .as_chunks()
+                .0
+                .iter()
+                .take(MAX_LISTED)
+                .copied()
+                .collect();
+            self.horizon.lists.retain(|list| list.of != from);
+            self.horizon.lists.push(List {
+                of: from,
+                addresses,
+                unshared: 0,
+            });
+            self.horizon.estimate = None;
+        }
+    }
+
+    /// Sends our list if it has changed, at most once in the period of tables.
+    pub(super) fn publish_neighbours(&mut self, turn: &mut Turn<'_>) {
+        if !self.horizon.has_changed {
+            return;
+        }
+        if turn.now < self.horizon.send_at {
+            return self.timers.look_by(self.horizon.send_at);
+        }
+        (self.horizon.has_changed, self.horizon.send_at) =
+            (false, turn.now + self.config.table_period);
+        let neighbours = || self.links.of(Role::Ultrapeer);
+        let list: Vec<u8> = neighbours()
+            .flat_map(|link| packed(link.address()))
+            .collect();
+        let kin: Vec<LinkId> = neighbours()
+            .filter(|link| link.peer.is_kin)
+            .map(|link| link.id)
+            .collect();
+        for to in kin {
+            self.send_vendor(turn, to, Guid::default(), NEIGHBOURS, &list);
+        }
+    }
+
+    /// The estimate; `None` unless three quarters of the neighbours have sent their lists.
+    pub(super) fn network_size(&mut self) -> Option<u64> {
+        let Horizon {
+            lists, estimate, ..
+        } = &mut self.horizon;
+        if 4 * lists.len() < 3 * self.links.ultrapeers.len() {
+            return None;
+        }
+        Some(*estimate.get_or_insert_with(|| {
+            let mut sample: Vec<Address> = lists
+                .iter()
+                .flat_map(|list| &list.addresses)
+                .copied()
+                .collect();
+            sample.sort_unstable();
+            let is_unshared = |address: &&Address| {
+                sample.get(sample.partition_point(|other| other < address) + 1) != Some(address)
+            };
+            for list in lists {
+                list.unshared = list.addresses.iter().filter(is_unshared).count();
+            }
+            population(&sample)
+        }))
+    }
+
+    /// The number of ultrapeers that only this neighbour leads to in one hop. Old ultrapeers mostly know each other, so a deep
+    /// copy finds the most new ones where this number is high.
+    pub(super) fn novelty(&self, neighbour: LinkId) -> usize {
+        self.horizon
+            .lists
+            .iter()
+            .find(|list| list.of == neighbour)
+            .map_or(0, |list| list.unshared)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::{Rng, SeedableRng};
+
+    #[test]
+    fn a_thousand_draws_tell_a_small_network_from_a_large_one() {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        for size in [30, 400, 5_000] {
+            let sample =
+                (0..1_000).map(|_| packed(SocketAddrV4::new(rng.random_range(0..size).into(), 1)));
+            let mut sample: Vec<Address> = sample.collect();
+            sample.sort_unstable();
+            let ratio = population(&sample) as f64 / f64::from(size);
+            assert!((0.7..1.4).contains(&ratio), "{size}: {ratio}");
+        }
+    }
+}

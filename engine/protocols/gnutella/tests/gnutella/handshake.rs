@@ -1,0 +1,146 @@
+//! Who becomes a neighbour, and whom a servent calls.
+
+use crate::rig::{OK, Rig, address};
+use holdfast_gnutella::{
+    Config, Role, SECOND,
+    handshake::Head,
+    may_call,
+    wire::{Bye, kind},
+};
+
+fn answer(rig: &mut Rig, from: &str, greeting: &[u8]) -> Head {
+    let link = rig.accept(from);
+    rig.give(link, greeting);
+    Head::parse(&rig.take(link))
+        .expect("short")
+        .expect("an answer")
+        .0
+}
+
+#[test]
+fn headers_are_read_as_servents_write_them() {
+    let text = b"GNUTELLA/0.6 503 Busy\nx-try: 1.2.3.4:1,\n\t5.6.7.8:2 2002-04-30T08:30Z\nno colon\nX-TRY:[::1]:3, 9.9.9.9:4\nA: caf\xe9\n\nrest";
+    let (head, length) = Head::parse(text).expect("short").expect("whole");
+    assert_eq!(
+        (head.status(), &text[length..], head.get("a")),
+        (Some(503), &b"rest"[..], Some("café"))
+    );
+    assert_eq!(
+        Vec::from_iter(head.addresses("X-Try")),
+        ["1.2.3.4:1", "5.6.7.8:2", "9.9.9.9:4"].map(address)
+    );
+}
+
+#[test]
+fn a_wrong_greeting_gets_its_reason_at_once() {
+    let long = [&b"GNUTELLA CONNECT/0.6\r\nX: "[..], &[b'x'; 9_000]].concat();
+    for (greeting, line) in [
+        (&b"\x16\x03"[..], "400 not a Gnutella handshake"),
+        (b"GNUTELLA CONNECT/0.4\n\n", "505 version 0.6 is needed"),
+        (&long, "400 no empty line within 8192 bytes of headers"),
+    ] {
+        assert_eq!(
+            answer(&mut Rig::new(Role::Ultrapeer), "8.8.8.8:1", greeting).line,
+            format!("GNUTELLA/0.6 {line}")
+        );
+    }
+}
+
+#[test]
+fn a_caller_that_says_nothing_is_closed() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let link = rig.accept("8.8.8.8:1");
+    rig.give(link, b"GNUTELLA CONN");
+    rig.pass(11 * SECOND);
+    assert_eq!(rig.end_of(link), Some("the handshake took too long"));
+}
+
+#[test]
+fn a_leaf_and_a_full_ultrapeer_name_other_hosts() {
+    let greeting = b"GNUTELLA CONNECT/0.6\r\nX-Ultrapeer: false\r\n\r\n";
+    let mut leaf = Rig::new(Role::Leaf);
+    let link = leaf.call("7.7.7.7:7");
+    leaf.give(link, OK);
+    let mut full = Rig::at(
+        "9.9.9.9:1",
+        Config {
+            leaves: 0,
+            ..Config::default()
+        },
+    );
+    full.ultrapeer("7.7.7.7:7");
+    full.ultrapeer("10.0.0.1:7");
+    for mut rig in [leaf, full] {
+        let refusal = answer(&mut rig, "8.8.8.8:1", greeting);
+        assert_eq!(
+            (refusal.status(), refusal.get("X-Try-Ultrapeers")),
+            (Some(503), Some("7.7.7.7:7")),
+            "no private host"
+        );
+    }
+}
+
+#[test]
+fn a_stranger_cannot_point_a_servent_at_its_own_site() {
+    let mut rig = Rig::new(Role::Leaf);
+    let link = rig.call("7.7.7.7:7");
+    rig.give(link, b"GNUTELLA/0.6 503 Full\r\nX-Try-Ultrapeers: 127.0.0.1:22,10.0.0.1:80,169.254.1.1:80,0.0.0.0:1,6.6.6.6:0,5.5.5.5:5\r\n\r\n");
+    assert_eq!(rig.end_of(link), Some("the peer refused: 503 Full"));
+    assert_eq!(
+        rig.servent.known_hosts(),
+        ["5.5.5.5:5", "7.7.7.7:7"].map(address)
+    );
+    assert!(
+        may_call([10, 0, 0, 1].into(), address("192.168.0.1:1"))
+            && !may_call([10, 0, 0, 1].into(), address("127.0.0.1:1"))
+    );
+}
+
+#[test]
+fn a_servent_does_not_connect_to_itself() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let call = rig.call("7.7.7.7:7");
+    let greeting = rig.take(call);
+    assert_eq!(
+        answer(&mut rig, "7.7.7.7:50000", &greeting).line,
+        "GNUTELLA/0.6 503 this node has called itself"
+    );
+}
+
+#[test]
+fn a_full_ultrapeer_drops_a_young_neighbour_for_a_newcomer_but_not_for_a_crowd() {
+    let mut rig = Rig::at(
+        "9.9.9.9:1",
+        Config {
+            ultrapeers: 4,
+            ..Config::default()
+        },
+    );
+    let links: Vec<_> = (1..=8)
+        .map(|host| rig.ultrapeer(&format!("7.7.7.{host}:1")))
+        .collect();
+    assert_eq!(rig.servent.peers().len(), 4);
+    assert!(
+        links[..2].iter().all(|old| rig.end_of(*old).is_none()) && rig.end_of(links[7]).is_none()
+    );
+    assert_eq!(
+        answer(&mut rig, "8.8.8.8:1", b"GNUTELLA CONNECT/0.6\r\n\r\n").status(),
+        Some(503)
+    );
+}
+
+#[test]
+fn a_silent_peer_is_pinged_and_then_closed() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let link = rig.leaf("8.8.8.8:1", &[]);
+    rig.pass(80 * SECOND);
+    assert_eq!(rig.sent(link, kind::PING).len(), 1);
+    rig.pass(35 * SECOND);
+    assert_eq!(
+        Bye::read(&rig.sent(link, kind::BYE)[0].1),
+        Ok(Bye {
+            code: 405,
+            text: b"no answer to a ping"
+        })
+    );
+}

@@ -1,0 +1,236 @@
+//! Queries, hits and pushes at an ultrapeer.
+
+use crate::rig::{Rig, address, query, table};
+use holdfast_gnutella::{
+    Event, Guid, Refused, Role, SECOND, Sha1, Wanted,
+    wire::{Bye, Extensions, Header, HitFile, Push, QueryHit, Vendor, kind},
+};
+
+/// A hit with so many files named `river song`.
+fn hit(id: u8, from: &str, files: u32) -> Vec<u8> {
+    let file = |index| HitFile {
+        index,
+        short_size: 1,
+        name: b"river song",
+        extensions: Extensions::default(),
+    };
+    let hit = QueryHit {
+        address: address(from),
+        speed: 0,
+        files: (0..files).map(file).collect(),
+        trailer: QueryHit::FIREWALLED,
+        servent: Guid([7; 16]),
+    };
+    Header {
+        id: Guid([id; 16]),
+        kind: kind::HIT,
+        ttl: 5,
+        hops: 0,
+    }
+    .message(&hit.to_bytes())
+}
+
+fn lives(rig: &mut Rig, link: holdfast_gnutella::LinkId) -> Vec<(u8, u8)> {
+    rig.sent(link, kind::QUERY)
+        .iter()
+        .map(|(header, _)| (header.ttl, header.hops))
+        .collect()
+}
+
+#[test]
+fn a_ttl_is_trimmed_and_an_absurd_one_is_dropped() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
+    for (id, (ttl, hops)) in (0..).zip([(15, 0), (4, 5), (16, 0), (1, 0), (3, 200)]) {
+        rig.give(from, &query(id, ttl, hops, "river"));
+    }
+    assert_eq!(lives(&mut rig, to), [(3, 1), (1, 6)]);
+    assert_eq!(lives(&mut rig, from), []);
+}
+
+#[test]
+fn tables_decide_about_leaves_and_the_last_hop() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let [from, to] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
+    rig.give(to, &table(&["purple"]));
+    let leaf = rig.leaf("7.7.7.3:1", &["quiet", "river"]);
+    let cases = [
+        ("Quiet RIVER", 2, 1, 0),
+        ("quiet sea", 3, 0, 1),
+        ("quiet river song", 2, 1, 0),
+        ("purple", 2, 0, 1),
+        ("a river", 1, 1, 0),
+    ];
+    for (id, (text, ttl, at_leaf, at_ultrapeer)) in (0..).zip(cases) {
+        rig.give(from, &query(id, ttl, 0, text));
+        assert_eq!(
+            (lives(&mut rig, leaf).len(), lives(&mut rig, to).len()),
+            (at_leaf, at_ultrapeer),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_deeper_copy_goes_on_but_is_not_answered_again() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    rig.share(&["river.txt"]);
+    let [one, other] = ["7.7.7.1:1", "7.7.7.2:1"].map(|host| rig.ultrapeer(host));
+    [1, 3, 3, 2]
+        .into_iter()
+        .for_each(|ttl| rig.give(one, &query(1, ttl, 0, "river")));
+    assert_eq!(
+        (rig.sent(one, kind::HIT).len(), lives(&mut rig, other)),
+        (1, vec![(2, 1)])
+    );
+}
+
+#[test]
+fn four_blanks_list_the_files_of_a_neighbour() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    rig.share(&["a.txt", "b.txt"]);
+    let link = rig.ultrapeer("7.7.7.1:1");
+    rig.give(
+        link,
+        &[
+            query(1, 1, 0, "    "),
+            query(2, 1, 1, "    "),
+            query(3, 1, 0, "a"),
+        ]
+        .concat(),
+    );
+    let [(_, hit)] = &rig.sent(link, kind::HIT)[..] else {
+        panic!("one hit")
+    };
+    assert_eq!(QueryHit::read(hit).map(|hit| hit.files.len()), Ok(2));
+}
+
+#[test]
+fn hits_and_pushes_follow_their_ways_and_forged_ones_do_not() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let (asker, leaf) = (
+        rig.ultrapeer("7.7.7.1:1"),
+        rig.leaf("7.7.7.3:1", &["river"]),
+    );
+    rig.give(asker, &query(1, 1, 0, "river"));
+    rig.give(
+        leaf,
+        &[
+            hit(2, "7.7.7.3:1", 1),
+            hit(1, "6.6.6.6:80", 1),
+            hit(1, "7.7.7.3:1", 1),
+        ]
+        .concat(),
+    );
+    assert_eq!(rig.sent(asker, kind::HIT).len(), 1);
+    let push = |servent, to| {
+        Header {
+            id: Guid([9; 16]),
+            kind: kind::PUSH,
+            ttl: 3,
+            hops: 0,
+        }
+        .message(
+            &Push {
+                servent,
+                index: 4,
+                address: address(to),
+            }
+            .to_bytes(),
+        )
+    };
+    let (known, own) = (Guid([7; 16]), rig.servent.id());
+    for (servent, to) in [
+        (known, "5.5.5.5:5"),
+        (known, "10.0.0.1:22"),
+        (Guid([8; 16]), "5.5.5.5:5"),
+        (own, "127.0.0.1:22"),
+        (own, "5.5.5.5:5"),
+    ] {
+        rig.give(asker, &push(servent, to));
+    }
+    assert_eq!(rig.sent(leaf, kind::PUSH).len(), 1);
+    let pushed: Vec<_> = rig
+        .events
+        .iter()
+        .filter(|event| matches!(event, Event::Pushed { .. }))
+        .collect();
+    assert_eq!(
+        pushed,
+        [&Event::Pushed {
+            index: 4,
+            to: address("5.5.5.5:5")
+        }]
+    );
+}
+
+#[test]
+fn a_search_for_a_leaf_stops_at_enough_hosts_or_at_its_word() {
+    let stop = Header::direct(Guid([1; 16]), kind::VENDOR).message(
+        &Vendor {
+            name: (*b"BEAR", 12, 1),
+            data: &[0xff; 2],
+        }
+        .to_bytes(),
+    );
+    let of_five: Vec<u8> = (1..=5)
+        .flat_map(|host| hit(1, &format!("6.6.6.{host}:1"), 10))
+        .collect();
+    for (hits, word, goes_on) in [
+        (hit(1, "6.6.6.1:1", 60), &[][..], true),
+        (of_five, &[], false),
+        (Vec::new(), &stop, false),
+    ] {
+        let mut rig = Rig::new(Role::Ultrapeer);
+        let (neighbour, leaf) = (rig.ultrapeer("7.7.7.1:1"), rig.leaf("7.7.7.3:1", &[]));
+        rig.give(leaf, &query(1, 3, 0, "river"));
+        rig.pass(SECOND);
+        assert_eq!(lives(&mut rig, neighbour), [(1, 1)], "the probe");
+        rig.give(neighbour, &hits);
+        rig.give(leaf, word);
+        rig.pass(30 * SECOND);
+        assert_eq!(!lives(&mut rig, neighbour).is_empty(), goes_on);
+    }
+}
+
+#[test]
+fn a_leaf_that_floods_is_closed_and_refused_for_a_while() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let leaf = rig.leaf("7.7.7.3:1", &[]);
+    (0..=255).for_each(|id| rig.give(leaf, &query(id, 3, 0, "river")));
+    assert_eq!(
+        Bye::read(&rig.sent(leaf, kind::BYE)[0].1).map(|bye| bye.code),
+        Ok(429)
+    );
+    assert_eq!(
+        rig.act(|servent, turn| servent.accepted(turn, address("7.7.7.3:2"))),
+        None
+    );
+    rig.pass(600 * SECOND);
+    rig.accept("7.7.7.3:2");
+}
+
+#[test]
+fn a_search_that_cannot_work_is_refused() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let search = |rig: &mut Rig, wanted: Wanted| {
+        rig.act(|servent, turn| servent.search(turn, &wanted)).err()
+    };
+    assert_eq!(
+        search(&mut rig, Wanted::words("river")),
+        Some(Refused::NoPeers)
+    );
+    rig.ultrapeer("7.7.7.1:1");
+    assert_eq!(
+        search(&mut rig, Wanted::words("* a")),
+        Some(Refused::TooShort)
+    );
+    assert_eq!(
+        search(&mut rig, Wanted::words("river ".repeat(50))),
+        Some(Refused::TooLong)
+    );
+    let refusals: Vec<_> = (0..20)
+        .filter_map(|_| search(&mut rig, Wanted::file(Sha1([1; 20]))))
+        .collect();
+    assert_eq!(refusals, [Refused::TooMany; 4]);
+}

@@ -1,0 +1,181 @@
+//! Measures simulated Gnutella networks, for `cargo xtask`.
+
+use clap::{Parser, Subcommand};
+use holdfast_gnutella_scenario::{
+    compare::{Stage, WAYS},
+    hour, trial,
+};
+use holdfast_record::worker::BenchRow;
+use rustix::time::{ClockId, clock_gettime};
+use std::process::ExitCode;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Measures simulated Gnutella networks
+#[derive(Parser)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    /// The seed
+    #[arg(long, global = true, default_value_t = 1)]
+    seed: u64,
+    /// The number of nodes
+    #[arg(long, global = true, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
+    nodes: u32,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Compare all ways to search; prints JSON
+    Compare,
+    /// Measure an hour of work, and the cost of questions beside flooding; prints JSON
+    Bench,
+    /// Measure a time of work alone; prints JSON
+    Work {
+        /// The simulated minutes
+        #[arg(long, default_value_t = 60)]
+        minutes: u64,
+    },
+    /// Check all properties under churn, spammers, flooders and babblers
+    Check,
+}
+
+fn cpu_seconds() -> f64 {
+    let time = clock_gettime(ClockId::ProcessCPUTime);
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+}
+
+/// The most memory that this process has had, in KiB, where Linux tells it.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the measurement is of this process, outside any simulation"
+)]
+fn peak_kib() -> Option<f64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?;
+    line.split_whitespace().next()?.parse().ok()
+}
+
+fn row(name: &str, value: f64, unit: &str, note: String) -> BenchRow {
+    BenchRow {
+        name: name.into(),
+        value,
+        unit: unit.into(),
+        rival: None,
+        rival_value: None,
+        ratio: None,
+        note,
+    }
+}
+
+/// Must run first in its process, since it reports the peak of memory.
+fn work(seed: u64, nodes: u32, minutes: u64) -> Vec<BenchRow> {
+    let worked = hour::run(seed, nodes, minutes);
+    let about = format!(
+        "{} messages, {} questions, {} nodes replaced; growth included",
+        worked.messages, worked.questions, worked.departed
+    );
+    let satisfied = 100.0 * worked.satisfied as f64 / worked.answerable.max(1) as f64;
+    let mut rows = vec![row(
+        &format!("{minutes} minutes of {nodes} nodes"),
+        cpu_seconds(),
+        "CPU s",
+        about,
+    )];
+    let memory = "the peak of the whole process; links are not compressed";
+    rows.extend(peak_kib().map(|kib| {
+        row(
+            "memory of a node",
+            kib / f64::from(nodes),
+            "KiB",
+            memory.into(),
+        )
+    }));
+    rows.push(row(
+        "questions satisfied under churn",
+        satisfied,
+        "%",
+        format!("of {} sampled", worked.answerable),
+    ));
+    rows.push(row(
+        "a question under churn",
+        worked.cost,
+        "messages",
+        "the mean, hits included".into(),
+    ));
+    rows
+}
+
+fn stage(seed: u64, nodes: u32) -> Stage {
+    eprintln!("growing a network of {nodes} nodes");
+    Stage::new(seed, nodes, (nodes as usize).min(1_000))
+}
+
+fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
+    let mut rows = work(seed, nodes, 60);
+    let mut stage = stage(seed, nodes);
+    stage.ask(WAYS[0]);
+    stage.ask(WAYS[3]);
+    let comparison = &stage.comparison;
+    let [flooding, ours] = [0, 1].map(|way| comparison.figures(&comparison.ways[way], |_| true));
+    let note = format!(
+        "of the {} that flooding answers, in a network that stands still",
+        ours.questions
+    );
+    for (name, unit, value, rival) in [
+        (
+            "questions satisfied",
+            "%",
+            100.0 * ours.satisfied,
+            100.0 * flooding.satisfied,
+        ),
+        ("a question", "messages", ours.messages, flooding.messages),
+        (
+            "a question without its hits",
+            "messages",
+            ours.queries,
+            flooding.queries,
+        ),
+    ] {
+        let alone = row(name, value, unit, note.clone());
+        rows.push(BenchRow {
+            rival: Some("flooding".into()),
+            rival_value: Some(rival),
+            ratio: Some(value / rival),
+            ..alone
+        });
+    }
+    rows
+}
+
+fn main() -> ExitCode {
+    let Arguments {
+        command,
+        seed,
+        nodes,
+    } = Arguments::parse();
+    let json = match command {
+        Command::Bench => serde_json::to_string(&bench(seed, nodes)),
+        Command::Work { minutes } => serde_json::to_string(&work(seed, nodes, minutes)),
+        Command::Compare => {
+            let mut stage = stage(seed, nodes);
+            for way in WAYS {
+                eprintln!("asking by {}", way.1);
+                stage.ask(way);
+            }
+            eprintln!("asking by Kademlia");
+            stage.ask_dht();
+            serde_json::to_string(&stage.finish())
+        }
+        Command::Check => {
+            let tried = trial::run(seed, Some(nodes), None);
+            println!("{tried:#?}");
+            return ExitCode::from(u8::from(tried.broken.is_some()));
+        }
+    };
+    println!("{}", json.expect("figures encode"));
+    ExitCode::SUCCESS
+}

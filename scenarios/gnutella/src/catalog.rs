@@ -1,0 +1,118 @@
+//! The files that there are, who shares which, and what people ask for.
+//!
+//! The shapes follow measurements of the real network (Saroiu, Gummadi and Gribble 2002; Zhao, Stutzbach and Rejaie 2006):
+//! - A quarter of the nodes share nothing, three quarters at most 100 files, and 7 % more than 1,000.
+//! - The popularity of titles follows Zipf's law with the exponent 0.8, in libraries and in questions.
+//! - The words of names follow Zipf's law with the exponent 1, and rare words are longer.
+
+use holdfast_gnutella::{Library, Sha1, SharedFile};
+use holdfast_sim::draw::{Domain, Draws};
+use std::sync::Arc;
+
+/// The titles that exist, for each node of the network.
+const TITLES_A_NODE: u64 = 60;
+/// The titles of one author.
+const TITLES_AN_AUTHOR: u64 = 12;
+const VOCABULARY: u64 = 200_000;
+const EXTENSIONS: [&str; 5] = ["ogg", "ogg", "ogg", "pdf", "webm"];
+
+/// Returns the word of this rank: two syllables for the first 4,900, and three for the others.
+fn word(rank: u64) -> String {
+    const CONSONANTS: &[u8] = b"bdfghklmnprstv";
+    const VOWELS: &[u8] = b"aeiou";
+    let (mut rest, mut word) = (rank, String::new());
+    while rest > 0 || word.len() < 4 {
+        word.extend(
+            [
+                CONSONANTS[(rest % 14) as usize],
+                VOWELS[(rest / 14 % 5) as usize],
+            ]
+            .map(char::from),
+        );
+        rest /= 70;
+    }
+    word
+}
+
+/// All titles. One is made when somebody first shares it, and all its holders share that description.
+pub(crate) struct Catalog {
+    seed: u64,
+    titles: Vec<Option<Arc<SharedFile>>>,
+    /// The most files of one node.
+    most_files: u64,
+}
+
+impl Catalog {
+    pub fn new(seed: u64, nodes: u32, most_files: u64) -> Catalog {
+        Catalog {
+            seed,
+            titles: vec![None; (u64::from(nodes) * TITLES_A_NODE) as usize],
+            most_files,
+        }
+    }
+
+    fn draw_title(&mut self, draws: &mut Draws) -> Arc<SharedFile> {
+        // The fifth power of an even draw has the density of Zipf's law with the exponent 0.8.
+        let even = draws.unit();
+        let rank = (even * even * even * even * even * self.titles.len() as f64) as u64;
+        let seed = self.seed;
+        self.titles[rank as usize]
+            .get_or_insert_with(|| Arc::new(title(seed, rank)))
+            .clone()
+    }
+
+    /// Draws the files of one node.
+    pub fn library(&mut self, draws: &mut Draws) -> Library {
+        let count = match draws.range(0, 100) {
+            0..25 => 0,
+            25..75 => draws.magnitude(5, 100),
+            75..93 => draws.magnitude(100, 1_000),
+            _ => draws.magnitude(1_000, 4_000),
+        };
+        let mut files: Vec<_> = (0..count.min(self.most_files))
+            .map(|_| self.draw_title(draws))
+            .collect();
+        files.sort_unstable_by_key(|file| file.sha1);
+        files.dedup_by_key(|file| file.sha1);
+        Library::new(files)
+    }
+
+    /// Draws a question: one to three words of a title, which perhaps nobody shares.
+    pub fn question(&mut self, draws: &mut Draws) -> String {
+        let title = self.draw_title(draws);
+        let mut words: Vec<&str> = title
+            .name
+            .split([' ', '-', '.'])
+            .filter(|word| !word.is_empty())
+            .collect();
+        words.pop();
+        draws.shuffle(&mut words);
+        words.truncate(*draws.pick(&[1, 2, 2, 3, 3]));
+        words.join(" ")
+    }
+}
+
+/// Returns a title: two words of its author, and one to four of its own.
+fn title(seed: u64, rank: u64) -> SharedFile {
+    let mut author = Draws::new(seed, Domain::Scenario, rank / TITLES_AN_AUTHOR * 2);
+    let mut own = Draws::new(seed, Domain::Scenario, rank * 2 + 1);
+    let words = |draws: &mut Draws, count| {
+        let words: Vec<String> = (0..count)
+            .map(|_| word(draws.magnitude(1, VOCABULARY)))
+            .collect();
+        words.join(" ")
+    };
+    let count = own.range(1, 5);
+    let name = format!(
+        "{} - {}.{}",
+        words(&mut author, 2),
+        words(&mut own, count),
+        own.pick(&EXTENSIONS)
+    );
+    let sha1 = Sha1(std::array::from_fn(|_| own.bits() as u8));
+    SharedFile {
+        name,
+        size: own.magnitude(1 << 16, 1 << 33),
+        sha1,
+    }
+}

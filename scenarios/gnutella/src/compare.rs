@@ -1,0 +1,181 @@
+//! Five ways to search, on the same nodes, files and questions.
+
+use crate::{
+    MILLISECOND, MINUTE, dht, oracle,
+    society::{Inquiry, Makeup, Society},
+};
+use holdfast_gnutella::{Rate, SECOND, Strategy, USUAL_RESULTS, Wanted};
+use holdfast_record::comparison::{Answer, Comparison, Way};
+
+/// The time between the beginnings of two questions.
+const SPACING: u64 = 200 * MILLISECOND;
+/// The time with churn in which the upkeep of tables is counted.
+const CHURN_TIME: u64 = 10 * MINUTE;
+
+/// The ways of Gnutella.
+pub const WAYS: [(Strategy, &str, &str); 4] = [
+    (
+        Strategy::Flooding,
+        "flooding",
+        "Each ultrapeer hands a query to all its neighbours and leaves, with a TTL of 7.",
+    ),
+    (
+        Strategy::Dynamic,
+        "dynamic querying",
+        "The asker's ultrapeer widens the search step by step, and stops when it has enough results.",
+    ),
+    (
+        Strategy::Routed,
+        "query routing",
+        "The query floods the ultrapeers. Tables of words decide about its last hop and about each leaf.",
+    ),
+    (
+        Strategy::DynamicRouted,
+        "both",
+        "Dynamic querying with query routing. This is how Holdfast searches.",
+    ),
+];
+
+/// A question and the node that asks it. No node asks two.
+pub(crate) struct Question {
+    pub asker: u32,
+    pub wanted: Wanted,
+}
+
+/// A network that stands still, and its questions.
+pub struct Stage {
+    society: Society,
+    questions: Vec<Question>,
+    /// The results so far.
+    pub comparison: Comparison,
+}
+
+impl Stage {
+    /// Grows a network and draws its questions.
+    ///
+    /// # Panics
+    /// There are more questions than nodes.
+    pub fn new(seed: u64, nodes: u32, questions: usize) -> Stage {
+        let mut makeup = Makeup::usual(nodes);
+        // Flooding would exceed the budgets, and then look cheaper and worse than it is.
+        let unlimited = Rate { every: 0, burst: 1 };
+        (makeup.config.relayed_queries, makeup.config.output) = ([unlimited; 3], unlimited);
+        makeup.config.mix_period = 1_000_000 * MINUTE;
+        let mut society = Society::new(seed, makeup);
+        society.grow();
+        let mut askers: Vec<u32> = (0..nodes).collect();
+        society.draws.shuffle(&mut askers);
+        let Society {
+            catalog,
+            draws,
+            world,
+            ultrapeers,
+            ..
+        } = &mut society;
+        let question = |asker: &u32| Question {
+            asker: *asker,
+            wanted: Wanted::words(catalog.question(draws)),
+        };
+        let questions: Vec<Question> = askers[..questions].iter().map(question).collect();
+        let copies = |question: &Question| {
+            oracle::copies(world, &question.wanted, usize::MAX, |node, _| {
+                node != question.asker
+            }) as u32
+        };
+        let comparison = Comparison {
+            seed,
+            nodes,
+            ultrapeers: ultrapeers.len() as u32,
+            links: world
+                .honest()
+                .map(|(_, node)| node.servent.peers().len() as u64)
+                .sum::<u64>()
+                / 2,
+            files: world
+                .honest()
+                .map(|(_, node)| node.servent.library().files().len() as u64)
+                .sum(),
+            wanted: USUAL_RESULTS.into(),
+            matches: questions.iter().map(copies).collect(),
+            ways: Vec::new(),
+        };
+        Stage {
+            society,
+            questions,
+            comparison,
+        }
+    }
+
+    /// Asks all questions in one of the [`WAYS`].
+    pub fn ask(&mut self, (strategy, name, about): (Strategy, &str, &str)) {
+        let society = &mut self.society;
+        for node in 0..society.makeup.nodes {
+            society
+                .world
+                .act(node, |servent, _| servent.set_strategy(strategy));
+        }
+        let (began, first) = (society.world.now(), society.world.meter.costs.len());
+        let mut answers = vec![Answer::default(); self.questions.len()];
+        let mut waiting = self.questions.iter().enumerate().peekable();
+        while waiting.peek().is_some() || !society.running.is_empty() {
+            if let Some((number, question)) = waiting
+                .next_if(|(number, _)| began + *number as u64 * SPACING <= society.world.now())
+            {
+                society.world.meter.follow(question.asker);
+                society.ask(number, question.asker, question.wanted.clone());
+            }
+            society.step();
+            society
+                .ended
+                .iter()
+                .for_each(|inquiry| answers[inquiry.number] = answer(inquiry));
+        }
+        // Hits that come after the end of their search cost something, too.
+        society.run_until(society.world.now() + 5 * SECOND);
+        for (answer, cost) in answers.iter_mut().zip(&society.world.meter.costs[first..]) {
+            (answer.queries, answer.replies) = (cost.queries, cost.replies);
+        }
+        self.comparison.ways.push(Way {
+            name: name.to_owned(),
+            about: about.to_owned(),
+            upkeep: 0.0,
+            answers,
+        });
+    }
+
+    /// Asks all questions in a DHT of the same nodes.
+    pub fn ask_dht(&mut self) {
+        self.comparison
+            .ways
+            .push(dht::way(&self.society, &self.questions));
+    }
+
+    /// Lets nodes come and go, and notes the cost of tables with the ways that use them.
+    pub fn finish(mut self) -> Comparison {
+        let society = &mut self.society;
+        let before = society.world.meter.tables;
+        society.set_churn(Some(crate::hour::SESSION));
+        society.run_until(society.world.now() + CHURN_TIME);
+        let hourly = (society.world.meter.tables - before) * 60 * MINUTE / CHURN_TIME;
+        let is_routed = |way: &&mut Way| WAYS[2..].iter().any(|(_, name, _)| *name == way.name);
+        for way in self.comparison.ways.iter_mut().filter(is_routed) {
+            way.upkeep = hourly as f64 / f64::from(society.makeup.nodes);
+        }
+        self.comparison
+    }
+}
+
+fn answer(inquiry: &Inquiry) -> Answer {
+    let after = |(at, _): &(u64, _)| ((at - inquiry.began) / MILLISECOND) as u32;
+    let (first, enough) = (
+        inquiry.found.first(),
+        inquiry.found.get(usize::from(inquiry.wanted.results) - 1),
+    );
+    Answer {
+        results: inquiry.found.len() as u32,
+        hops: first.map(|(_, file)| file.source.hops.into()),
+        first_ms: first.map(after),
+        enough_ms: enough.or(inquiry.found.last()).map(after),
+        ..Answer::default()
+    }
+}

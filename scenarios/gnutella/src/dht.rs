@@ -1,0 +1,218 @@
+//! Keyword search with Kademlia, on the nodes and delays of a Gnutella network.
+//!
+//! Each node announces itself under the hash of each of its words. An asker looks up its longest word, as eMule's Kad does, and
+//! then asks the holders directly. Lookups and announcements run on the production core of the DHT. The direct questions are
+//! calculated: one message there, and one back from a holder that has an answer.
+
+use crate::{MILLISECOND, compare::Question, oracle, society::Society};
+use holdfast_gnutella::{SECOND, Wanted};
+use holdfast_kademlia::{Config, Event, Id, Request};
+use holdfast_record::comparison::{Answer, Way};
+use holdfast_sim::{
+    draw::name_hash,
+    overlay::{Chance, Honest, Ids, Overlay, Setup},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+};
+
+/// The most holders of one word that announce it here. A node of the DHT keeps no more.
+const KEPT_HOLDERS: usize = 500;
+/// The announcements of one node and word in an hour.
+const ANNOUNCEMENTS_AN_HOUR: f64 = 2.0;
+/// The holders that are asked at a time.
+const BATCH: usize = 32;
+
+const ABOUT: &str = "Each node announces each of its words in the DHT, twice an hour. The asker looks up its longest word, gets \
+                     up to 500 holders, and asks 32 of them at a time for the whole query.";
+
+fn longest(wanted: &Wanted) -> &str {
+    wanted
+        .words
+        .split(' ')
+        .max_by_key(|word| word.len())
+        .unwrap_or("")
+}
+
+fn key(word: &str) -> Id {
+    Id::random(&mut Chance::new(name_hash(word), 0, 0))
+}
+
+pub(crate) fn way(society: &Society, questions: &[Question]) -> Way {
+    let (world, nodes) = (&society.world, society.makeup.nodes);
+    let setup = Setup {
+        seed: world.seed,
+        config: Arc::new(Config::default()),
+        links: society.makeup.links,
+        ids: Ids::Random,
+        network_bits: 0,
+    };
+    let mut overlay = Overlay::new(setup, Honest, ());
+    overlay.add_many(nodes);
+    overlay.fill_tables();
+    let per_announcement = announce(&mut overlay, society, questions);
+    let words = |files: &[Arc<holdfast_gnutella::SharedFile>]| {
+        let words = files
+            .iter()
+            .flat_map(|file| file.name.split([' ', '-', '.']));
+        words
+            .filter(|word| !word.is_empty())
+            .collect::<BTreeSet<_>>()
+            .len()
+    };
+    let all_words: usize = world
+        .honest()
+        .map(|(_, node)| words(node.servent.library().files()))
+        .sum();
+    Way {
+        name: "Kademlia".to_owned(),
+        about: ABOUT.to_owned(),
+        upkeep: all_words as f64 / f64::from(nodes) * per_announcement * ANNOUNCEMENTS_AN_HOUR,
+        answers: look_up(&mut overlay, society, questions),
+    }
+}
+
+/// Announces the words that will be looked up. Returns the mean messages of one announcement.
+fn announce(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> f64 {
+    let words: BTreeSet<&str> = questions
+        .iter()
+        .map(|question| longest(&question.wanted))
+        .collect();
+    let mut all = Vec::new();
+    for word in words {
+        let keywords = oracle::keywords(&Wanted::words(word));
+        let holders = society
+            .world
+            .honest()
+            .filter(|(_, node)| !node.servent.library().search(&keywords, 1).is_empty());
+        let mut holders: Vec<u32> = holders.map(|(node, _)| node).collect();
+        society.draws.clone().shuffle(&mut holders);
+        all.extend(
+            holders
+                .into_iter()
+                .take(KEPT_HOLDERS)
+                .map(|node| (node, key(word))),
+        );
+    }
+    society.draws.clone().shuffle(&mut all);
+    let (mut messages, mut count) = (0, 0_u32);
+    // All must be announced before the first expires.
+    let pause = 600 * SECOND / all.len().max(1) as u64;
+    for (node, info_hash) in all {
+        overlay.look_up(
+            node,
+            Request::Announce {
+                info_hash,
+                port: None,
+                is_seed: true,
+            },
+        );
+        overlay.run_until(overlay.now() + pause);
+        for told in overlay.take_told() {
+            if let Event::Finished(finished) = told.event
+                && finished.stored > 0
+            {
+                messages +=
+                    finished.steps.len() as u64 + u64::from(finished.replies + 2 * finished.stored);
+                count += 1;
+            }
+        }
+    }
+    overlay.run_until(overlay.now() + 10 * SECOND);
+    messages as f64 / f64::from(count.max(1))
+}
+
+fn look_up(overlay: &mut Overlay, society: &Society, questions: &[Question]) -> Vec<Answer> {
+    let mut lookups = BTreeMap::new();
+    for (number, question) in questions.iter().enumerate() {
+        let request = Request::GetPeers {
+            info_hash: key(longest(&question.wanted)),
+            no_seeds: false,
+        };
+        if let Some(Ok(lookup)) = overlay.look_up(question.asker, request) {
+            lookups.insert((question.asker, lookup), (number, Vec::new()));
+        }
+        overlay.run_until(overlay.now() + 50 * MILLISECOND);
+    }
+    overlay.run_until(overlay.now() + 30 * SECOND);
+    let mut answers = vec![Answer::default(); questions.len()];
+    for told in overlay.take_told() {
+        match told.event {
+            Event::Peers { lookup, peers } => {
+                let index = |peer| match peer {
+                    SocketAddr::V4(peer) => overlay.addresses().index(peer),
+                    SocketAddr::V6(_) => None,
+                };
+                if let Some((_, holders)) = lookups.get_mut(&(told.node, lookup)) {
+                    holders.extend(
+                        peers
+                            .into_iter()
+                            .filter_map(index)
+                            .filter(|holder| *holder != told.node),
+                    );
+                }
+            }
+            Event::Finished(finished) => {
+                if let Some((number, holders)) = lookups.remove(&(told.node, finished.lookup)) {
+                    let mut answer =
+                        ask_holders(society, &questions[number], &holders, finished.took);
+                    answer.queries += finished.steps.len() as u32;
+                    answer.replies += finished.replies;
+                    answer.hops = answer.first_ms.map(|_| finished.hops + 1);
+                    answers[number] = answer;
+                }
+            }
+            _ => {}
+        }
+    }
+    answers
+}
+
+/// Asks holders from the time `now` on, until there are enough results.
+fn ask_holders(society: &Society, question: &Question, holders: &[u32], mut now: u64) -> Answer {
+    let (world, links) = (&society.world, society.makeup.links);
+    let (keywords, wanted) = (
+        oracle::keywords(&question.wanted),
+        u32::from(question.wanted.results),
+    );
+    let mut answer = Answer::default();
+    for batch in holders.chunks(BATCH) {
+        if answer.results >= wanted {
+            break;
+        }
+        let mut batch: Vec<(u64, u32)> = batch
+            .iter()
+            .map(|holder| {
+                (
+                    2 * links.delay(world.seed, question.asker, *holder),
+                    *holder,
+                )
+            })
+            .collect();
+        batch.sort_unstable();
+        for (round_trip, holder) in &batch {
+            let results = world.node(*holder).map_or(0, |node| {
+                node.servent
+                    .library()
+                    .search(&keywords, oracle::ANSWER_FILES)
+                    .len()
+            });
+            answer.queries += 1;
+            if results > 0 {
+                let at = Some(((now + round_trip) / MILLISECOND) as u32);
+                answer.replies += 1;
+                answer.first_ms = answer.first_ms.or(at);
+                answer.enough_ms = if answer.results < wanted {
+                    at
+                } else {
+                    answer.enough_ms
+                };
+                answer.results += results as u32;
+            }
+        }
+        now += batch.last().map_or(0, |(round_trip, _)| *round_trip);
+    }
+    answer
+}

@@ -1,0 +1,120 @@
+//! The truth about a network: who is connected to whom, and which results a search can reach.
+
+use crate::world::{Node, World};
+use holdfast_gnutella::{Keywords, Role, Wanted};
+use std::collections::BTreeSet;
+
+/// The most files with which one node answers a search for the usual number of results.
+pub(crate) const ANSWER_FILES: usize = 64;
+
+pub(crate) fn keywords(wanted: &Wanted) -> Keywords {
+    Keywords::new(&wanted.words, wanted.sha1).expect("a question has words")
+}
+
+/// Returns the nodes of one role to which a node has an open link. They may be dead.
+pub(crate) fn neighbours(world: &World, node: u32, role: Role) -> Vec<u32> {
+    let peers = world
+        .node(node)
+        .map(|node| node.servent.peers())
+        .unwrap_or_default();
+    let far = |link| Some(world.streams.node(world.node(node)?.end_of(link)?.far()));
+    peers
+        .iter()
+        .filter(|peer| peer.role == role)
+        .filter_map(|peer| far(peer.link))
+        .collect()
+}
+
+fn is_honest(world: &World, node: u32) -> bool {
+    world.node(node).is_some_and(|node| node.villain.is_none())
+}
+
+/// Returns the honest ultrapeers that are at most `hops` away from one, itself included.
+pub(crate) fn ultrapeers_near(world: &World, start: u32, hops: u32) -> BTreeSet<u32> {
+    let (mut all, mut rim) = (BTreeSet::from([start]), vec![start]);
+    for _ in 0..hops {
+        let next = rim
+            .iter()
+            .flat_map(|node| neighbours(world, *node, Role::Ultrapeer));
+        rim = next
+            .filter(|node| is_honest(world, *node) && all.insert(*node))
+            .collect();
+        if rim.is_empty() {
+            break;
+        }
+    }
+    all
+}
+
+/// The number of results that a search must get in a network that stays as it is, if it goes on to its end. A leaf may ask any
+/// of its ultrapeers, so the one that reaches the fewest decides.
+pub(crate) fn reachable_results(world: &World, asker: u32, wanted: &Wanted) -> usize {
+    let Some(own) = world.node(asker).map(|node| node.servent.config()) else {
+        return 0;
+    };
+    let ultrapeers = world
+        .honest()
+        .filter(|(_, node)| node.servent.config().role == Role::Ultrapeer);
+    let ttl = ultrapeers
+        .map(|(_, node)| node.servent.deepest_ttl())
+        .min()
+        .unwrap_or(0);
+    let starts = match own.role {
+        Role::Ultrapeer => vec![asker],
+        Role::Leaf => neighbours(world, asker, Role::Ultrapeer),
+    };
+    let keywords = keywords(wanted);
+    let results = |start: u32| {
+        let mut asked = ultrapeers_near(world, start, ttl.into());
+        asked.extend(
+            asked
+                .clone()
+                .into_iter()
+                .flat_map(|node| neighbours(world, node, Role::Leaf)),
+        );
+        let holders = asked
+            .into_iter()
+            .filter(|node| *node != asker)
+            .filter_map(|node| world.node(node));
+        let holders =
+            holders.filter(|node| !(own.is_firewalled && node.servent.config().is_firewalled));
+        holders
+            .map(|node| node.servent.library().search(&keywords, ANSWER_FILES).len())
+            .sum()
+    };
+    starts
+        .into_iter()
+        .map(|start| {
+            if is_honest(world, start) {
+                results(start)
+            } else {
+                0
+            }
+        })
+        .min()
+        .unwrap_or(0)
+}
+
+/// Counts the copies that match a question at the nodes that `is_counted` accepts, up to `enough`.
+pub(crate) fn copies(
+    world: &World,
+    wanted: &Wanted,
+    enough: usize,
+    is_counted: impl Fn(u32, &Node) -> bool,
+) -> usize {
+    let (keywords, mut copies) = (keywords(wanted), 0);
+    for (_, node) in world
+        .honest()
+        .filter(|(index, node)| is_counted(*index, node))
+    {
+        copies += node
+            .servent
+            .library()
+            .search(&keywords, enough - copies)
+            .len();
+        if copies == enough {
+            break;
+        }
+    }
+    copies
+}

@@ -1,0 +1,295 @@
+//! The people behind the nodes: they join, share, ask and leave.
+
+use crate::{
+    MILLISECOND,
+    catalog::Catalog,
+    villains::Villain,
+    world::{Exit, Told, World},
+};
+use holdfast_gnutella::{Config, Ending, Event, Found, Library, Role, SECOND, SearchId, Wanted};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    overlay::Links,
+};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BinaryHeap},
+    sync::Arc,
+};
+
+/// The time between two looks at what the nodes have told.
+pub(crate) const STEP: u64 = 50 * MILLISECOND;
+/// The ultrapeers that a newcomer knows.
+const FIRST_HOSTS: usize = 4;
+/// Ultrapeers are chosen for their uptime: their sessions are so many times longer.
+const ULTRAPEER_STAMINA: u64 = 4;
+
+/// The make-up of a network.
+#[derive(Clone, Debug)]
+pub(crate) struct Makeup {
+    pub nodes: u32,
+    pub ultrapeers: u32,
+    /// The most files of one node.
+    pub most_files: u64,
+    pub links: Links,
+    /// The settings from which those of each node are drawn.
+    pub config: Config,
+    /// The shares of nodes that compress, that lack our extensions, and of leaves that are firewalled.
+    pub compressing: f64,
+    pub plain: f64,
+    pub firewalled: f64,
+}
+
+impl Makeup {
+    /// The network of the measurements: default settings, one ultrapeer in 25 nodes, and no compression of links.
+    pub fn usual(nodes: u32) -> Makeup {
+        Makeup {
+            nodes,
+            ultrapeers: nodes.div_ceil(25),
+            most_files: u64::MAX,
+            links: Links::default(),
+            config: Config::default(),
+            compressing: 0.0,
+            plain: 0.0,
+            firewalled: 0.0,
+        }
+    }
+}
+
+/// A search and its results.
+pub(crate) struct Inquiry {
+    /// The number that its asker gave it.
+    pub number: usize,
+    pub node: u32,
+    pub wanted: Wanted,
+    pub began: u64,
+    /// The results, and when each came.
+    pub found: Vec<(u64, Found)>,
+    pub ending: Option<Ending>,
+}
+
+pub(crate) struct Society {
+    pub world: World,
+    pub makeup: Makeup,
+    pub catalog: Catalog,
+    pub draws: Draws,
+    /// The honest nodes that live.
+    pub ultrapeers: Vec<u32>,
+    pub leaves: Vec<u32>,
+    /// The median of a leaf's session, while nodes come and go.
+    session: Option<u64>,
+    departures: BinaryHeap<Reverse<(u64, u32)>>,
+    pub departed: u64,
+    pub running: BTreeMap<(u32, SearchId), Inquiry>,
+    /// The searches that ended in the last step.
+    pub ended: Vec<Inquiry>,
+    /// The events of the last step that are not of a search.
+    pub news: Vec<Told>,
+}
+
+impl Society {
+    pub fn new(seed: u64, makeup: Makeup) -> Society {
+        Society {
+            world: World::new(seed, makeup.links),
+            catalog: Catalog::new(seed, makeup.nodes, makeup.most_files),
+            makeup,
+            draws: Draws::new(seed, Domain::Overlay, 0),
+            ultrapeers: Vec::new(),
+            leaves: Vec::new(),
+            session: None,
+            departures: BinaryHeap::new(),
+            departed: 0,
+            running: BTreeMap::new(),
+            ended: Vec::new(),
+            news: Vec::new(),
+        }
+    }
+
+    /// Lets all nodes join by the protocol within a minute, the ultrapeers first, and waits until their tables have spread.
+    pub fn grow(&mut self) {
+        let (
+            began,
+            Makeup {
+                nodes, ultrapeers, ..
+            },
+        ) = (self.world.now(), self.makeup.clone());
+        for (role, count, from) in [
+            (Role::Ultrapeer, ultrapeers, began),
+            (Role::Leaf, nodes - ultrapeers, began + 30 * SECOND),
+        ] {
+            for place in 0..u64::from(count) {
+                self.run_until(from + 30 * SECOND * place / u64::from(count));
+                self.join(role);
+            }
+        }
+        self.run_until(self.world.now() + self.makeup.config.table_period + 40 * SECOND);
+    }
+
+    /// Adds an honest node.
+    pub fn join(&mut self, role: Role) -> u32 {
+        let config = Config {
+            role,
+            compresses: self.draws.chance(self.makeup.compressing),
+            has_extensions: !self.draws.chance(self.makeup.plain),
+            is_firewalled: role == Role::Leaf && self.draws.chance(self.makeup.firewalled),
+            ..self.makeup.config.clone()
+        };
+        let library = self.catalog.library(&mut self.draws);
+        let node = self.world.add(Arc::new(config), library, None);
+        self.introduce(node);
+        self.of_role(role).push(node);
+        self.plan_departure(node, role);
+        node
+    }
+
+    pub fn add_villain(&mut self, villain: Villain, role: Role) -> u32 {
+        let config = Config {
+            role,
+            compresses: false,
+            mutant: None,
+            ..self.makeup.config.clone()
+        };
+        let node = self
+            .world
+            .add(Arc::new(config), Library::default(), Some(villain));
+        self.introduce(node);
+        node
+    }
+
+    /// Tells a node of some ultrapeers that live, as a cache of hosts on the web would.
+    pub fn introduce(&mut self, node: u32) {
+        for _ in 0..FIRST_HOSTS.min(self.ultrapeers.len()) {
+            let address = self
+                .world
+                .addresses
+                .address(*self.draws.pick(&self.ultrapeers));
+            self.world
+                .act(node, |servent, turn| servent.add_host(turn, address));
+        }
+    }
+
+    fn of_role(&mut self, role: Role) -> &mut Vec<u32> {
+        match role {
+            Role::Leaf => &mut self.leaves,
+            Role::Ultrapeer => &mut self.ultrapeers,
+        }
+    }
+
+    /// Returns some honest node.
+    pub fn anybody(&mut self) -> u32 {
+        let place =
+            self.draws
+                .range(0, (self.ultrapeers.len() + self.leaves.len()) as u64) as usize;
+        *self
+            .ultrapeers
+            .get(place)
+            .unwrap_or_else(|| &self.leaves[place - self.ultrapeers.len()])
+    }
+
+    /// From now on each node leaves after its session, and a new one of the same role joins. `None` ends that.
+    pub fn set_churn(&mut self, median_session: Option<u64>) {
+        self.session = median_session;
+        self.departures.clear();
+        for role in [Role::Ultrapeer, Role::Leaf] {
+            self.of_role(role)
+                .clone()
+                .into_iter()
+                .for_each(|node| self.plan_departure(node, role));
+        }
+    }
+
+    /// Sessions follow a Weibull distribution of shape 0.5 (Stutzbach and Rejaie 2006): many are short, and a few very long.
+    fn plan_departure(&mut self, node: u32, role: Role) {
+        let Some(median) = self.session else {
+            return;
+        };
+        let median = median
+            * if role == Role::Ultrapeer {
+                ULTRAPEER_STAMINA
+            } else {
+                1
+            };
+        let factor =
+            self.draws.exponential(1 << 20) as f64 / f64::from(1 << 20) / std::f64::consts::LN_2;
+        self.departures.push(Reverse((
+            self.world.now() + (median as f64 * factor * factor) as u64,
+            node,
+        )));
+    }
+
+    /// Removes an honest node, and adds a new one in its place.
+    pub fn replace(&mut self, node: u32) {
+        let Some(role) = self.world.node(node).map(|node| node.servent.config().role) else {
+            return;
+        };
+        let exit = *self.draws.pick(&[Exit::Polite, Exit::Killed, Exit::Silent]);
+        self.world.remove(node, exit);
+        self.of_role(role).retain(|other| *other != node);
+        self.running.retain(|(asker, _), _| *asker != node);
+        self.departed += 1;
+        self.join(role);
+    }
+
+    /// Begins a search. Returns false if the servent refuses it.
+    pub fn ask(&mut self, number: usize, node: u32, wanted: Wanted) -> bool {
+        let began = self.world.now();
+        let Some(Ok(search)) = self
+            .world
+            .act(node, |servent, turn| servent.search(turn, &wanted))
+        else {
+            return false;
+        };
+        self.running.insert(
+            (node, search),
+            Inquiry {
+                number,
+                node,
+                wanted,
+                began,
+                found: Vec::new(),
+                ending: None,
+            },
+        );
+        true
+    }
+
+    /// Lets one [`STEP`] pass.
+    pub fn step(&mut self) {
+        self.ended.clear();
+        self.news.clear();
+        self.world.run_until(self.world.now() + STEP);
+        while let Some(Reverse((_, node))) = self
+            .departures
+            .peek()
+            .copied()
+            .filter(|Reverse((at, _))| *at <= self.world.now())
+        {
+            self.departures.pop();
+            self.replace(node);
+        }
+        for told in std::mem::take(&mut self.world.told) {
+            match told.event {
+                Event::Found { search, file } => {
+                    if let Some(inquiry) = self.running.get_mut(&(told.node, search)) {
+                        inquiry.found.push((told.at, file));
+                    }
+                }
+                Event::Ended { search, ending } => {
+                    let inquiry = self.running.remove(&(told.node, search));
+                    self.ended.extend(inquiry.map(|inquiry| Inquiry {
+                        ending: Some(ending),
+                        ..inquiry
+                    }));
+                }
+                _ => self.news.push(told),
+            }
+        }
+    }
+
+    /// Lets time pass, and ignores what ends in it.
+    pub fn run_until(&mut self, until: u64) {
+        while self.world.now() < until {
+            self.step();
+        }
+    }
+}

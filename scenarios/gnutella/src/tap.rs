@@ -1,0 +1,69 @@
+//! Reads one direction of a connection as its receiver would.
+
+use holdfast_gnutella::{
+    handshake::Head,
+    wire::{Header, Reader},
+};
+use std::ops::ControlFlow;
+
+pub(crate) type Message = (Header, Vec<u8>);
+
+#[derive(Debug)]
+pub(crate) struct Tap {
+    /// The parts of the handshake that are still to come.
+    heads: u8,
+    pending: Vec<u8>,
+    /// `None` before the end of the handshake, and after bytes that are no message.
+    reader: Option<Reader>,
+    pub is_compressed: bool,
+}
+
+impl Tap {
+    /// The caller says two parts of the handshake, and the other side one.
+    pub fn after_heads(heads: u8) -> Tap {
+        Tap {
+            heads,
+            pending: Vec::new(),
+            reader: None,
+            is_compressed: false,
+        }
+    }
+
+    /// Adds the messages that these bytes complete to `messages`.
+    ///
+    /// # Errors
+    /// The bytes break the protocol.
+    pub fn read(&mut self, bytes: &[u8], messages: &mut Vec<Message>) -> Result<(), String> {
+        self.pending.extend_from_slice(bytes);
+        while self.heads > 0 {
+            let Some((head, length)) =
+                Head::parse(&self.pending).map_err(|error| error.to_string())?
+            else {
+                return Ok(());
+            };
+            self.pending.drain(..length);
+            self.heads -= 1;
+            self.is_compressed = head.lists("Content-Encoding", "deflate");
+            let reader = || {
+                if self.is_compressed {
+                    Reader::inflating()
+                } else {
+                    Reader::default()
+                }
+            };
+            self.reader = (self.heads == 0).then(reader);
+        }
+        let bytes = std::mem::take(&mut self.pending);
+        if let Some(mut reader) = self.reader.take() {
+            let keep = |header, payload: &[u8]| {
+                messages.push((header, payload.to_vec()));
+                ControlFlow::Continue(())
+            };
+            reader
+                .read(&bytes, keep)
+                .map_err(|error| error.to_string())?;
+            self.reader = Some(reader);
+        }
+        Ok(())
+    }
+}

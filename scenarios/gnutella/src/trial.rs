@@ -1,0 +1,541 @@
+//! One seed: a network grows, suffers, recovers, and must then answer.
+
+use crate::{
+    MILLISECOND, MINUTE,
+    oracle::{self, neighbours},
+    society::{Inquiry, Makeup, STEP, Society},
+    villains::Villain,
+    watch::Watch,
+    world::Exit,
+};
+use holdfast_gnutella::{Config, Ending, Event, Mutant, Role, SECOND, Wanted};
+use holdfast_sim::{
+    check::{Violation, panics::without_panic},
+    draw::{Domain, Draws},
+    overlay::{BEGIN, Links},
+};
+use std::collections::BTreeMap;
+
+/// The rare moments that runs should reach.
+pub const MARKS: &[&str] = &[
+    "all-results-found",
+    "enough-results-found",
+    "flooder-closed",
+    "found-by-hash",
+    "found-despite-spam",
+    "garbage-closed",
+    "left-politely",
+    "link-compressed",
+    "neighbour-evicted",
+    "partition-healed",
+    "push-arrived",
+    "query-came-again-to-go-farther",
+    "search-timed-out",
+    "silent-link-closed",
+];
+
+/// The time in which a network must have healed: the longest pause between two calls of a host, and some attempts.
+const RECOVERY: u64 = 8 * MINUTE;
+/// The searches that are judged after that.
+const JUDGED: usize = 12;
+/// The time that a push may take.
+const PUSH_TIME: u64 = 3 * SECOND;
+
+/// The result of one seed.
+#[derive(Debug)]
+pub struct Tried {
+    /// The number of nodes at any time.
+    pub nodes: u32,
+    /// The simulated time, nanoseconds.
+    pub simulated_ns: u64,
+    /// The messages that honest nodes took.
+    pub messages: u64,
+    /// The searches that ended.
+    pub searches: u64,
+    /// The faults, by name.
+    pub faults: BTreeMap<String, u64>,
+    /// The count of each mark.
+    pub marks: BTreeMap<String, u64>,
+    /// The hash of all that happened.
+    pub hash: u64,
+    /// The first property that broke.
+    pub broken: Option<Violation>,
+}
+
+/// Runs one seed. Without a number of `nodes`, the seed chooses it and the settings; with one, the settings are the defaults.
+pub fn run(seed: u64, nodes: Option<u32>, mutant: Option<Mutant>) -> Tried {
+    let mut makeup = nodes.map_or_else(|| choose(seed), Makeup::usual);
+    makeup.config.mutant = mutant;
+    let mut society = Society::new(seed, makeup);
+    society.world.watch = Some(Watch::new());
+    society.world.cuts_writes = nodes.is_none() && society.draws.chance(0.3);
+    let mut trial = Trial {
+        society,
+        has_all_faults: nodes.is_some(),
+        is_calm: false,
+        faults: BTreeMap::new(),
+        spammers: 0,
+        searches: 0,
+        closed_at: 0,
+        words_moved_at: 0,
+        pushed: Vec::new(),
+    };
+    let broken = without_panic(|| trial.run()).err();
+    let world = &trial.society.world;
+    Tried {
+        nodes: trial.society.makeup.nodes,
+        simulated_ns: world.now() - BEGIN,
+        messages: world
+            .honest()
+            .map(|(_, node)| node.servent.counts().received)
+            .sum(),
+        searches: trial.searches,
+        marks: world
+            .watch
+            .as_ref()
+            .map(|watch| watch.marks.counts())
+            .unwrap_or_default(),
+        hash: world.trace.hash(),
+        broken: broken.map(|broken| Violation {
+            at_ns: Some(broken.at_ns.unwrap_or(world.now()) - BEGIN),
+            ..broken
+        }),
+        faults: trial.faults,
+    }
+}
+
+fn choose(seed: u64) -> Makeup {
+    let mut draws = Draws::new(seed, Domain::Plan, 0);
+    let ultrapeers = draws.magnitude(3, 48) as u32;
+    let leaves = ultrapeers * draws.magnitude(1, 8) as u32;
+    let uplinks = draws.range(1, 4) as usize;
+    let config = Config {
+        ultrapeers: *draws.pick(&[4, 6, 8, 16, 32]),
+        leaves: 4 + 2 * uplinks * (leaves / ultrapeers) as usize,
+        uplinks,
+        table_bits: draws.range(10, 15) as u8,
+        table_period: draws.magnitude(2, 30) * SECOND,
+        mix_period: draws.range(3, 6) * MINUTE,
+        ..Config::default()
+    };
+    let links = Links {
+        jitter_ns: draws.range(0, 20) * MILLISECOND,
+        loss: *draws.pick(&[0.0, 0.01]),
+        ..Links::default()
+    };
+    Makeup {
+        nodes: ultrapeers + leaves,
+        ultrapeers,
+        most_files: draws.magnitude(20, 300),
+        links,
+        config,
+        // Each compressed link takes a megabyte here.
+        compressing: if draws.chance(0.4) {
+            f64::min(1.0, 25.0 / f64::from(ultrapeers + leaves))
+        } else {
+            0.0
+        },
+        plain: *draws.pick(&[0.0, 0.0, 0.3, 1.0]),
+        firewalled: *draws.pick(&[0.0, 0.3]),
+    }
+}
+
+struct Trial {
+    society: Society,
+    has_all_faults: bool,
+    /// No node dies any more, and the links that faults broke are closed.
+    is_calm: bool,
+    faults: BTreeMap<String, u64>,
+    spammers: usize,
+    searches: u64,
+    /// The last moments at which a link ended, and at which a leaf got an ultrapeer or new files.
+    closed_at: u64,
+    words_moved_at: u64,
+    /// The nodes that were asked to call back.
+    pushed: Vec<u32>,
+}
+
+type Checked = Result<(), Violation>;
+
+impl Trial {
+    fn run(&mut self) -> Checked {
+        self.society.grow();
+        let was_cut = self.suffer()?;
+        self.recover(was_cut)?;
+        self.spammers = if self.has_fault("spam", 0.4) {
+            self.society.draws.range(1, 4) as usize
+        } else {
+            0
+        };
+        for _ in 0..self.spammers {
+            self.add_villain(Villain::Spammer, Role::Leaf);
+        }
+        // Files and leaves that come late must be found, too.
+        for _ in 0..3 {
+            let (
+                node,
+                Society {
+                    catalog,
+                    draws,
+                    world,
+                    ..
+                },
+            ) = (self.society.anybody(), &mut self.society);
+            let library = catalog.library(draws);
+            world.act(node, |servent, turn| servent.set_library(turn, library));
+            self.society.join(Role::Leaf);
+        }
+        self.pass(self.society.makeup.config.table_period + 25 * SECOND)?;
+        (0..JUDGED).try_for_each(|number| self.judge_search(number))
+    }
+
+    fn has_fault(&mut self, name: &str, chance: f64) -> bool {
+        let has_it = self.society.draws.chance(chance) || self.has_all_faults;
+        if has_it {
+            self.faults.insert(name.to_owned(), 1);
+        }
+        has_it
+    }
+
+    fn add_villain(&mut self, villain: Villain, role: Role) -> u32 {
+        *self.faults.entry(villain.name().to_owned()).or_default() += 1;
+        self.society.add_villain(villain, role)
+    }
+
+    fn mark(&mut self, name: &str) {
+        if let Some(watch) = &mut self.society.world.watch {
+            watch.marks.hit(name);
+        }
+    }
+
+    /// Lets one step pass, and checks what holds at all times.
+    fn step(&mut self) -> Checked {
+        self.society.step();
+        let Society {
+            world,
+            news,
+            ended,
+            running,
+            makeup,
+            ..
+        } = &mut self.society;
+        world
+            .watch
+            .as_mut()
+            .and_then(|watch| watch.broken.take())
+            .map_or(Ok(()), Err)?;
+        for told in news.iter() {
+            match &told.event {
+                Event::Closed {
+                    reason, address, ..
+                } if self.is_calm && reason == "no answer to a ping" => {
+                    return Err(Violation::new(
+                        "honest-blamed",
+                        format!("it took {address} for dead"),
+                    )
+                    .at(told.node));
+                }
+                Event::Closed { was_open: true, .. } => self.closed_at = told.at,
+                Event::Opened {
+                    role: Role::Leaf, ..
+                } => self.words_moved_at = told.at,
+                Event::Pushed { .. } => self.pushed.push(told.node),
+                _ => {}
+            }
+        }
+        let late = running
+            .values()
+            .find(|inquiry| world.now() > inquiry.began + makeup.config.search_time + STEP);
+        if let Some(late) = late {
+            return Err(Violation::new(
+                "search-ends",
+                format!("the search for `{}` is overdue", late.wanted.words),
+            )
+            .at(late.node));
+        }
+        self.searches += ended.len() as u64;
+        self.society
+            .ended
+            .iter()
+            .try_for_each(|inquiry| self.check_results(inquiry))?;
+        if self
+            .society
+            .ended
+            .iter()
+            .any(|inquiry| inquiry.ending == Some(Ending::TimedOut))
+        {
+            self.mark("search-timed-out");
+        }
+        Ok(())
+    }
+
+    fn pass(&mut self, time: u64) -> Checked {
+        (0..time / STEP).try_for_each(|_| self.step())
+    }
+
+    /// Each result has the words, and comes once.
+    fn check_results(&self, inquiry: &Inquiry) -> Checked {
+        let keywords = oracle::keywords(&inquiry.wanted);
+        let mut seen = std::collections::BTreeSet::new();
+        let mut files = inquiry.found.iter().map(|(_, file)| file);
+        let wrong = files.find(|file| {
+            !keywords.matches(&file.name, file.sha1)
+                || !seen.insert((file.source.servent, file.index))
+        });
+        let message = |file| {
+            format!(
+                "the search for `{}` got {file:?} wrongly or twice",
+                inquiry.wanted.words
+            )
+        };
+        wrong.map_or(Ok(()), |file| {
+            Err(Violation::new("results", message(file)).at(inquiry.node))
+        })
+    }
+
+    /// Lets faults happen while people search. Returns true if the network was cut.
+    fn suffer(&mut self) -> Result<bool, Violation> {
+        let time = self.society.draws.range(1, 5) * MINUTE;
+        if self.has_fault("churn", 0.6) {
+            let median = if self.has_all_faults {
+                60
+            } else {
+                self.society.draws.magnitude(1, 20)
+            };
+            self.society.set_churn(Some(median * MINUTE));
+        }
+        let mut villains = Vec::new();
+        for (name, villain, role) in [
+            ("flooding-leaves", Villain::Flooder, Role::Leaf),
+            ("flooding-ultrapeers", Villain::Flooder, Role::Ultrapeer),
+            ("babbling-leaves", Villain::Babbler, Role::Leaf),
+            ("babbling-ultrapeers", Villain::Babbler, Role::Ultrapeer),
+            ("spamming-leaves", Villain::Spammer, Role::Leaf),
+        ] {
+            if self.has_fault(name, 0.25) {
+                let count = if role == Role::Leaf {
+                    1 + self.society.makeup.nodes / 1_000
+                } else {
+                    1
+                };
+                villains.extend((0..count).map(|_| self.add_villain(villain, role)));
+            }
+        }
+        let is_cut = !self.has_all_faults && self.has_fault("partition", 0.3);
+        if is_cut {
+            let Society { world, draws, .. } = &mut self.society;
+            let parts = *draws.pick(&[2, 2, 8]);
+            world.streams.cut(
+                (0..world.nodes.len())
+                    .map(|_| draws.range(0, parts) as u8)
+                    .collect(),
+            );
+        }
+        let asking =
+            f64::from(self.society.makeup.nodes.max(2_000)) * STEP as f64 / (60 * MINUTE) as f64;
+        for step in 0..time / STEP {
+            if self.society.draws.chance(asking) {
+                let (node, Society { catalog, draws, .. }) =
+                    (self.society.anybody(), &mut self.society);
+                let wanted = Wanted {
+                    results: *draws.pick(&[50, 50, 5, 200]),
+                    ..Wanted::words(catalog.question(draws))
+                };
+                self.society.ask(usize::MAX, node, wanted);
+            }
+            // Floods take most of a run's time, and show all that they can in a minute.
+            if step == (MINUTE - STEP) / STEP {
+                villains
+                    .drain(..)
+                    .for_each(|node| self.society.world.remove(node, Exit::Silent));
+            }
+            self.step()?;
+        }
+        self.society.world.streams.cut(Vec::new());
+        self.society.set_churn(None);
+        Ok(is_cut)
+    }
+
+    /// The network must become one again, and drop its links to the dead.
+    fn recover(&mut self, was_cut: bool) -> Checked {
+        // After a churn that was fast enough, all hosts that a node knows are gone. It then asks a cache on the web again.
+        if self.society.departed > 0 {
+            let all: Vec<u32> = self.society.world.honest().map(|(node, _)| node).collect();
+            all.into_iter()
+                .for_each(|node| self.society.introduce(node));
+        }
+        let keepalive = self.society.makeup.config.keepalive;
+        self.pass(2 * keepalive)?;
+        self.is_calm = true;
+        let world = &self.society.world;
+        for (node, _) in world.honest() {
+            let mut peers = [Role::Leaf, Role::Ultrapeer]
+                .into_iter()
+                .flat_map(|role| neighbours(world, node, role));
+            if let Some(dead) = peers.find(|peer| world.node(*peer).is_none()) {
+                return Err(Violation::new(
+                    "dead-links",
+                    format!("it still has a link to node {dead}, which died minutes ago"),
+                )
+                .at(node));
+            }
+        }
+        // Parts that are content by themselves meet only when an ultrapeer calls one more host.
+        let deadline = world.now() + RECOVERY + 6 * self.society.makeup.config.mix_period;
+        while let Some(stray) = self.stray() {
+            if self.society.world.now() > deadline {
+                return Err(
+                    Violation::new("liveness", "it has not found back to the others").at(stray),
+                );
+            }
+            self.pass(10 * SECOND)?;
+        }
+        if was_cut {
+            self.mark("partition-healed");
+        }
+        Ok(())
+    }
+
+    /// Returns a node that is not connected to the first ultrapeer.
+    fn stray(&self) -> Option<u32> {
+        let Society {
+            world,
+            ultrapeers,
+            leaves,
+            ..
+        } = &self.society;
+        let joined = oracle::ultrapeers_near(world, ultrapeers[0], u32::MAX);
+        let mut lonely = leaves
+            .iter()
+            .filter(|leaf| neighbours(world, **leaf, Role::Ultrapeer).is_empty());
+        ultrapeers
+            .iter()
+            .find(|node| !joined.contains(node))
+            .or_else(|| lonely.next())
+            .copied()
+    }
+
+    /// Draws a question. Every other one is for a file of one of the newest nodes, by its name or its hash.
+    fn question(&mut self, number: usize) -> Wanted {
+        let Society {
+            world,
+            catalog,
+            draws,
+            leaves,
+            ..
+        } = &mut self.society;
+        let holder = leaves[leaves.len() - 1 - number / 2 % leaves.len()];
+        let files = world
+            .node(holder)
+            .map_or(&[][..], |node| node.servent.library().files());
+        match (number % 2, files) {
+            (0, _) | (_, []) => Wanted::words(catalog.question(draws)),
+            _ if draws.chance(0.3) => Wanted::file(draws.pick(files).sha1),
+            _ => Wanted::words(draws.pick(files).name.to_uppercase()),
+        }
+    }
+
+    /// A search in a network that stays as it is gets enough results, or all within its reach.
+    fn judge_search(&mut self, number: usize) -> Checked {
+        let (node, wanted) = (self.society.anybody(), self.question(number));
+        let (began, config) = (self.society.world.now(), &self.society.makeup.config);
+        let is_settled = self.words_moved_at + config.table_period + 10 * SECOND < began
+            && self.closed_at + SECOND < began;
+        let reachable = oracle::reachable_results(&self.society.world, node, &wanted);
+        // Each spammer can stand for a fifth of the results.
+        let enough = usize::from(wanted.results) * (5 - self.spammers) / 5;
+        if !self.society.ask(number, node, wanted) {
+            return Ok(());
+        }
+        let inquiry = loop {
+            self.step()?;
+            if let Some(place) = self
+                .society
+                .ended
+                .iter()
+                .position(|inquiry| inquiry.number == number)
+            {
+                break self.society.ended.swap_remove(place);
+            }
+        };
+        // In a large network some link always changes, but hardly ever one that matters.
+        if !self.has_all_faults && (!is_settled || self.closed_at >= began) {
+            return Ok(());
+        }
+        let world = &self.society.world;
+        let holder = |file: &holdfast_gnutella::Found| {
+            world
+                .addresses
+                .index(file.source.address)
+                .filter(|node| world.node(*node).is_some_and(|node| node.villain.is_none()))
+        };
+        let honest: Vec<_> = inquiry
+            .found
+            .iter()
+            .filter_map(|(_, file)| Some((holder(file)?, file)))
+            .collect();
+        if honest.len() < reachable.min(enough) {
+            let got = format!(
+                "got {} honest results and ended as {:?}",
+                honest.len(),
+                inquiry.ending
+            );
+            let message = format!(
+                "the search for {:?} {got}, while {reachable} were within reach",
+                inquiry.wanted
+            );
+            return Err(Violation::new("coverage", message).at(node));
+        }
+        let marks = [
+            (reachable > 0 && reachable < enough, "all-results-found"),
+            (
+                inquiry.ending == Some(Ending::Enough),
+                "enough-results-found",
+            ),
+            (
+                !honest.is_empty() && inquiry.wanted.sha1.is_some(),
+                "found-by-hash",
+            ),
+            (
+                !honest.is_empty() && honest.len() < inquiry.found.len(),
+                "found-despite-spam",
+            ),
+        ];
+        let hidden = honest
+            .iter()
+            .find(|(_, file)| !file.source.is_reachable)
+            .map(|(holder, file)| (*holder, (*file).clone()));
+        marks
+            .into_iter()
+            .filter(|(is_reached, _)| *is_reached)
+            .for_each(|(_, mark)| self.mark(mark));
+        hidden.map_or(Ok(()), |(holder, file)| {
+            self.judge_push(node, holder, &file, began)
+        })
+    }
+
+    /// A push reaches the firewalled node whose hit has just come.
+    fn judge_push(
+        &mut self,
+        node: u32,
+        holder: u32,
+        file: &holdfast_gnutella::Found,
+        began: u64,
+    ) -> Checked {
+        self.pushed.clear();
+        self.society.world.act(node, |servent, turn| {
+            servent.push(turn, file.source.servent, file.index)
+        });
+        self.pass(PUSH_TIME)?;
+        if self.pushed == [holder] {
+            self.mark("push-arrived");
+        } else if self.closed_at < began {
+            return Err(Violation::new(
+                "push",
+                format!("its push for node {holder} reached {:?}", self.pushed),
+            )
+            .at(node));
+        }
+        Ok(())
+    }
+}

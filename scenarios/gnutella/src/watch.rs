@@ -1,0 +1,410 @@
+//! The properties that hold for every message of an honest servent. The watch sees only the bytes on the connections.
+
+use crate::{
+    tap::{Message, Tap},
+    trial::MARKS,
+    world::Due,
+};
+use holdfast_gnutella::{
+    Config, Guid, Keywords, Role, USUAL_RESULTS,
+    wire::{self, Bye, HEADER_BYTES, Header, MAX_LIFE, Query, QueryHit, kind},
+};
+use holdfast_sim::{
+    check::Violation,
+    marks::Marks,
+    overlay::{End, Streams},
+    sometimes,
+};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    net::Ipv4Addr,
+    sync::Arc,
+};
+
+/// The most pongs that may answer one ping.
+const PONGS_A_PING: u64 = 10;
+
+/// One direction of a connection, from the end that writes.
+struct Direction {
+    tap: Tap,
+    /// The messages of each piece that is under way.
+    under_way: VecDeque<Vec<Message>>,
+    since: u64,
+    /// The bytes that count against the writer's budget.
+    bytes: u64,
+    /// The queries from this direction that the reader has spread.
+    spread: u64,
+    pings: u64,
+    pongs: u64,
+}
+
+/// The things that one node has seen of one query.
+struct Seen {
+    /// The end that wrote the first copy, while the node has not spread it.
+    unspread: Option<End>,
+    highest_ttl: u8,
+    fewest_hops: u8,
+    /// The turn in which the node answered.
+    answered: Option<u64>,
+    /// Set if the node searches for a leaf.
+    search: Option<Box<LeafSearch>>,
+}
+
+struct LeafSearch {
+    keywords: Keywords,
+    wanted: usize,
+    /// The results that have gone to the leaf, by host.
+    results: BTreeMap<Ipv4Addr, usize>,
+}
+
+impl LeafSearch {
+    fn of(payload: &[u8]) -> Option<LeafSearch> {
+        let query = Query::read(payload).ok()?;
+        let keywords = Keywords::new(&wire::text(query.text), query.extensions.sha1())?;
+        Some(LeafSearch {
+            keywords,
+            wanted: query.wanted().unwrap_or(USUAL_RESULTS).into(),
+            results: BTreeMap::new(),
+        })
+    }
+}
+
+type Broken = (&'static str, String);
+
+pub(crate) struct Watch {
+    /// The settings of each node, and whether it is honest.
+    nodes: Vec<(Arc<Config>, bool)>,
+    directions: Vec<Option<Direction>>,
+    seen: Vec<BTreeMap<Guid, Seen>>,
+    turn: u64,
+    /// The queries that this turn has brought, and the end at which they came.
+    brought: Vec<(Guid, End)>,
+    pub marks: Marks,
+    pub broken: Option<Violation>,
+}
+
+impl Watch {
+    pub fn new() -> Watch {
+        Watch {
+            nodes: Vec::new(),
+            directions: Vec::new(),
+            seen: Vec::new(),
+            turn: 0,
+            brought: Vec::new(),
+            marks: Marks::new(MARKS),
+            broken: None,
+        }
+    }
+
+    /// Learns of the next node.
+    pub fn began(&mut self, config: Arc<Config>, is_honest: bool) {
+        self.nodes.push((config, is_honest));
+        self.seen.push(BTreeMap::new());
+    }
+
+    pub fn called(&mut self, now: u64, end: End) {
+        self.directions
+            .resize_with(self.directions.len().max(end.index() + 2), || None);
+        for (end, heads) in [(end, 2), (end.far(), 1)] {
+            let (tap, under_way) = (Tap::after_heads(heads), VecDeque::new());
+            self.directions[end.index()] = Some(Direction {
+                tap,
+                under_way,
+                since: now,
+                bytes: 0,
+                spread: 0,
+                pings: 0,
+                pongs: 0,
+            });
+        }
+    }
+
+    pub fn end_turn(&mut self) {
+        self.turn += 1;
+        self.brought.clear();
+    }
+
+    fn direction(&mut self, writer: End) -> &mut Direction {
+        self.directions[writer.index()]
+            .as_mut()
+            .expect("a connection begins with a call")
+    }
+
+    fn role(&self, node: u32) -> Role {
+        self.nodes[node as usize].0.role
+    }
+
+    /// Sees the next piece reach an end.
+    pub fn delivered(&mut self, streams: &Streams<Due>, end: End) {
+        let (node, sender) = (streams.node(end), streams.node(end.far()));
+        let is_of_leaf = self.role(sender) == Role::Leaf;
+        for (header, payload) in self
+            .direction(end.far())
+            .under_way
+            .pop_front()
+            .unwrap_or_default()
+        {
+            self.direction(end.far()).pings += u64::from(header.kind == kind::PING);
+            if header.kind != kind::QUERY {
+                continue;
+            }
+            self.brought.push((header.id, end));
+            let new = Seen {
+                unspread: Some(end.far()),
+                highest_ttl: 0,
+                fewest_hops: u8::MAX,
+                answered: None,
+                search: None,
+            };
+            let seen = self.seen[node as usize].entry(header.id).or_insert(new);
+            if seen.highest_ttl > 0 && header.ttl > seen.highest_ttl {
+                sometimes!(self.marks, MARKS, "query-came-again-to-go-farther");
+            }
+            (seen.highest_ttl, seen.fewest_hops) = (
+                seen.highest_ttl.max(header.ttl),
+                seen.fewest_hops.min(header.hops),
+            );
+            if is_of_leaf && seen.search.is_none() {
+                seen.search = LeafSearch::of(&payload).map(Box::new);
+            }
+        }
+    }
+
+    /// Sees a piece being written.
+    pub fn wrote(&mut self, streams: &Streams<Due>, end: End, bytes: &[u8]) {
+        let node = streams.node(end);
+        let mut messages = Vec::new();
+        let read = self.direction(end).tap.read(bytes, &mut messages);
+        if self.nodes[node as usize].1 {
+            let checked = match &read {
+                Ok(()) => messages
+                    .iter()
+                    .try_for_each(|(header, payload)| self.check(streams, end, *header, payload)),
+                Err(error) => Err(("well-formed", format!("it wrote {error}"))),
+            };
+            if let Err((property, message)) = checked {
+                self.broken.get_or_insert(
+                    Violation::new(property, message)
+                        .at(node)
+                        .when(streams.now()),
+                );
+            }
+        }
+        self.direction(end).under_way.push_back(messages);
+    }
+
+    fn check(
+        &mut self,
+        streams: &Streams<Due>,
+        end: End,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Broken> {
+        let (node, to) = (streams.node(end), streams.node(end.far()));
+        let output = self.nodes[node as usize].0.output;
+        let pings = self.direction(end.far()).pings;
+        let direction = self.direction(end);
+        direction.pongs += u64::from(header.kind == kind::PONG);
+        if direction.pongs > pings * PONGS_A_PING {
+            return Err((
+                "amplification",
+                format!("{} pongs for {pings} pings", direction.pongs),
+            ));
+        }
+        if matches!(
+            header.kind,
+            kind::QUERY | kind::HIT | kind::PONG | kind::PUSH
+        ) {
+            direction.bytes += (HEADER_BYTES + payload.len()) as u64;
+        }
+        let budget = output.within(streams.now() - direction.since);
+        if direction.bytes > budget {
+            return Err((
+                "traffic",
+                format!(
+                    "{} bytes went to node {to}; the budget is {budget}",
+                    direction.bytes
+                ),
+            ));
+        }
+        if direction.tap.is_compressed {
+            sometimes!(self.marks, MARKS, "link-compressed");
+        }
+        let is_routed = matches!(header.kind, kind::QUERY | kind::HIT | kind::PUSH);
+        if is_routed && header.hops > 0 && self.role(node) == Role::Leaf {
+            return Err(("leaf-relays", format!("a leaf relayed {header:?}")));
+        }
+        match header.kind {
+            kind::QUERY => self.check_query(streams, end, header),
+            kind::HIT => self.check_hit(node, to, header, payload),
+            kind::BYE => self.check_bye(to, payload),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_query(
+        &mut self,
+        streams: &Streams<Due>,
+        end: End,
+        header: Header,
+    ) -> Result<(), Broken> {
+        let (node, to) = (streams.node(end), streams.node(end.far()));
+        if self.brought.contains(&(header.id, end)) {
+            return Err((
+                "forwarded-back",
+                format!(
+                    "query {} went back to node {to}, which had just brought it",
+                    header.id
+                ),
+            ));
+        }
+        let (config, goes_on) = (
+            self.nodes[node as usize].0.clone(),
+            self.role(to) == Role::Ultrapeer,
+        );
+        if goes_on
+            && (header.ttl > config.max_ttl || header.ttl.saturating_add(header.hops) > MAX_LIFE)
+        {
+            return Err((
+                "lifetime",
+                format!(
+                    "a query went on with TTL {} after {} hops",
+                    header.ttl, header.hops
+                ),
+            ));
+        }
+        // The node's own query is not known, unless it has come back.
+        let Some(seen) = self.seen[node as usize]
+            .get_mut(&header.id)
+            .filter(|_| header.hops > 0)
+        else {
+            return Ok(());
+        };
+        match &seen.search {
+            None if goes_on
+                && (header.ttl >= seen.highest_ttl || header.hops <= seen.fewest_hops) =>
+            {
+                let came = format!(
+                    "came with TTL {} after {} hops",
+                    seen.highest_ttl, seen.fewest_hops
+                );
+                return Err((
+                    "lifetime",
+                    format!(
+                        "a query {came}, and went on with TTL {} after {}",
+                        header.ttl, header.hops
+                    ),
+                ));
+            }
+            Some(search) if goes_on => {
+                let share = search.wanted.div_ceil(5);
+                if search
+                    .results
+                    .values()
+                    .map(|results| share.min(*results))
+                    .sum::<usize>()
+                    >= search.wanted
+                {
+                    return Err((
+                        "search-cost",
+                        format!(
+                            "a search went on after the results of {} hosts",
+                            search.results.len()
+                        ),
+                    ));
+                }
+            }
+            _ => {}
+        }
+        let Some(source) = seen
+            .unspread
+            .take()
+            .filter(|source| streams.node(source.far()) == node)
+        else {
+            return Ok(());
+        };
+        let rates = match self.role(streams.node(source)) {
+            Role::Leaf => &[config.leaf_queries][..],
+            Role::Ultrapeer => &config.relayed_queries,
+        };
+        let direction = self.direction(source);
+        direction.spread += 1;
+        let budget: u64 = rates
+            .iter()
+            .map(|rate| rate.within(streams.now() - direction.since))
+            .sum();
+        match direction.spread > budget {
+            true => Err((
+                "traffic",
+                format!(
+                    "it spread {} queries of one link; the budget is {budget}",
+                    direction.spread
+                ),
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn check_hit(
+        &mut self,
+        node: u32,
+        to: u32,
+        header: Header,
+        payload: &[u8],
+    ) -> Result<(), Broken> {
+        let hit =
+            QueryHit::read(payload).map_err(|error| ("well-formed", format!("it sent {error}")))?;
+        if header.ttl > MAX_LIFE || header.hops > MAX_LIFE {
+            return Err((
+                "lifetime",
+                format!(
+                    "a hit went on with TTL {} after {} hops",
+                    header.ttl, header.hops
+                ),
+            ));
+        }
+        let is_for_leaf = self.role(to) == Role::Leaf;
+        let Some(seen) = self.seen[node as usize].get_mut(&header.id) else {
+            return Err((
+                "unasked-answer",
+                format!("it sent a hit for {}, which nobody had asked it", header.id),
+            ));
+        };
+        if header.hops == 0 && *seen.answered.get_or_insert(self.turn) != self.turn {
+            return Err((
+                "answered-twice",
+                format!("it answered query {} again", header.id),
+            ));
+        }
+        if let Some(search) = seen.search.as_mut().filter(|_| is_for_leaf) {
+            let matching = hit.files.iter().filter(|file| {
+                search
+                    .keywords
+                    .matches(&wire::text(file.name), file.extensions.sha1())
+            });
+            *search.results.entry(*hit.address.ip()).or_default() += matching.count();
+        }
+        Ok(())
+    }
+
+    fn check_bye(&mut self, to: u32, payload: &[u8]) -> Result<(), Broken> {
+        let bye =
+            Bye::read(payload).map_err(|error| ("well-formed", format!("it sent {error}")))?;
+        let mark = match bye.code {
+            200 => "left-politely",
+            201 => "neighbour-evicted",
+            405 => "silent-link-closed",
+            _ if self.nodes[to as usize].1 => {
+                let text = String::from_utf8_lossy(bye.text);
+                return Err((
+                    "honest-blamed",
+                    format!("it closed the honest node {to}: {} {text}", bye.code),
+                ));
+            }
+            429 => "flooder-closed",
+            _ => "garbage-closed",
+        };
+        self.marks.hit(mark);
+        Ok(())
+    }
+}
