@@ -102,6 +102,7 @@ impl Core {
             .map_or(0, |(_, one)| one.times)
             + 1;
         if times == 1
+            && !self.has_left
             && (self.named.contains_key(&address)
                 || address.parse().is_ok_and(|address| self.is_named(address)))
         {
