@@ -176,7 +176,7 @@ async fn share_path(node: &Gnutella, request: PathRequest) -> Result<ShareStatus
         status
             .path
             .as_ref()
-            .is_some_and(|own| path == PathBuf::from(own))
+            .is_some_and(|own| path == std::path::Path::new(own))
     })
     .await
 }
