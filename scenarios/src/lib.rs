@@ -13,6 +13,7 @@ pub mod documents;
 #[cfg(feature = "columns")]
 pub mod experiments;
 pub mod flags;
+pub mod gnutella;
 pub mod groups;
 mod info;
 pub mod invoices;
@@ -208,6 +209,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &crawler::Crawler,
     &kademlia::Kademlia,
     &discovery::Discovery,
+    &gnutella::Gnutella,
 ];
 
 /// The scenario of that name.

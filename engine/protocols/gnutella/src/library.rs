@@ -45,6 +45,18 @@ fn key(word: &str) -> u32 {
     })
 }
 
+/// Returns the number of postings that `is_before` accepts, searching outwards from `guess` in growing steps.
+fn partition_near(sorted: &[u32], guess: usize, is_before: impl Fn(u32) -> bool) -> usize {
+    let (mut start, mut end, mut step) = (guess, guess, 8);
+    while start > 0 && !is_before(sorted[start - 1]) {
+        (start, end, step) = (start.saturating_sub(step), start, step * 4);
+    }
+    while end < sorted.len() && is_before(sorted[end]) {
+        (start, end, step) = (end, sorted.len().min(end + step), step * 4);
+    }
+    start + sorted[start..end].partition_point(|posting| is_before(*posting))
+}
+
 fn fits_in_a_hit(file: &SharedFile) -> bool {
     file.name.len() <= MAX_NAME_BYTES && !file.name.contains('\0')
 }
@@ -133,8 +145,13 @@ impl Library {
 
     fn postings(&self, word: &str) -> &[u32] {
         let key = key(word) & !self.index_mask;
-        let from = &self.postings[self.postings.partition_point(|posting| *posting < key)..];
-        &from[..from.partition_point(|posting| *posting <= key | self.index_mask)]
+        // Keys are spread evenly, so their place can be guessed. That saves most cache misses of a binary search.
+        let guess = ((u64::from(key) * self.postings.len() as u64) >> 32) as usize;
+        let start = partition_near(&self.postings, guess, |posting| posting < key);
+        let end = partition_near(&self.postings, start, |posting| {
+            posting <= key | self.index_mask
+        });
+        &self.postings[start..end]
     }
 
     /// Returns the indexes of the files that can be found.

@@ -1,6 +1,7 @@
 //! The words of file names and queries, and their hashes.
 
 use crate::Sha1;
+use std::cmp::Reverse;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 
 /// Other servents enter only words of at least so many bytes in their tables.
@@ -125,6 +126,10 @@ impl Keywords {
         if sha1.is_none() && text.runs().map(str::len).sum::<usize>() < 2 {
             return None;
         }
+        // Long words are rare, so most tables and indexes that lack an answer show that at the first look.
+        let mut runs: Vec<&str> = text.runs().collect();
+        runs.sort_by_key(|run| Reverse(run.len()));
+        let text = Folded(runs.join(" "));
         let is_long = |word: &&str| word.len() >= ROUTED_BYTES;
         let usual: Vec<u32> = text
             .runs()
@@ -168,6 +173,11 @@ impl Keywords {
 
     pub(crate) fn sha1(&self) -> Option<Sha1> {
         self.sha1
+    }
+
+    /// The hash that tables are asked for first.
+    pub(crate) fn first_hash(&self) -> u32 {
+        self.needed.first().copied().unwrap_or(0)
     }
 
     /// Whether a Holdfast servent whose table `has` these hashes may have an answer.

@@ -148,6 +148,19 @@ impl Table {
         }
     }
 
+    /// Reads the memory that [`has`](Table::has) will need. Nothing depends on the value, so the processor waits for many tables
+    /// at once.
+    #[inline]
+    pub(crate) fn touch(&self, hash: u32) -> u16 {
+        match &self.slots {
+            Slots::Sparse(slots, _) => slots
+                .get(((u64::from(hash) * slots.len() as u64) >> 32) as usize)
+                .copied()
+                .unwrap_or(0),
+            Slots::Dense(bitmap) => bitmap[(hash >> (32 - self.bits)) as usize / 8].into(),
+        }
+    }
+
     /// Returns the slots that are set, in order.
     pub fn slots(&self) -> impl Iterator<Item = u32> {
         let (sparse, low, dense): (&[u16], usize, &[u8]) = match &self.slots {

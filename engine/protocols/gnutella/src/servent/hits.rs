@@ -7,6 +7,7 @@ use crate::{
     may_call,
     wire::{self, Header, MAX_LIFE, Push, QueryHit, kind},
 };
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The most results of one query that go back on a link.
 pub(super) const MAX_RESULTS: u16 = 1_000;
@@ -73,6 +74,17 @@ impl Servent {
             .unwrap_or(from);
         self.push_routes.put(turn.now, hit.servent, way);
         match back {
+            // A neighbour on our own site would take a stranger's private address for one that we vouch for.
+            Some(back)
+                if !may_call(sender, hit.address)
+                    && self
+                        .links
+                        .get(back)
+                        .is_some_and(|link| may_call(*link.remote.ip(), hit.address)) =>
+            {
+                let address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, hit.address.port());
+                self.pass_on(turn, back, header, &QueryHit { address, ..hit }.to_bytes())?;
+            }
             Some(back) => self.pass_on(turn, back, header, payload)?,
             None => self.take_hit(turn, header, &hit, sender),
         }

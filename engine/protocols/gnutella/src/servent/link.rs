@@ -203,6 +203,15 @@ impl Links {
         ids.iter().filter_map(|id| self.get(*id))
     }
 
+    /// Brings the tables of these peers into the processor's cache. Most of the time of a query goes into waiting for them.
+    pub fn touch_tables(&self, role: Role, keywords: &Keywords) {
+        let (hash, tables) = (
+            keywords.first_hash(),
+            self.of(role).filter_map(|link| link.table.table()),
+        );
+        std::hint::black_box(tables.fold(0, |all, table| all ^ table.touch(hash)));
+    }
+
     /// Sends a message, unless the link is gone or its budget is used up. Tables, pings and byes have limits of their own.
     #[inline]
     pub fn send(

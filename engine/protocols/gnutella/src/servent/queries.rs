@@ -184,7 +184,7 @@ impl Servent {
     ) -> usize {
         // Two firewalled servents cannot exchange a file.
         if (self.config.is_firewalled && query.is_firewalled())
-            || !self.tables.may_answer(asked.keywords)
+            || !self.tables.may_answer_itself(asked.keywords)
         {
             return 0;
         }
@@ -251,6 +251,7 @@ impl Servent {
         if self.links.leaves.is_empty() || (is_routed && !self.tables.may_answer(asked.keywords)) {
             return false;
         }
+        self.links.touch_tables(Role::Leaf, asked.keywords);
         let mut has_asked = false;
         for place in 0..self.links.leaves.len() {
             let to = self.links.leaves[place];
@@ -272,6 +273,9 @@ impl Servent {
             return;
         }
         let is_filtered = header.ttl == 1 && self.config.strategy.is_routed();
+        if is_filtered {
+            self.links.touch_tables(Role::Ultrapeer, asked.keywords);
+        }
         let from = asked
             .from
             .filter(|_| !Mutant::ForwardedBack.is_in(self.config.mutant));

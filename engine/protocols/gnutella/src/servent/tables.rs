@@ -56,6 +56,14 @@ impl Tables {
         }
     }
 
+    /// False if an ultrapeer's own files have no answer. This saves a look into its index.
+    #[inline]
+    pub fn may_answer_itself(&self, keywords: &Keywords) -> bool {
+        self.merged
+            .as_ref()
+            .is_none_or(|merged| keywords.are_all_in(|hash| merged.own.has(hash)))
+    }
+
     /// False if neither the ultrapeer nor one of its leaves has an answer. This saves a look into each leaf's table.
     #[inline]
     pub fn may_answer(&self, keywords: &Keywords) -> bool {

@@ -234,3 +234,16 @@ fn a_search_that_cannot_work_is_refused() {
         .collect();
     assert_eq!(refusals, [Refused::TooMany; 4]);
 }
+
+#[test]
+fn a_strangers_private_address_does_not_reach_a_leaf_on_our_site() {
+    let mut rig = Rig::new(Role::Ultrapeer);
+    let (stranger, leaf) = (rig.ultrapeer("7.7.7.1:1"), rig.leaf("10.0.0.2:1", &[]));
+    rig.give(leaf, &query(1, 3, 0, "river"));
+    rig.give(stranger, &hit(1, "10.0.0.3:22", 1));
+    let passed = rig.sent(leaf, kind::HIT);
+    assert_eq!(
+        QueryHit::read(&passed[0].1).map(|hit| hit.address),
+        Ok(address("0.0.0.0:22"))
+    );
+}

@@ -1,0 +1,300 @@
+//! The full lane: nodes fetch each other's files while they crash and are cut off, among sources that lie.
+//!
+//! A finished download has the right bytes, also after a power cut, and every node gets every file in the end.
+
+use super::{NAME, sources};
+use crate::{
+    Outcome, Run, cluster,
+    record::{full_plan, in_full_lane},
+};
+use holdfast_gnutella_service::{
+    DownloadState, Gnutella, GnutellaSection, Mutant, Role, Settings, Sha1, SourceState,
+};
+use holdfast_host::{Host, read_file, write_durably};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{self, World},
+    plan::FaultPlan,
+};
+use sha1::Digest;
+use std::{
+    collections::BTreeMap,
+    io,
+    net::{Ipv4Addr, SocketAddrV4},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+/// The last two are the world's own.
+pub(super) const MARKS: &[&str] = &[
+    "changed-file-refused",
+    "fetched-by-push",
+    "fetched-from-several",
+    "kept-over-a-restart",
+    "liar-named",
+    "resumed",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+];
+
+pub(super) const PORT: u16 = 6346;
+const SECOND: u64 = 1_000_000_000;
+const ULTRAPEERS: u32 = 2;
+/// The last file is only at a source that ignores `Range`.
+const FILES: usize = 5;
+const PIECE_BYTES: u64 = 4 << 10;
+const PAUSE: Duration = Duration::from_millis(500);
+
+pub(super) struct File {
+    pub name: String,
+    pub bytes: Vec<u8>,
+    pub hash: Sha1,
+}
+
+impl File {
+    pub fn new(name: String, length: u64, draws: &mut Draws) -> File {
+        let bytes: Vec<u8> = (0..length).map(|_| draws.bits() as u8).collect();
+        File {
+            name,
+            hash: Sha1(sha1::Sha1::digest(&bytes).into()),
+            bytes,
+        }
+    }
+}
+
+/// The things that all processes of a run share.
+pub(super) struct Stage {
+    pub world: World,
+    pub files: Vec<File>,
+    mutant: Option<Mutant>,
+    /// The path of each download that a node has reported as done.
+    done: Mutex<BTreeMap<(u32, usize), PathBuf>>,
+}
+
+pub(super) fn run(run: &Run, mutant: Option<Mutant>) -> Outcome {
+    let plan = full_plan(run, |seed| {
+        let mut menu = cluster::menu(NAME, 30 * SECOND, 900 * SECOND);
+        menu.node_counts = vec![4, 5];
+        FaultPlan::draw(seed, &menu)
+    });
+    in_full_lane(
+        NAME,
+        run,
+        full::Settings::new(plan, 3),
+        MARKS,
+        move |world| simulate(world, mutant),
+    )
+}
+
+async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+    let plan = world.plan();
+    let mut draws = Draws::new(plan.seed, Domain::Workload, 0);
+    let file = |number| {
+        let least = if number == FILES - 1 {
+            2 * PIECE_BYTES
+        } else {
+            1
+        };
+        File::new(
+            format!("river song{number}.ogg"),
+            draws.range(least, 20 * PIECE_BYTES),
+            &mut draws,
+        )
+    };
+    let files = (0..FILES).map(file).collect();
+    let stage = Arc::new(Stage {
+        world: world.clone(),
+        files,
+        mutant,
+        done: Mutex::default(),
+    });
+    for node in 0..plan.nodes {
+        let stage = stage.clone();
+        // A process whose disk fails ends, and is started again.
+        world.machine(&cluster::name(node), move |host| {
+            let stage = stage.clone();
+            async move { drop(stage.live(&host, node).await) }
+        });
+    }
+    sources::start(&stage, FILES - 1);
+    world.sleep_until(world.horizon()).await;
+    let deadline = world.horizon() + Duration::from_nanos(plan.liveness_ns) - PAUSE;
+    let wanted =
+        || (0..plan.nodes).flat_map(|node| stage.wanted(node).map(move |file| (node, file)));
+    while let Some((node, file)) = wanted().find(|download| !stage.done().contains_key(download)) {
+        if world.now() >= deadline {
+            world.fail(
+                "liveness",
+                format!("it never got {}", stage.files[file].name),
+                Some(node),
+            );
+            break;
+        }
+        world.sleep(PAUSE).await;
+    }
+    stage.done().len() as u64
+}
+
+impl Stage {
+    fn done(&self) -> MutexGuard<'_, BTreeMap<(u32, usize), PathBuf>> {
+        self.done.lock().expect("no panic under this lock")
+    }
+
+    /// Most files are at two nodes.
+    fn is_held(&self, node: u32, file: usize) -> bool {
+        let nodes = self.world.plan().nodes as usize;
+        file < FILES - 1
+            && (node as usize == nodes - 1 - file || (file > 0 && node as usize == file - 1))
+    }
+
+    fn wanted(&self, node: u32) -> impl Iterator<Item = usize> {
+        (0..FILES).filter(move |file| !self.is_held(node, *file))
+    }
+
+    /// Writes these files into the shared folder, and starts a leaf unless `configure` says otherwise.
+    pub async fn start(
+        &self,
+        host: &Host,
+        files: &[&File],
+        configure: impl FnOnce(&mut GnutellaSection),
+    ) -> io::Result<Gnutella> {
+        let files: Vec<_> = files
+            .iter()
+            .map(|file| (file.name.clone(), file.bytes.clone()))
+            .collect();
+        let written = host.blocking(move |disk| {
+            disk.create_dir(Path::new("/shared"))?;
+            files.iter().try_for_each(|(name, bytes)| {
+                write_durably(disk, Path::new("/shared"), name, bytes)
+            })
+        });
+        written.await?;
+        let mut section = GnutellaSection {
+            listen: Some(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, PORT)),
+            role: Role::Leaf,
+            peers: (0..ULTRAPEERS)
+                .map(|node| format!("{}:{PORT}", cluster::name(node)))
+                .collect(),
+            folders: vec!["/shared".into()],
+            piece_bytes: PIECE_BYTES,
+            ..GnutellaSection::default()
+        };
+        configure(&mut section);
+        let settings = Settings {
+            mutant: self.mutant,
+            ..Settings::new(section, "/gnutella".into())
+        };
+        Gnutella::start(host, settings)
+            .await
+            .map_err(io::Error::other)
+    }
+
+    async fn live(&self, host: &Host, node: u32) -> io::Result<()> {
+        let held: Vec<&File> = (0..FILES)
+            .filter(|file| self.is_held(node, *file))
+            .map(|file| &self.files[file])
+            .collect();
+        let configure = |section: &mut GnutellaSection| {
+            section.role = if node < ULTRAPEERS {
+                Role::Ultrapeer
+            } else {
+                Role::Leaf
+            };
+            section.firewalled = node == self.world.plan().nodes - 1;
+        };
+        let service = self.start(host, &held, configure).await?;
+        for file in self.wanted(node) {
+            let path = self.done().get(&(node, file)).cloned();
+            if let Some(path) = path {
+                self.check(host, node, file, path).await;
+                self.world.mark("kept-over-a-restart");
+            } else if service
+                .download_status(self.files[file].hash)
+                .is_ok_and(|status| status.bytes > 0 && !status.state.is_over())
+            {
+                self.world.mark("resumed");
+            }
+        }
+        let mut rng = host.rng("downloads");
+        loop {
+            for file in self.wanted(node) {
+                // While faults happen, there is always something to fetch.
+                let is_again = self.world.now() + 5 * PAUSE < self.world.horizon()
+                    && rand::Rng::random_bool(&mut rng, 0.05);
+                if is_again && self.done().remove(&(node, file)).is_some() {
+                    service
+                        .remove_download(self.files[file].hash)
+                        .await
+                        .map_err(io::Error::other)?;
+                }
+                if !self.done().contains_key(&(node, file)) {
+                    self.fetch(host, &service, node, file).await?;
+                }
+            }
+            host.sleep(PAUSE).await;
+        }
+    }
+
+    /// Asks for a file, and checks it if it is done.
+    async fn fetch(
+        &self,
+        host: &Host,
+        service: &Gnutella,
+        node: u32,
+        file: usize,
+    ) -> io::Result<()> {
+        let status = service
+            .download(self.files[file].hash, None)
+            .await
+            .map_err(io::Error::other)?;
+        let (DownloadState::Done, Some(path)) = (status.state, status.path) else {
+            return Ok(());
+        };
+        self.done().insert((node, file), path.clone().into());
+        self.check(host, node, file, path.into()).await;
+        let firewalled = World::ip(self.world.plan().nodes - 1);
+        let is_honest = |address: &str| {
+            (0..self.world.plan().nodes)
+                .any(|node| address == format!("{}:{PORT}", World::ip(node)))
+        };
+        for source in status.sources.iter().filter(|source| source.bytes > 0) {
+            match source.state {
+                SourceState::Lied if is_honest(&source.address) => {
+                    self.world.fail(
+                        "honest-blamed",
+                        format!("it took {} for a liar", source.address),
+                        Some(node),
+                    );
+                }
+                SourceState::Lied => self.world.mark("liar-named"),
+                _ if source.address == format!("{firewalled}:{PORT}") => {
+                    self.world.mark("fetched-by-push")
+                }
+                _ if source.bytes < status.bytes => self.world.mark("fetched-from-several"),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn check(&self, host: &Host, node: u32, file: usize, path: PathBuf) {
+        let read = host
+            .blocking(move |disk| read_file(disk, &path, 1 << 20))
+            .await;
+        let File { name, bytes, .. } = &self.files[file];
+        match read {
+            Ok(read) if read == *bytes => {}
+            Ok(read) => self.world.fail(
+                "download",
+                format!("{name} is done, and has {} wrong bytes", read.len()),
+                Some(node),
+            ),
+            Err(error) => self.world.fail(
+                "download",
+                format!("{name} was done, and cannot be read: {error}"),
+                Some(node),
+            ),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Sources that misbehave. Each runs the real service for its hits, and names an HTTP server of its own in them.
+
+use super::full::{File, PORT, Stage};
+use holdfast_host::{Host, Stream, write_durably};
+use holdfast_sim::draw::{Domain, Draws};
+use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+const FRONT_PORT: u16 = 8080;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Manner {
+    /// It has all files, and sends wrong bytes, too few, or none.
+    Liar,
+    /// It has one file, and sends all of it whatever range is asked for.
+    Simple,
+}
+
+/// Starts the three clients of a run. Only the simple source has the file `rare`, apart from the liar.
+pub(super) fn start(stage: &Arc<Stage>, rare: usize) {
+    for (name, manner, files) in [
+        ("liar", Manner::Liar, 0..=rare),
+        ("simple", Manner::Simple, rare..=rare),
+    ] {
+        let own = stage.clone();
+        drop(stage.world.client(name, move |host| async move {
+            let files: Vec<&File> = own.files[files].iter().collect();
+            let found = host
+                .network
+                .resolve(name, FRONT_PORT)
+                .await
+                .expect("a client has its name");
+            let SocketAddr::V4(front) = found[0] else {
+                unreachable!("names have IPv4 addresses")
+            };
+            let _service = own
+                .start(&host, &files, |section| section.advertise = Some(front))
+                .await
+                .expect("a client's disk works");
+            let mut listener = host
+                .network
+                .listen(front.into())
+                .await
+                .expect("the port is free");
+            for caller in 0.. {
+                if let Ok((stream, _)) = listener.accept().await {
+                    let (stage, own_host) = (own.clone(), host.clone());
+                    let draws = Draws::new(stage.world.plan().seed, Domain::Scenario, caller);
+                    drop(host.spawn("front", async move {
+                        drop(answer(&stage, &own_host, stream, manner, draws).await)
+                    }));
+                }
+            }
+        }));
+    }
+    let own = stage.clone();
+    drop(stage.world.client("editor", move |host| async move {
+        drop(edit(&own, &host).await)
+    }));
+}
+
+async fn read_head(stream: &mut Stream) -> io::Result<String> {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        head.push(stream.read_u8().await?.into());
+    }
+    Ok(head)
+}
+
+async fn answer(
+    stage: &Stage,
+    host: &Host,
+    mut stream: Stream,
+    manner: Manner,
+    mut draws: Draws,
+) -> io::Result<()> {
+    let head = read_head(&mut stream).await?;
+    let file = stage
+        .files
+        .iter()
+        .find(|file| head.contains(&file.hash.to_string()));
+    let mut bytes = file.ok_or(io::ErrorKind::NotFound)?.bytes.clone();
+    let (mut length, place) = (bytes.len(), draws.range(0, bytes.len() as u64) as usize);
+    if manner == Manner::Liar {
+        match draws.range(0, 8) {
+            0 => bytes.truncate(place),
+            1 => host.sleep(Duration::from_secs(60)).await,
+            2 => length = place,
+            3 => bytes[place] ^= 1,
+            _ => bytes.iter_mut().for_each(|byte| *byte ^= 1),
+        }
+    }
+    let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n");
+    stream
+        .write_all(&[head.as_bytes(), &bytes].concat())
+        .await?;
+    stream.shutdown().await
+}
+
+/// Changes a shared file, and asks for it by its old hash.
+async fn edit(stage: &Stage, host: &Host) -> io::Result<()> {
+    let mut draws = Draws::new(stage.world.plan().seed, Domain::Workload, 1);
+    let [old, new] = [100, 200].map(|length| File::new("notes.txt".to_owned(), length, &mut draws));
+    let service = stage.start(host, &[&old], |_| {}).await?;
+    service.scanned().await;
+    host.blocking(move |disk| write_durably(disk, Path::new("/shared"), &new.name, &new.bytes))
+        .await?;
+    let own = host.network.resolve("editor", PORT).await?;
+    let mut stream = host.network.connect(own[0]).await?;
+    stream
+        .write_all(format!("GET /uri-res/N2R?{} HTTP/1.0\r\n\r\n", old.hash.urn()).as_bytes())
+        .await?;
+    match read_head(&mut stream).await? {
+        head if head.contains(" 404 ") => stage.world.mark("changed-file-refused"),
+        head => stage.world.fail(
+            "upload",
+            format!("a file that had changed was served under its old hash: {head:?}"),
+            None,
+        ),
+    }
+    Ok(())
+}
