@@ -1,5 +1,5 @@
 use crate::UnixTime;
-use std::{io, path::Path};
+use std::{ffi::OsString, io, path::Path};
 
 /// An open file: a small number, so that structures which hold one stay plain data that can be cloned.
 ///
@@ -99,6 +99,15 @@ pub trait Disk: Send {
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
         let _ = path;
         None
+    }
+
+    /// The same as [`list`](Disk::list), for a directory of somebody else's, whose names need not be UTF-8.
+    fn list_any(&mut self, directory: &Path) -> io::Result<Vec<OsString>> {
+        Ok(self
+            .list(directory)?
+            .into_iter()
+            .map(OsString::from)
+            .collect())
     }
 
     /// Tells what `path` names, without following a symbolic link at its end. `NotFound` when it is not there.

@@ -405,7 +405,7 @@ impl NodeConfig {
             })
         })
         .or_else(|| self.dht.fault())
-        .or_else(|| self.gnutella.fault())
+        .or_else(|| crate::gnutella::fault(self))
         .or_else(|| self.blobs.fault(self.tls.is_on()))
         .or_else(|| self.discovery.fault(&self.dht, &self.node))
         .or_else(|| self.ledger.fault(self.node.insecure))

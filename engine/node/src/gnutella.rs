@@ -4,9 +4,9 @@ use crate::{NodeError, blobs::NodeBlobs, config::NodeConfig, folder::DataFolder}
 use bytes::Bytes;
 use holdfast_api::Planted;
 use holdfast_blobs::BlobId;
-use holdfast_gnutella_service::{BlobStore, Gnutella, Settings};
+use holdfast_gnutella_service::{BlobStore, Gnutella, Settings, check_folders};
 use holdfast_host::{BoxFuture, Host};
-use std::{io, sync::Arc};
+use std::{io, net::SocketAddr, sync::Arc};
 
 /// Every data folder has these names.
 const DATA_FOLDER_SIGNS: [&str; 2] = ["identity", "lock"];
@@ -39,6 +39,36 @@ impl BlobStore for Blobs {
                 .map_err(io::Error::other)
         })
     }
+}
+
+/// Describes what is wrong with `[gnutella]`, alone or beside the node's other ports.
+pub(crate) fn fault(config: &NodeConfig) -> Option<String> {
+    let clashes = |other: &SocketAddr| {
+        config.gnutella.listen.is_some_and(|own| {
+            let is_same_host =
+                other.ip() == *own.ip() || other.ip().is_unspecified() || own.ip().is_unspecified();
+            own.port() != 0 && own.port() == other.port() && other.is_ipv4() && is_same_host
+        })
+    };
+    let taken = [config.node.listen, config.node.peer_listen]
+        .into_iter()
+        .find(clashes);
+    let taken = taken.map(|address| {
+        format!(
+            "gnutella.listen needs a port of its own, and the node listens on {address} already"
+        )
+    });
+    taken.or_else(|| config.gnutella.fault())
+}
+
+/// Returns a warning for each configured folder that cannot be shared.
+pub(crate) async fn check(host: &Host, config: &NodeConfig) -> Vec<String> {
+    let folders = config
+        .gnutella
+        .listen
+        .map_or_else(Vec::new, |_| config.gnutella.folders.clone());
+    host.blocking(move |disk| check_folders(disk, &folders, &DATA_FOLDER_SIGNS.map(str::to_owned)))
+        .await
 }
 
 /// Starts the service, if `gnutella.listen` is set.

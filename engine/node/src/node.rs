@@ -226,7 +226,11 @@ impl Node {
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
             host.blocking(move |disk| DataFolder::check(disk, &path, &own))
                 .await?;
-            Ok(credentials.warnings())
+            Ok([
+                credentials.warnings(),
+                crate::gnutella::check(host, config).await,
+            ]
+            .concat())
         })
     }
 
@@ -478,6 +482,9 @@ async fn serve(
         crate::gnutella::start(host, config, folder, blobs.clone(), &rig.planted).await?;
     let stats = Arc::new(ServerStats::default());
     let upkeep = Upkeep::new(&starter, config, credentials, rig.node_mutant);
+    if let Some(gnutella) = &gnutella {
+        upkeep.gnutella.get_or_init(|| gnutella.clone());
+    }
     let api = Api::new(config, &upkeep, tables.clone(), stats.clone(), &rig.planted);
     let api = api
         .with_audit(rig.audit)

@@ -29,7 +29,7 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 14] = [
+pub(crate) const ALARMS: [(&str, bool); 15] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
@@ -44,6 +44,7 @@ pub(crate) const ALARMS: [(&str, bool); 14] = [
     ("payouts-stuck", true),
     ("experiments-stuck", true),
     ("models-stuck", true),
+    ("gnutella-stuck", true),
 ];
 /// The time between two looks at the certificates' files and at the alarms.
 const LOOK: Duration = Duration::from_secs(2);
@@ -73,6 +74,8 @@ pub(crate) struct Upkeep {
     pub experiments: Arc<OnceLock<holdfast_experiments::Lab>>,
     /// Set once the node serves models.
     pub models: Arc<OnceLock<Arc<holdfast_models::Server>>>,
+    /// Set once the node runs Gnutella.
+    pub gnutella: Arc<OnceLock<holdfast_gnutella_service::Gnutella>>,
     rivals: Rivals,
 }
 
@@ -96,6 +99,7 @@ impl Upkeep {
             payouts: Arc::default(),
             experiments: Arc::default(),
             models: Arc::default(),
+            gnutella: Arc::default(),
             rivals: Rivals::new(config),
         }
     }
@@ -187,6 +191,11 @@ impl Upkeep {
                 .models
                 .get()
                 .map(|server| server.troubles())
+                .unwrap_or_default(),
+            gnutella: self
+                .gnutella
+                .get()
+                .map(|service| service.troubles())
                 .unwrap_or_default(),
             now: self.host.now(),
             main,

@@ -26,7 +26,7 @@ use std::{
     time::Duration,
 };
 
-/// The last two are the world's own.
+/// The last three are the world's own.
 pub(super) const MARKS: &[&str] = &[
     "changed-file-refused",
     "fetched-by-push",
@@ -36,6 +36,7 @@ pub(super) const MARKS: &[&str] = &[
     "resumed",
     "all-nodes-lost-power",
     "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
 ];
 
 pub(super) const PORT: u16 = 6346;
@@ -287,7 +288,10 @@ impl Stage {
             Ok(read) if read == *bytes => {}
             Ok(read) => self.world.fail(
                 "download",
-                format!("{name} is done, and has {} wrong bytes", read.len()),
+                format!(
+                    "{name} is done, and its {} bytes are not the right ones",
+                    read.len()
+                ),
                 Some(node),
             ),
             Err(error) => self.world.fail(

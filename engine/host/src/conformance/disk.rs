@@ -1,7 +1,7 @@
 //! What a disk holds: names, directories, locks, file numbers.
 
 use super::{Site, table};
-use crate::{Disk, FileId, OpenMode, read_file, write_all_at};
+use crate::{Disk, Entry, FileId, OpenMode, read_file, write_all_at};
 use std::{io, path::Path};
 
 table! { "disk":
@@ -12,6 +12,7 @@ table! { "disk":
     a_removed_file_stays_readable_while_open,
     names_are_listed_in_order,
     directories_are_made_with_their_parents,
+    a_path_is_described,
     paths_do_not_climb,
     a_lock_is_held_until_its_file_is_closed,
     a_lock_does_not_touch_the_file,
@@ -45,6 +46,22 @@ fn assert_kind<T>(result: io::Result<T>, kind: io::ErrorKind, promise: &str) {
         Ok(_) => panic!("{promise}: succeeded instead of {kind:?}"),
         Err(error) => assert_eq!(error.kind(), kind, "{promise}: {error}"),
     }
+}
+
+async fn a_path_is_described(site: Site) {
+    with_directory(site, "described", |disk, directory| {
+        let path = &directory.join("file");
+        assert_kind(disk.describe(path), io::ErrorKind::NotFound, "not there");
+        let file = write(disk, path, b"four");
+        disk.close(file);
+        assert!(
+            matches!(disk.describe(path), Ok(Entry::File { bytes: 4, .. })),
+            "describe: a file and its length"
+        );
+        assert_eq!(disk.describe(directory).ok(), Some(Entry::Directory));
+        assert_eq!(disk.list_any(directory).expect("list_any"), ["file"]);
+    })
+    .await;
 }
 
 async fn modes_open_what_they_say(site: Site) {

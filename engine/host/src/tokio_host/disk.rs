@@ -1,6 +1,7 @@
 use crate::{Disk, Entry, FileId, OpenMode, UnixTime};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ffi::OsString,
     fs::{self, File, OpenOptions, TryLockError},
     io,
     os::unix::fs::FileExt,
@@ -209,15 +210,22 @@ impl Disk for OsDisk {
     }
 
     fn list(&mut self, directory: &Path) -> io::Result<Vec<String>> {
-        let mut names = fs::read_dir(self.files.locate(directory)?)?
-            .map(|entry| {
-                entry?.file_name().into_string().map_err(|name| {
-                    io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        format!("the name {} is not UTF-8", name.display()),
-                    )
-                })
-            })
+        let not_text = |name: OsString| {
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("the name {} is not UTF-8", name.display()),
+            )
+        };
+        let names = self.list_any(directory)?.into_iter();
+        names
+            .map(|name| name.into_string().map_err(not_text))
+            .collect()
+    }
+
+    fn list_any(&mut self, directory: &Path) -> io::Result<Vec<OsString>> {
+        let entries = fs::read_dir(self.files.locate(directory)?)?;
+        let mut names = entries
+            .map(|entry| Ok(entry?.file_name()))
             .collect::<io::Result<Vec<_>>>()?;
         names.sort_unstable();
         Ok(names)

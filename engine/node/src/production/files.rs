@@ -155,11 +155,21 @@ pub struct Draft {
 impl Draft {
     /// Begins a file beside `path`, which is removed unless it is finished.
     pub fn begin(path: &Path) -> io::Result<Draft> {
+        Draft::begin_with(path, 0o600)
+    }
+
+    /// The same for a file that is no secret: the umask decides who may read it.
+    pub fn begin_public(path: &Path) -> io::Result<Draft> {
+        Draft::begin_with(path, 0o666)
+    }
+
+    fn begin_with(path: &Path, mode: u32) -> io::Result<Draft> {
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".");
         let file = tempfile::Builder::new()
             .prefix(&name)
             .suffix(".partial")
+            .permissions(std::os::unix::fs::PermissionsExt::from_mode(mode))
             .tempfile_in(folder_of(path));
         // The error would name the draft, which nobody has asked for.
         let file = file.map_err(|error| match error.kind() {

@@ -45,6 +45,8 @@ pub(crate) struct Reading {
     pub experiments: Vec<String>,
     /// The models that this node cannot load.
     pub models: Vec<String>,
+    /// The faults of Gnutella that need a person.
+    pub gnutella: Vec<String>,
 }
 
 impl Reading {
@@ -84,6 +86,11 @@ impl Reading {
             self.models
                 .iter()
                 .map(|why| alarm("models-stuck", why.clone())),
+        );
+        alarms.extend(
+            self.gnutella
+                .first()
+                .map(|first| alarm("gnutella-stuck", first.clone())),
         );
         alarms.extend(self.payouts.troubles.split_first().map(|(first, rest)| {
             let more = if rest.is_empty() {
@@ -260,6 +267,7 @@ mod tests {
             payouts: Default::default(),
             experiments: Vec::new(),
             models: Vec::new(),
+            gnutella: Vec::new(),
         };
         change(&mut reading);
         reading

@@ -69,7 +69,7 @@ impl Library {
         let index_mask = files.len().next_power_of_two() as u32 - 1;
         let (mut postings, mut by_sha1) = (Vec::new(), Vec::with_capacity(files.len()));
         for (index, file) in (0..).zip(&files).filter(|(_, file)| fits_in_a_hit(file)) {
-            let name = Folded::of(&file.name);
+            let name = Folded::of_name(&file.name);
             postings.extend(
                 name.words()
                     .map(|word| key(stem(word).unwrap_or(word)) & !index_mask | index),
@@ -171,7 +171,7 @@ impl Library {
             .iter()
             .map(|index| &self.files[*index as usize])
         {
-            hashes.extend(Folded::of(&file.name).hashes());
+            hashes.extend(Folded::of_name(&file.name).hashes());
             hashes.push(hash(&file.sha1.urn()));
         }
         hashes.sort_unstable();

@@ -204,6 +204,8 @@ pub struct PeerInfo {
     pub has_table: bool,
     /// The moment at which the link began.
     pub since: Nanos,
+    /// The moment at which its last message came.
+    pub heard: Nanos,
     /// The bytes that came, as on the wire.
     pub received: u64,
     /// The bytes that went, as on the wire.

@@ -53,13 +53,31 @@ impl Folded {
         for letter in text.nfkd().flat_map(char::to_lowercase) {
             match letter {
                 'ß' => folded.push_str("ss"),
+                'æ' => folded.push_str("ae"),
+                'œ' => folded.push_str("oe"),
                 'ς' => folded.push('σ'),
+                'ł' => folded.push('l'),
+                'ı' => folded.push('i'),
+                'ø' => folded.push('o'),
+                'đ' => folded.push('d'),
                 _ if is_combining_mark(letter) => {}
                 _ if letter.is_alphanumeric() => folded.push(letter),
                 _ => folded.push(' '),
             }
         }
-        Folded(folded)
+        // Only Korean letters join again, into their syllables.
+        Folded(folded.nfc().collect())
+    }
+
+    /// Folds a file's name, and adds the other ways in which people type its words.
+    pub fn of_name(name: &str) -> Folded {
+        let mut others = String::new();
+        add_parts(name, &mut others);
+        add_joined(name, &mut others);
+        match others.is_empty() {
+            true => Folded::of(name),
+            false => Folded::of(&format!("{name}{others}")),
+        }
     }
 
     /// Returns the runs of letters and digits.
@@ -94,9 +112,64 @@ impl Folded {
     }
 }
 
-/// Thai, Lao, kana and ideographs.
+/// Adds the parts of words such as `MyPhotos2019` and `S01E02`: each alone, and letters with the number after them.
+fn add_parts(name: &str, others: &mut String) {
+    if !name.contains(|letter: char| letter.is_uppercase() || letter.is_ascii_digit()) {
+        return;
+    }
+    for run in name.split(|letter: char| !letter.is_alphanumeric()) {
+        let pairs = run.chars().zip(run.char_indices().skip(1));
+        let is_cut = |last: char, next: char| {
+            last.is_ascii_digit() != next.is_ascii_digit()
+                || (last.is_lowercase() && next.is_uppercase())
+        };
+        let cuts: Vec<usize> = pairs
+            .filter(|(last, (_, next))| is_cut(*last, *next))
+            .map(|(_, (at, _))| at)
+            .collect();
+        if cuts.is_empty() {
+            continue;
+        }
+        let (mut before, mut start) = (0, 0);
+        for end in cuts.into_iter().chain([run.len()]) {
+            others.extend([" ", &run[start..end]]);
+            if start > 0 && run.as_bytes()[start].is_ascii_digit() {
+                others.extend([" ", &run[before..end]]);
+            }
+            (before, start) = (start, end);
+        }
+    }
+}
+
+/// Adds words without their apostrophes, and abbreviations such as `R.E.M.` and `AC_DC` without their punctuation.
+fn add_joined(name: &str, others: &mut String) {
+    const APOSTROPHES: [char; 3] = ['\'', '’', '`'];
+    if name.contains(APOSTROPHES) {
+        let words =
+            name.split(|letter: char| !letter.is_alphanumeric() && !APOSTROPHES.contains(&letter));
+        for word in words.filter(|word| word.contains(APOSTROPHES)) {
+            others.extend([" "].into_iter().chain(word.split(APOSTROPHES)));
+        }
+    }
+    if name.contains(char::is_uppercase) {
+        let is_initials = |part: &&str| {
+            (1..=2).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_uppercase())
+        };
+        for chunk in name.split(' ') {
+            let parts: Vec<&str> = chunk.split(['.', '_', '-']).collect();
+            for initials in parts
+                .split(|part| !is_initials(part))
+                .filter(|initials| initials.len() > 1)
+            {
+                others.extend([" "].iter().chain(initials).copied());
+            }
+        }
+    }
+}
+
+/// Thai, Lao, kana, ideographs and Korean syllables.
 fn stands_alone(letter: char) -> bool {
-    matches!(u32::from(letter), 0x0e00..=0x0eff | 0x3040..=0x30ff | 0x3400..=0x9fff | 0x2_0000..=0x3_ffff)
+    matches!(u32::from(letter), 0x0e00..=0x0eff | 0x3040..=0x30ff | 0x3400..=0x9fff | 0xac00..=0xd7a3 | 0x2_0000..=0x3_ffff)
 }
 
 /// Returns a long word without its last letter, so that `river` finds `rivers`.
@@ -160,7 +233,7 @@ impl Keywords {
         if self.sha1.is_some() {
             return self.sha1 == sha1;
         }
-        let name = Folded::of(name);
+        let name = Folded::of_name(name);
         self.words().all(|asked| {
             name.words()
                 .any(|word| word == asked || stem(word) == Some(asked))

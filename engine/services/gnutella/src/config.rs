@@ -1,6 +1,6 @@
 //! The configuration of the service.
 
-use crate::{BlobStore, Mutant};
+use crate::{BlobStore, Mutant, service::MAX_CALLERS};
 use holdfast_api::units;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use std::{
 
 /// The most peers that are named in the configuration or added later.
 pub(crate) const MAX_PEERS: usize = 64;
+const MAX_ULTRAPEERS: usize = 64;
 
 /// The part that a node plays in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -61,6 +62,9 @@ pub struct GnutellaSection {
     /// The bytes of one range of a download. Only tests and simulations set it.
     #[serde(skip)]
     pub piece_bytes: u64,
+    /// The most sockets, beyond which callers are turned away. The node sets it by its limit of open files.
+    #[serde(skip)]
+    pub sockets: usize,
 }
 
 impl Default for GnutellaSection {
@@ -80,6 +84,7 @@ impl Default for GnutellaSection {
             download_bytes: 16 << 30,
             download_patience: Duration::from_secs(3600),
             piece_bytes: 1 << 20,
+            sockets: usize::MAX,
         }
     }
 }
@@ -105,6 +110,12 @@ pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
 }
 
 impl GnutellaSection {
+    /// The most sockets that the service would use; 0 while it is off.
+    pub fn sockets_needed(&self) -> usize {
+        self.listen
+            .map_or(0, |_| self.leaves + MAX_ULTRAPEERS + MAX_CALLERS.0)
+    }
+
     /// Describes what is wrong with it.
     pub fn fault(&self) -> Option<String> {
         if let Some(fault) = self.peers.iter().find_map(|peer| split_peer(peer).err()) {
@@ -125,7 +136,7 @@ impl GnutellaSection {
             "a path in gnutella.folders is empty or has `..`: write it in full"
         } else if self
             .ultrapeers
-            .is_some_and(|count| !(1..=64).contains(&count))
+            .is_some_and(|count| !(1..=MAX_ULTRAPEERS).contains(&count))
         {
             "gnutella.ultrapeers must be from 1 to 64"
         } else if self.leaves > 1000 || self.upload_slots > 256 {

@@ -32,6 +32,11 @@ const GREETINGS: [(&[u8], Caller); 4] = [
 pub(crate) async fn run(shared: Arc<Shared>, mut listener: Listener) {
     loop {
         match listener.accept().await {
+            Ok(_)
+                if shared.callers.taken() + shared.overlay.sockets() >= shared.section.sockets =>
+            {
+                add(&shared.counters.callers_refused, 1)
+            }
             Ok((stream, SocketAddr::V4(address))) => match shared.callers.take(*address.ip()) {
                 Some(place) => shared.spawn(
                     "gnutella-caller",

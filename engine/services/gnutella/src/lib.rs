@@ -37,5 +37,5 @@ pub use names::file_name;
 pub use range::ByteRange;
 pub use search::Magnet;
 pub use service::Gnutella;
-pub use share::{BlobStore, Share};
+pub use share::{BlobStore, Share, check_folders};
 pub use types::*;

@@ -5,7 +5,7 @@ use crate::{
     names::printable,
     tasks::{lock, until},
 };
-use holdfast_gnutella::{SearchId, Sha1};
+use holdfast_gnutella::{Ending, SearchId, Sha1};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -55,7 +55,12 @@ impl FromStr for Magnet {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Magnet, Error> {
-        let Some(query) = text.trim().strip_prefix("magnet:?") else {
+        let link = text
+            .trim()
+            .split_once('?')
+            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("magnet:"));
+        // A link that was copied from a page's source has `&amp;`.
+        let Some(query) = link.map(|(_, query)| query.replace("&amp;", "&")) else {
             let wrong = format!(
                 "`{text:.80}` is not a SHA-1: write its 32 letters of base32 or 40 of hex, or a magnet link"
             );
@@ -66,7 +71,11 @@ impl FromStr for Magnet {
         };
         let values = |key: &'static str| {
             let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-            let pairs = pairs.filter(move |(name, _)| name.split('.').next() == Some(key));
+            let pairs = pairs.filter(move |(name, _)| {
+                name.split('.')
+                    .next()
+                    .is_some_and(|name| name.eq_ignore_ascii_case(key))
+            });
             pairs.map(|(_, value)| {
                 percent_decode_str(&value.replace('+', " "))
                     .decode_utf8_lossy()
@@ -86,6 +95,7 @@ struct Search {
     id: SearchId,
     words: String,
     is_over: bool,
+    is_unserved: bool,
     hits: usize,
     by_address: BTreeMap<SocketAddrV4, usize>,
     files: BTreeMap<Sha1, Vec<Source>>,
@@ -105,6 +115,7 @@ impl Searches {
             id,
             words: words.to_owned(),
             is_over: false,
+            is_unserved: false,
             hits: 0,
             by_address: BTreeMap::new(),
             files: BTreeMap::new(),
@@ -140,11 +151,13 @@ impl Searches {
         }
     }
 
-    pub fn ended(&self, id: SearchId) {
+    pub fn ended(&self, id: SearchId, ending: Ending) {
         lock(&self.recent)
             .iter_mut()
             .filter(|search| search.id == id)
-            .for_each(|search| search.is_over = true);
+            .for_each(|search| {
+                (search.is_over, search.is_unserved) = (true, ending == Ending::Unserved)
+            });
         self.changed.notify_waiters();
     }
 
@@ -207,6 +220,7 @@ fn status(search: &Search) -> SearchStatus {
         id: search.id.0.to_string(),
         words: search.words.clone(),
         is_over: search.is_over,
+        is_unserved: search.is_unserved,
         results,
     }
 }
@@ -252,6 +266,10 @@ mod tests {
                 hash,
                 name: Some("quiet river+.ogg".to_owned())
             })
+        );
+        assert_eq!(
+            format!("MAGNET:?xl=9&amp;XT=URN:SHA1:{hash}").parse(),
+            Ok(Magnet { hash, name: None })
         );
         assert_eq!(hash.urn().parse(), Ok(Magnet { hash, name: None }));
         assert!(

@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 
 pub(crate) const AGENT: &str = concat!("Holdfast/", env!("CARGO_PKG_VERSION"));
 /// The most connections that are not links, in all and from one address.
-const MAX_CALLERS: (usize, usize) = (512, 32);
+pub(crate) const MAX_CALLERS: (usize, usize) = (512, 32);
 /// The longest time that a stop waits for downloads to save their state.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -126,6 +126,13 @@ impl Gnutella {
     /// The address that it listens on.
     pub fn address(&self) -> SocketAddrV4 {
         self.shared().address
+    }
+
+    /// Returns the faults that need a person.
+    pub fn troubles(&self) -> Vec<String> {
+        let shared = self.shared();
+        let lonely = shared.overlay.trouble(shared.host.now().as_nanos());
+        lonely.into_iter().chain(shared.shares.troubles()).collect()
     }
 
     /// Says Bye on all links, saves the known hosts and the state of downloads, and ends all tasks.

@@ -31,7 +31,7 @@ pub(crate) fn load<T: DeserializeOwned + Default>(
         .split_last_chunk::<4>()
         .filter(|(summed, sum)| crc32c::crc32c(summed) == u32::from_le_bytes(**sum))
         .and_then(|(summed, _)| postcard::from_bytes(summed.strip_prefix(&[VERSION])?).ok());
-    let damaged = "the file is damaged; remove it to start without it";
+    let damaged = "the file is damaged";
     value.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
 }
 

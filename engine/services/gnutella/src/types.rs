@@ -21,6 +21,8 @@ pub struct ShareStatus {
     pub is_configured: bool,
     /// A scan that was asked for is not complete.
     pub is_scanning: bool,
+    /// The bytes that the scan has still to hash.
+    pub unhashed_bytes: u64,
     /// The number of files that it offers.
     pub files: u64,
     /// Their total length.
@@ -83,6 +85,8 @@ pub struct SearchStatus {
     pub words: String,
     /// The node waits for no more results.
     pub is_over: bool,
+    /// No ultrapeer has carried the search out: they were silent, refused it, or went away.
+    pub is_unserved: bool,
     /// The files, those with the most sources first.
     pub results: Vec<Found>,
 }
@@ -195,6 +199,8 @@ pub struct LinkStatus {
     pub has_table: bool,
     /// The age of the link.
     pub seconds: u64,
+    /// The time since its last message. An idle link has one about every minute.
+    pub silent_seconds: u64,
     /// The bytes that came in.
     pub received_bytes: u64,
     /// The bytes that went out.

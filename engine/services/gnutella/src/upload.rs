@@ -14,7 +14,7 @@ use holdfast_host::Stream;
 use holdfast_http::rt::{HostIo, HostTimer};
 use http::{HeaderValue, Method, Response, StatusCode, Uri, header, request::Parts};
 use hyper::{server::conn::http1, service::service_fn};
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::{
     convert::Infallible,
     net::Ipv4Addr,
@@ -24,6 +24,7 @@ use std::{
 use tokio::sync::mpsc;
 
 pub(crate) const CONTENT_URN: &str = "x-gnutella-content-urn";
+const NAME_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 /// The bytes that are read from the disk at once.
 const PIECE_BYTES: u64 = 256 << 10;
 const MAX_BUFFER_BYTES: usize = 16 << 10;
@@ -100,6 +101,33 @@ fn empty(status: StatusCode, headers: &[(header::HeaderName, String)]) -> Respon
     response
 }
 
+fn headers_of(item: &Item, length: u64, tag: String) -> [(header::HeaderName, HeaderValue); 7] {
+    let name = utf8_percent_encode(&item.file.name, NAME_ESCAPES);
+    [
+        (header::CONTENT_LENGTH, length.into()),
+        (
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        ),
+        (
+            header::X_CONTENT_TYPE_OPTIONS,
+            HeaderValue::from_static("nosniff"),
+        ),
+        (header::ACCEPT_RANGES, HeaderValue::from_static("bytes")),
+        (
+            header::CONTENT_DISPOSITION,
+            value(format!(
+                "attachment; filename=\"{name}\"; filename*=UTF-8''{name}"
+            )),
+        ),
+        (header::ETAG, value(tag)),
+        (
+            header::HeaderName::from_static(CONTENT_URN),
+            value(item.file.sha1.urn()),
+        ),
+    ]
+}
+
 impl Upload {
     async fn answer(&self, head: &Parts) -> Response<ReplyBody> {
         let shared = &self.shared;
@@ -113,7 +141,13 @@ impl Upload {
             return empty(StatusCode::NOT_FOUND, &[]);
         };
         let size = item.file.size;
-        let (mut response, start, end) = match ByteRange::of(&head.headers, size) {
+        // The file behind `/get/` can change between two parts of one download.
+        let tag = format!("\"{}\"", item.file.sha1);
+        let range = match head.headers.get(header::IF_RANGE) {
+            Some(condition) if *condition != tag => ByteRange::Whole,
+            _ => ByteRange::of(&head.headers, size),
+        };
+        let (mut response, start, end) = match range {
             ByteRange::Whole => (empty(StatusCode::OK, &[]), 0, size),
             ByteRange::Part(start, end) => {
                 let range = (
@@ -140,18 +174,9 @@ impl Upload {
         let Ok(piece) = read(shared, &item, start, if is_get { end } else { start }).await else {
             return empty(StatusCode::NOT_FOUND, &[]);
         };
-        let headers = response.headers_mut();
-        headers.insert(header::CONTENT_LENGTH, (end - start).into());
-        headers.insert(
-            header::CONTENT_TYPE,
-            HeaderValue::from_static("application/octet-stream"),
-        );
-        headers.insert(
-            header::X_CONTENT_TYPE_OPTIONS,
-            HeaderValue::from_static("nosniff"),
-        );
-        headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-        headers.insert(CONTENT_URN, value(item.file.sha1.urn()));
+        response
+            .headers_mut()
+            .extend(headers_of(&item, end - start, tag));
         if is_get {
             *response.body_mut() = self.body(item, piece, start, end);
         }

@@ -53,6 +53,20 @@ impl Get {
     pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
         let (hash, out) = (self.file.hash, self.out.clone().unwrap_or_default());
         let named = self.out.clone().filter(|out| !is_folder(out));
+        match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
+            Some(b"-") => {
+                return Err(Failure::Invalid(
+                    "-o needs a file, since the bytes are checked only at their end".to_owned(),
+                ));
+            }
+            Some([.., b'/']) => {
+                return Err(Failure::Invalid(format!(
+                    "there is no folder {}",
+                    out.display()
+                )));
+            }
+            _ => {}
+        }
         // A wrong path shows before the download, not after it.
         named.as_deref().map(|file| self.draft(file)).transpose()?;
         let request = DownloadRequest {
@@ -106,7 +120,7 @@ impl Get {
 
     fn draft(&self, file: &Path) -> Result<Draft, Failure> {
         self.check(file)?;
-        Draft::begin(file)
+        Draft::begin_public(file)
             .map_err(|error| Failure::Incomplete(format!("{}: {error}", file.display())))
     }
 
@@ -121,13 +135,19 @@ impl Get {
             hash: status.hash.clone(),
             wait: true,
         };
-        let mut active_at = host.now();
+        let (mut active_at, mut has_told) = (host.now(), false);
         while !status.state.is_over() && host.now().since(active_at) < self.wait {
             if is_watched {
                 eprint!("\r\x1b[K{}", progress(&status));
             }
             let before = received(&status);
             status = node.client.ask::<GetDownload>(&query).await?;
+            if status.state == DownloadState::Queued
+                && !is_watched
+                && !std::mem::replace(&mut has_told, true)
+            {
+                eprintln!("waiting for other downloads of the node");
+            }
             if received(&status) != before
                 || matches!(
                     status.state,
@@ -147,10 +167,18 @@ impl Get {
             Some(format!("\n  {}: {}", source.address, source.note.as_ref()?))
         });
         let notes = String::from_iter(notes.take(10));
-        let what = if status.sources.is_empty() {
-            "no source was found"
-        } else {
-            "no source has sent anything"
+        let what = match status.sources.is_empty() {
+            true if node
+                .client
+                .ask::<api::Peers>(&api::Nothing {})
+                .await?
+                .links
+                .is_empty() =>
+            {
+                "the node has no peer, so no source was found"
+            }
+            true => "no source was found",
+            false => "no source has sent anything",
         };
         Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
             let (wait, hash) = (format_duration(self.wait), &status.hash);

@@ -14,7 +14,7 @@ pub struct Peers {
     /// Stay connected to this host, also after a restart
     #[arg(long, value_name = "HOST:PORT")]
     add: Option<String>,
-    /// Forget a host that was added
+    /// Forget a host that was added, and close the link to it
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "add")]
     remove: Option<String>,
 }
@@ -55,11 +55,12 @@ fn lines(status: &PeersStatus) -> String {
             format_bytes(link.sent_bytes),
         );
         text += &format!(
-            "\n{}\t{}\t{}\tup {}\t{received} in, {sent} out",
+            "\n{}\t{}\t{}\tup {}, silent {}\t{received} in, {sent} out",
             link.address,
             word(link.role),
             link.agent,
-            age(link.seconds)
+            age(link.seconds),
+            age(link.silent_seconds)
         );
     }
     for ended in &status.ended {

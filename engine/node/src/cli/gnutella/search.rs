@@ -12,6 +12,9 @@ use std::{
     time::Duration,
 };
 
+/// The number of results at which the network stops a search.
+const ENOUGH_RESULTS: usize = 50;
+
 /// Find files whose names have all the words
 ///
 /// It prints the name, size, number of sources and hash of each file. `engine gnutella get HASH` fetches one.
@@ -47,9 +50,24 @@ impl Search {
         if is_watched {
             eprint!("\r\x1b[K");
         }
+        if search.results.is_empty() && search.is_unserved {
+            let fault = "no ultrapeer has carried out the search; `engine gnutella peers` shows how long each has been silent";
+            return Err(Failure::Incomplete(fault.to_owned()));
+        }
         if search.results.is_empty() {
-            let hint = "a file's name must have all the words, so try fewer; `engine gnutella peers` shows the nodes that were asked";
+            let hint = "a name must have all the words, each of them whole, and the node's own files do not count; `engine gnutella peers` shows the nodes that were asked";
             return Err(Failure::Incomplete(format!("nothing was found: {hint}")));
+        }
+        if search
+            .results
+            .iter()
+            .map(|found| found.sources.len())
+            .sum::<usize>()
+            >= ENOUGH_RESULTS
+        {
+            eprintln!(
+                "note: there may be more, since a search stops at about {ENOUGH_RESULTS} results; more words narrow it"
+            );
         }
         Ok(search
             .results

@@ -18,7 +18,7 @@ use std::{
 };
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-const TELL_EVERY: Duration = Duration::from_secs(30);
+const TELL_EVERY: Duration = Duration::from_secs(5);
 
 /// Share a folder, a file or a blob with everybody in the network, or list the shares
 #[derive(Debug, Args)]
@@ -35,7 +35,7 @@ pub struct Share {
     /// Stop sharing it
     #[arg(long, requires = "what")]
     remove: bool,
-    /// List the shared files with their hashes
+    /// List the shared files with their hashes and indexes
     #[arg(long, conflicts_with = "what")]
     files: bool,
 }
@@ -62,7 +62,13 @@ impl Share {
             }
             (None, None) if self.files => {
                 let line = |file: &SharedEntry| {
-                    format!("{}\t{}\t{}", file.name, format_bytes(file.size), file.hash)
+                    format!(
+                        "{}\t{}\t{}\t{}",
+                        file.name,
+                        format_bytes(file.size),
+                        file.hash,
+                        file.index
+                    )
                 };
                 return node.print_all::<Files, _>(line).await;
             }
@@ -94,7 +100,10 @@ async fn scanned(node: &Node, mut status: ShareStatus) -> Result<ShareStatus, Fa
             .find(|one| (&one.path, &one.blob) == (&status.path, &status.blob));
         status =
             same.ok_or_else(|| Failure::Incomplete("the share was removed meanwhile".to_owned()))?;
-        progress.tell(format_args!("{} hashed", counted(status.files, "file")));
+        progress.tell(format_args!(
+            "{} to hash",
+            format_bytes(status.unhashed_bytes)
+        ));
     }
     Ok(status)
 }
@@ -110,7 +119,10 @@ fn lines(status: &ShareStatus) -> String {
         format_bytes(status.bytes)
     );
     if status.is_scanning {
-        text += "\tscanning";
+        text += &format!(
+            "\tscanning, {} to hash",
+            format_bytes(status.unhashed_bytes)
+        );
     }
     if status.skipped > 0 {
         text += &format!("\t{} skipped", status.skipped);

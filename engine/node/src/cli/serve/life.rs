@@ -24,6 +24,17 @@ const OWN_FILES: u64 = 512;
 /// and its peers.
 fn keep_files(config: &mut NodeConfig, open_files: u64) {
     let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
+    // Strangers must not take the room of clients.
+    let needed = config.gnutella.sockets_needed();
+    config.gnutella.sockets = needed.min(room / 2);
+    if config.gnutella.sockets < needed {
+        tracing::warn!(
+            open_files,
+            "the system allows this process few open files, so Gnutella gets only {} sockets, not {needed}",
+            room / 2
+        );
+    }
+    let room = room - config.gnutella.sockets;
     if config.limits.connections > room {
         tracing::warn!(
             open_files,

@@ -162,6 +162,23 @@ impl Servent {
         self.hosts.remove(address);
     }
 
+    /// Closes the links to an address.
+    pub fn disconnect(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
+        let links: Vec<LinkId> = self
+            .links
+            .all()
+            .filter(|link| link.address() == address)
+            .map(|link| link.id)
+            .collect();
+        for id in links {
+            self.dismiss(
+                turn,
+                id,
+                Fault(200, "the operator has removed this peer".to_owned()),
+            );
+        }
+    }
+
     /// Adds an ultrapeer that it may call, as if a peer had named it.
     pub fn add_host(&mut self, turn: &mut Turn<'_>, address: SocketAddrV4) {
         let is_new =
@@ -191,6 +208,7 @@ impl Servent {
             is_compressed: link.deflater.is_some(),
             has_table: link.table.table().is_some(),
             since: link.since,
+            heard: link.heard,
             received: link.received,
             sent: link.sent,
         };

@@ -49,6 +49,14 @@ fn names_are_found_as_people_type_them() {
         ("ΟΔΥΣΣΕΥΣ.txt", "Οδυσσευς"),
         ("東京の夜景2024.jpg", "夜景"),
         ("한국어 사전.pdf", "사전"),
+        ("방탄소년단.mp3", "방탄"),
+        ("Don't Stop Me Now.mp3", "dont stop"),
+        ("It’s My Life.mp3", "it's my life"),
+        ("AC_DC - Thunder.mp3", "acdc"),
+        ("R.E.M. - Drive.mp3", "rem drive"),
+        ("Show.S01E02.1080p.mkv", "s01 e02 1080"),
+        ("MyHolidayPhotos2019.zip", "holiday 2019"),
+        ("Łódź ışık.jpg", "lodz isik"),
         ("U2 - One.mp3", "u2"),
         ("ＦＵＬＬ ｗｉｄｔｈ.txt", "full"),
         ("report.final.v2.pdf", "*.pdf"),
@@ -84,7 +92,7 @@ proptest! {
     #![proptest_config(seeded(256))]
 
     #[test]
-    fn the_index_finds_what_a_scan_finds(names in vec("[abé東 .]{0,24}", 0..40), text in "[abé東 ]{2,9}") {
+    fn the_index_finds_what_a_scan_finds(names in vec("[abBé1東' .]{0,24}", 0..40), text in "[abé東 ]{2,9}") {
         let library = library(&names.iter().map(String::as_str).collect::<Vec<_>>());
         if let Some(keywords) = Keywords::new(&text, None) {
             let scanned = (0..).zip(&names).filter(|(_, name)| keywords.matches(name, None)).map(|(index, _)| index);

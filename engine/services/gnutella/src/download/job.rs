@@ -6,7 +6,8 @@ use super::{
     store::{Record, read_part},
 };
 use crate::{
-    DownloadState, Mutant, file_name, metrics::add, search::Source, service::Shared, tasks::Signal,
+    DownloadState, Mutant, file_name, metrics::add, overlay::Attempt, search::Source,
+    service::Shared, tasks::Signal,
 };
 use bytes::Bytes;
 use holdfast_gnutella::Sha1;
@@ -58,6 +59,7 @@ pub(super) struct Job {
     fetching: Vec<BoxFuture<'static, Fetched>>,
     search_at: Moment,
     search_pause: Duration,
+    has_searched: bool,
     progressed_at: Moment,
     saved_at: Moment,
     /// The size of the last aim, whose pieces the record keeps.
@@ -105,6 +107,7 @@ impl Job {
             fetching: Vec::new(),
             search_at: now,
             search_pause: SEARCH_PAUSE.0,
+            has_searched: false,
             progressed_at: now,
             saved_at: Moment::ORIGIN,
             size,
@@ -113,11 +116,7 @@ impl Job {
 
     pub async fn run(mut self) {
         let (shared, hash) = (self.shared.clone(), self.hash);
-        let turn = first(self.cancel.raised(), shared.downloads.turns.acquire()).await;
-        let ended = match &turn {
-            First::One(()) => Err(Halt::Cancelled),
-            First::Other(_) => self.download().await,
-        };
+        let ended = self.download().await;
         self.fetching.clear();
         self.idle.clear();
         shared.overlay.end_hash_search(hash);
@@ -155,13 +154,28 @@ impl Job {
     }
 
     async fn download(&mut self) -> Result<String, Halt> {
-        let host = self.shared.host.clone();
-        self.progressed_at = host.now();
+        let (shared, host) = (self.shared.clone(), self.shared.host.clone());
         self.search(host.now());
-        let mut checks = 0;
+        let (mut checks, mut turn) = (0, None);
         while checks < MAX_CHECKS {
             let now = host.now();
             self.choose(now);
+            // Only a download that has a source takes one of the turns.
+            if self.fetching.is_empty() && !self.plan.has_work(now) {
+                turn = None;
+            } else if turn.is_none() {
+                shared
+                    .downloads
+                    .update(self.hash, |entry| entry.state = DownloadState::Queued);
+                let First::Other(taken) =
+                    first(self.cancel.raised(), shared.downloads.turns.acquire()).await
+                else {
+                    return Err(Halt::Cancelled);
+                };
+                turn = Some(taken);
+                self.progressed_at = self.progressed_at.saturating_add(host.now().since(now));
+                continue;
+            }
             if self.plan.is_complete() {
                 checks += 1;
                 match self.check().await? {
@@ -216,7 +230,13 @@ impl Job {
             return;
         }
         let mut pause = PEER_PAUSE;
-        if self.shared.overlay.search_hash(self.hash) {
+        let attempt = if self.has_searched {
+            Attempt::Again
+        } else {
+            Attempt::First
+        };
+        if self.shared.overlay.search_hash(self.hash, attempt) {
+            self.has_searched = true;
             pause = self.search_pause;
             self.search_pause = (pause * 2).min(SEARCH_PAUSE.1);
         }
@@ -230,7 +250,7 @@ impl Job {
             .filter_map(|source| Some(format!("{}: {}", source.address, source.note.as_ref()?)));
         match Vec::from_iter(notes.take(3)).join("; ") {
             notes if notes.is_empty() => "no source was found".to_owned(),
-            notes => format!("no source gives the file ({notes})"),
+            notes => format!("the file cannot be fetched ({notes})"),
         }
     }
 

@@ -23,7 +23,7 @@ use std::{
 use store::{Record, Store};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-/// The most downloads that a node keeps, and that run at once.
+/// The most downloads that a node keeps, and that fetch at once.
 const MAX_DOWNLOADS: usize = 1_000;
 const MAX_RUNNING: usize = 8;
 /// The most new sources that wait for a download's task.
@@ -196,30 +196,33 @@ fn unknown(hash: Sha1) -> Error {
     Error::NotFound(format!("this node has no download of {hash}"))
 }
 
+/// Forgets the downloads whose files somebody has deleted, so that they free their quota and can be fetched again.
+async fn forget_deleted(shared: &Shared) -> Result<(), Error> {
+    let downloads = &shared.downloads;
+    let file = |(hash, entry): (&Sha1, &Entry)| Some((*hash, entry.record.file.clone()?));
+    let (store, finished) = (
+        downloads.store.clone(),
+        lock(&downloads.all).iter().filter_map(file).collect(),
+    );
+    let gone = shared
+        .host
+        .blocking(move |disk| store.forget_deleted(disk, finished))
+        .await;
+    let gone =
+        gone.map_err(|error| Error::Disk(format!("{}: {error}", shared.folder.display())))?;
+    lock(&downloads.all).retain(|hash, _| !gone.contains(hash));
+    Ok(())
+}
+
 async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<(), Error> {
     let downloads = &shared.downloads;
     let _turn = downloads.editing.lock().await;
+    forget_deleted(&shared).await?;
     let known = lock(&downloads.all)
         .get(&hash)
         .map(|entry| (entry.state, entry.record.clone()));
     let mut record = match known {
         Some((DownloadState::Failed, record)) => record,
-        Some((
-            DownloadState::Done,
-            Record {
-                file: Some(file), ..
-            },
-        )) => {
-            let path = downloads.store.finished(&file);
-            if shared
-                .host
-                .blocking(move |disk| disk.describe(&path).is_ok())
-                .await
-            {
-                return Ok(());
-            }
-            Record::default()
-        }
         Some(_) => return Ok(()),
         None if lock(&downloads.all).len() >= MAX_DOWNLOADS => {
             return Err(Error::Full(format!(

@@ -200,7 +200,7 @@ impl Plan {
         {
             known.state = SourceState::Gone;
             known.note = Some(format!(
-                "its file has {} bytes, and `gnutella.download_bytes` leaves room for {room}",
+                "its file has {} bytes, and `gnutella.download_bytes` leaves room for {room}; `engine gnutella downloads --remove` frees some",
                 known.size
             ));
         }
@@ -245,6 +245,11 @@ impl Plan {
             self.aimed_at = now;
         }
         is_new
+    }
+
+    /// Whether there is a file to check, or a source to ask now.
+    pub fn has_work(&self, now: Moment) -> bool {
+        self.is_complete() || self.sources.values().any(|known| known.is_ready(now))
     }
 
     pub fn is_complete(&self) -> bool {

@@ -80,11 +80,36 @@ impl Store {
         self.folder.join(FINISHED).join(name)
     }
 
+    /// Makes the folders, also those that somebody has deleted to make room.
+    fn make_folders(&self, disk: &mut dyn Disk) -> io::Result<()> {
+        [RECORDS, PARTIAL, FINISHED]
+            .iter()
+            .try_for_each(|name| disk.create_dir(&self.folder.join(name)))
+    }
+
+    /// Removes the records of those finished downloads whose files are gone, and returns their hashes.
+    pub fn forget_deleted(
+        &self,
+        disk: &mut dyn Disk,
+        finished: Vec<(Sha1, String)>,
+    ) -> io::Result<Vec<Sha1>> {
+        self.make_folders(disk)?;
+        let mut gone = Vec::new();
+        for (hash, name) in finished {
+            if disk
+                .describe(&self.finished(&name))
+                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+            {
+                self.remove(disk, hash, None)?;
+                gone.push(hash);
+            }
+        }
+        Ok(gone)
+    }
+
     /// Reads all records, completes renames that a crash cut short, and removes what belongs to no download.
     pub fn open(&self, disk: &mut dyn Disk) -> io::Result<Vec<(Sha1, Record)>> {
-        for name in [RECORDS, PARTIAL, FINISHED] {
-            disk.create_dir(&self.folder.join(name))?;
-        }
+        self.make_folders(disk)?;
         let mut all = Vec::new();
         for name in disk.list(&self.folder.join(RECORDS))? {
             let path = self.folder.join(RECORDS).join(&name);
@@ -145,6 +170,7 @@ impl Store {
                 false => disk.sync(file),
             }
         })?;
+        self.make_folders(disk)?;
         disk.sync_dir(&self.folder.join(PARTIAL))?;
         let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
         let others = (1..100).map(|number| format!("{stem}-{hash}-{number}{extension}"));

@@ -13,8 +13,8 @@ use crate::{
 };
 use holdfast_api::metrics::{Kind, Page};
 use holdfast_gnutella::{
-    Action, Config, Event, Found, Guid, Library, LinkId, Nanos, Outbox, Refused, SearchId, Servent,
-    Sha1, Turn, Wanted, may_call,
+    Action, Config, Event, Found, Guid, Library, LinkId, Nanos, Outbox, Refused, SECOND, SearchId,
+    Servent, Sha1, Turn, Wanted, may_call,
 };
 use holdfast_host::{Host, Moment, Stream, race::first};
 use link::{Begin, Queue};
@@ -28,8 +28,21 @@ use tokio::sync::Notify;
 
 /// The most closes and failed calls that are kept for people.
 const MAX_ENDED: usize = 20;
+/// The least time between two repeated searches of all downloads. They take at most half of the searches that a node may make.
+const REPEAT_PAUSE: Nanos = 4 * SECOND;
+/// The least time between two log lines about strangers.
+const LOG_PAUSE: Nanos = 60 * SECOND;
+/// A node with configured peers and no link raises an alarm after so long.
+const LONELY: Nanos = 60 * SECOND;
 /// The most tasks of links beyond the open ones: handshakes, and links that linger.
 const MAX_SPARE_TASKS: usize = 256;
+
+/// Whether a download has searched for its sources before.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    First,
+    Again,
+}
 
 pub(crate) struct Overlay {
     shared: Weak<Shared>,
@@ -55,6 +68,11 @@ struct Core {
     /// The configuration gives no address that others can call.
     learns_address: bool,
     has_left: bool,
+    /// The last moment at which a link ended, or else that of the start.
+    linked_at: Nanos,
+    /// The next moment at which the end of a stranger's link is logged.
+    log_at: Nanos,
+    search_again_at: Nanos,
 }
 
 impl Core {
@@ -107,6 +125,13 @@ impl Core {
                 || address.parse().is_ok_and(|address| self.is_named(address)))
         {
             tracing::info!(address, reason, "no link to a Gnutella peer");
+        } else if times == 1 && now >= self.log_at {
+            self.log_at = now + LOG_PAUSE;
+            tracing::info!(
+                address,
+                reason,
+                "a Gnutella link or call has ended; `engine gnutella peers` shows others"
+            );
         }
         self.ended.truncate(MAX_ENDED - 1);
         self.ended.push_front((
@@ -157,12 +182,21 @@ impl Core {
 
     fn hear(&mut self, shared: &Arc<Shared>, now: Nanos, event: Event) {
         match event {
+            Event::Opened { address, role, .. } if self.is_named(address) => {
+                tracing::info!(%address, ?role, "a link to a Gnutella peer is open");
+            }
             Event::Opened { address, role, .. } => {
                 tracing::debug!(%address, ?role, "a Gnutella link is open")
             }
             Event::Closed {
-                address, reason, ..
+                address,
+                reason,
+                was_open,
+                ..
             } => {
+                if was_open {
+                    self.linked_at = now;
+                }
                 tracing::debug!(%address, reason, "a Gnutella link ends");
                 self.note_end(now, address.to_string(), reason);
             }
@@ -195,9 +229,9 @@ impl Core {
                 shared.downloads.offer(hash, &source);
                 shared.searches.found(search, hash, source);
             }
-            Event::Ended { search, .. } => {
+            Event::Ended { search, ending } => {
                 self.hash_searches.retain(|_, id| *id != search);
-                shared.searches.ended(search);
+                shared.searches.ended(search, ending);
             }
             Event::Pushed { index, to } => push::call_back(shared, self.servent.id(), index, to),
         }
@@ -249,6 +283,9 @@ impl Overlay {
             ended: VecDeque::new(),
             learns_address: address.ip().is_unspecified(),
             has_left: false,
+            linked_at: turn.now,
+            log_at: 0,
+            search_again_at: 0,
         };
         Overlay {
             shared,
@@ -305,6 +342,22 @@ impl Overlay {
         self.changed.notify_waiters();
     }
 
+    /// The number of sockets that links have open.
+    pub fn sockets(&self) -> usize {
+        lock(&self.core).tasks
+    }
+
+    /// Describes a node that has been without a link for long, although it has peers to call.
+    pub fn trouble(&self, now: Nanos) -> Option<String> {
+        let core = lock(&self.core);
+        let is_lonely = !core.named.is_empty()
+            && now >= core.linked_at + LONELY
+            && core.servent.peers().is_empty();
+        is_lonely.then(|| {
+            "Gnutella has had no link for a minute; `engine gnutella peers` tells why".to_owned()
+        })
+    }
+
     pub fn set_library(&self, library: Library) {
         // A large library is freed outside the lock.
         drop(self.turn(|core, turn| {
@@ -341,14 +394,21 @@ impl Overlay {
     }
 
     /// Begins a search for the sources of a download. Returns false if one still runs, or none can begin now.
-    pub fn search_hash(&self, hash: Sha1) -> bool {
+    pub fn search_hash(&self, hash: Sha1, attempt: Attempt) -> bool {
         self.turn(|core, turn| {
-            !core.hash_searches.contains_key(&hash)
-                && core
-                    .servent
-                    .search(turn, &Wanted::file(hash))
-                    .map(|id| core.hash_searches.insert(hash, id))
-                    .is_ok()
+            if core.hash_searches.contains_key(&hash)
+                || (attempt == Attempt::Again && turn.now < core.search_again_at)
+            {
+                return false;
+            }
+            let Ok(id) = core.servent.search(turn, &Wanted::file(hash)) else {
+                return false;
+            };
+            core.hash_searches.insert(hash, id);
+            if attempt == Attempt::Again {
+                core.search_again_at = turn.now + REPEAT_PAUSE;
+            }
+            true
         })
     }
 

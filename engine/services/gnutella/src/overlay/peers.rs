@@ -161,7 +161,7 @@ impl Gnutella {
         .await
     }
 
-    /// Forgets a peer that was added. An open link to it stays.
+    /// Forgets a peer that was added, and closes the link to it. With `discover`, the two may meet again.
     pub async fn remove_peer(&self, peer: &str) -> Result<(), Error> {
         let peer = peer.to_owned();
         self.to_its_end(|shared| async move {
@@ -179,6 +179,13 @@ impl Gnutella {
             }
             save_added(&shared, &mut added, edited).await?;
             shared.overlay.turn(|core, turn| {
+                let addresses = core
+                    .named
+                    .get(&peer)
+                    .map(|(_, addresses)| addresses.clone());
+                for address in addresses.unwrap_or_default() {
+                    core.servent.disconnect(turn, address);
+                }
                 core.point(turn, &peer, Vec::new());
                 core.named
                     .remove(&peer)
@@ -204,6 +211,7 @@ impl Gnutella {
             is_incoming: peer.is_incoming,
             has_table: peer.has_table,
             seconds: age(peer.since),
+            silent_seconds: age(peer.heard),
             received_bytes: peer.received,
             sent_bytes: peer.sent,
         };

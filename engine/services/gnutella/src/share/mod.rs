@@ -58,6 +58,11 @@ impl fmt::Display for Share {
 struct Scanned {
     items: Arc<[Item]>,
     skipped: Skipped,
+    /// The reason why the share itself cannot be read.
+    fault: Option<String>,
+    unhashed_bytes: u64,
+    /// The number of the last request that its scan has completed.
+    round: u64,
 }
 
 #[derive(Default)]
@@ -68,6 +73,8 @@ struct State {
     is_published: bool,
     /// An upload met a changed file.
     is_stale: bool,
+    /// The reason why the list of added shares was lost, until a user edits it.
+    lost: Option<String>,
     /// The numbers of the last scan that was asked for, and of the last that is complete.
     asked: u64,
     done: u64,
@@ -96,8 +103,14 @@ impl Shares {
                 error,
             })?;
         }
-        let added: BTreeSet<Share> =
-            stored::load(disk, &path).map_err(|error| StartError::Disk { path, error })?;
+        let added = stored::load::<BTreeSet<Share>>(disk, &path);
+        let lost = added.as_ref().err().map(|error| {
+            format!(
+                "{}: {error}, so the shares that users added are not offered. Add them again",
+                path.display()
+            )
+        });
+        let added = added.unwrap_or_default();
         let folders = settings.section.folders.iter();
         let configured =
             BTreeSet::from_iter(folders.map(|path| Share::Path(path.components().collect())));
@@ -109,6 +122,7 @@ impl Shares {
                 all: all.collect(),
                 is_published: true,
                 asked: 1,
+                lost,
                 ..State::default()
             }),
             changed: Notify::new(),
@@ -123,11 +137,39 @@ impl Shares {
         lock(&self.state).catalog.clone()
     }
 
+    /// Returns the faults of shares that need a person.
+    pub fn troubles(&self) -> Vec<String> {
+        let state = lock(&self.state);
+        let unreadable = state.all.iter().filter_map(|(share, scanned)| {
+            Some(format!(
+                "{share} cannot be shared: {}",
+                scanned.fault.as_ref()?
+            ))
+        });
+        state.lost.clone().into_iter().chain(unreadable).collect()
+    }
+
     /// Asks for a scan soon, because a file is no longer as it was hashed.
     pub fn note_stale(&self) {
         lock(&self.state).is_stale = true;
         self.changed.notify_waiters();
     }
+}
+
+/// Returns a warning for each of the configured folders that cannot be shared.
+pub fn check_folders(
+    disk: &mut dyn Disk,
+    folders: &[PathBuf],
+    private_signs: &[String],
+) -> Vec<String> {
+    let fault = |root: &PathBuf| {
+        Some(format!(
+            "gnutella.folders: {} cannot be shared: {}",
+            root.display(),
+            check_root(disk, root, private_signs).err()?
+        ))
+    };
+    folders.iter().filter_map(fault).collect()
 }
 
 /// Offers the files of the last scans to searches and uploads.
@@ -170,7 +212,7 @@ async fn edit(
     let mut added = shares.added.lock().await;
     let mut edited = added.clone();
     change(&mut edited)?;
-    if edited != *added {
+    if edited != *added || lock(&shares.state).lost.is_some() {
         let (folder, copy) = (shared.folder.clone(), edited.clone());
         let saved = shared
             .host
@@ -190,7 +232,7 @@ async fn edit(
     for share in &edited {
         state.all.entry(share.clone()).or_default();
     }
-    state.asked += 1;
+    (state.asked, state.lost) = (state.asked + 1, None);
     *added = edited;
     shares.changed.notify_waiters();
     Ok(())
@@ -294,7 +336,8 @@ impl Gnutella {
                 blob,
                 name,
                 is_configured: shares.configured.contains(share),
-                is_scanning: state.done < state.asked,
+                is_scanning: scanned.round < state.asked,
+                unhashed_bytes: scanned.unhashed_bytes,
                 files: scanned.items.len() as u64,
                 bytes: scanned.items.iter().map(|item| item.file.size).sum(),
                 skipped: scanned.skipped.count,

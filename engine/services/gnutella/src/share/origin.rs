@@ -68,24 +68,40 @@ impl Origin {
             }
         }
     }
+}
 
-    pub async fn hash(&self, shared: &Shared, is_wanted: impl Fn() -> bool) -> io::Result<Sha1> {
-        let (mut hasher, mut at) = (sha1::Sha1::new(), 0);
-        loop {
-            let length = (self.bytes() - at).min(SLICE_BYTES);
-            let slice = self.read(shared, at, length as usize).await?;
-            hasher = shared
-                .host
-                .blocking(move |_| hasher.chain_update(&slice))
-                .await;
-            at += length;
-            if at == self.bytes() {
-                return Ok(Sha1(hasher.finalize().into()));
-            }
-            if !is_wanted() {
-                return Err(io::ErrorKind::Interrupted.into());
-            }
+/// A hash that is being made. It can be put aside between two slices.
+pub(super) struct Hashing {
+    pub origin: Arc<Origin>,
+    hasher: sha1::Sha1,
+    pub done_bytes: u64,
+}
+
+impl Hashing {
+    pub fn new(origin: Arc<Origin>) -> Hashing {
+        Hashing {
+            origin,
+            hasher: sha1::Sha1::new(),
+            done_bytes: 0,
         }
+    }
+
+    /// Hashes one more slice. Returns the hash after the last one.
+    pub async fn advance(&mut self, shared: &Shared) -> io::Result<Option<Sha1>> {
+        let length = (self.origin.bytes() - self.done_bytes).min(SLICE_BYTES);
+        let (slice, hasher) = (
+            self.origin
+                .read(shared, self.done_bytes, length as usize)
+                .await?,
+            self.hasher.clone(),
+        );
+        self.hasher = shared
+            .host
+            .blocking(move |_| hasher.chain_update(&slice))
+            .await;
+        self.done_bytes += length;
+        Ok((self.done_bytes == self.origin.bytes())
+            .then(|| Sha1(self.hasher.clone().finalize().into())))
     }
 }
 

@@ -1,8 +1,11 @@
 //! The task that scans the shares and hashes new files.
+//!
+//! A scan first lists all shares and offers the files whose hashes it knows. It then hashes the share with the least work, the
+//! smallest file first. A user's request interrupts it between two slices, so nothing waits for a large file.
 
 use super::{
     Item, Origin, Scanned, Share,
-    origin::blobs,
+    origin::{Hashing, blobs},
     publish,
     walk::{Skipped, Walk, check_root},
 };
@@ -12,11 +15,12 @@ use crate::{
     tasks::{lock, until},
 };
 use holdfast_gnutella::{Sha1, SharedFile};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use holdfast_host::Moment;
+use std::{cmp::Reverse, collections::BTreeMap, io, sync::Arc, time::Duration};
 
 const HASHES: &str = "hashes";
 /// A long scan offers its files and saves its hashes this often.
-const CHECKPOINT: Duration = Duration::from_secs(30);
+const CHECKPOINT: Duration = Duration::from_secs(10);
 /// The shortest pause after a scan, unless a user asks for one.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 /// The pause is also at least this many times as long as the scan.
@@ -28,6 +32,27 @@ struct Scanner {
     shared: Arc<Shared>,
     hashes: Hashes,
     is_saved: bool,
+    /// The files whose hashing was interrupted.
+    begun: Vec<Hashing>,
+}
+
+/// A share during a scan.
+struct Work {
+    share: Share,
+    items: Vec<Item>,
+    /// The largest file is first.
+    unhashed: Vec<(String, Arc<Origin>)>,
+    unhashed_bytes: u64,
+    skipped: Skipped,
+}
+
+fn item(name: String, origin: Arc<Origin>, sha1: Sha1) -> Item {
+    let file = Arc::new(SharedFile {
+        name,
+        size: origin.bytes(),
+        sha1,
+    });
+    Item { file, origin }
 }
 
 /// Scans all shares at the start, on request, after a change was noticed, and periodically.
@@ -41,6 +66,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         shared: shared.clone(),
         hashes,
         is_saved: true,
+        begun: Vec::new(),
     };
     loop {
         let (round, all) = {
@@ -49,10 +75,10 @@ pub(crate) async fn run(shared: Arc<Shared>) {
             (state.asked, Vec::from_iter(state.all.keys().cloned()))
         };
         let began = host.now();
-        for share in &all {
-            scanner.scan(share).await;
+        if !scanner.scan(all, round).await {
+            continue;
         }
-        publish(&shared).await;
+        scanner.begun.clear();
         scanner.forget_unused();
         scanner.save().await;
         lock(&shares.state).done = round;
@@ -100,20 +126,42 @@ impl Scanner {
         }
     }
 
-    async fn scan(&mut self, share: &Share) {
-        let shared = self.shared.clone();
-        let (found, mut skipped) = self.find(share).await.unwrap_or_else(|why| {
+    /// Scans these shares for the request numbered `round`. Returns false if a later request interrupts it.
+    async fn scan(&mut self, all: Vec<Share>, round: u64) -> bool {
+        let mut works = Vec::new();
+        for share in all {
+            let work = self.list(share).await;
+            // Files without a time of change are hashed in every scan, and stay on offer meanwhile.
+            let is_new = self.update(&work.share, |scanned| scanned.items.is_empty()) == Some(true);
+            if is_new || work.unhashed.is_empty() {
+                self.store(&work);
+            }
+            self.update(&work.share, |scanned| {
+                scanned.unhashed_bytes = work.unhashed_bytes
+            });
+            works.push(work);
+        }
+        publish(&self.shared).await;
+        works.sort_by_key(|work| work.unhashed_bytes);
+        for mut work in works {
+            if !work.unhashed.is_empty() && !self.hash(&mut work, round).await {
+                return false;
+            }
+            self.update(&work.share, |scanned| scanned.round = round);
+        }
+        true
+    }
+
+    async fn list(&self, share: Share) -> Work {
+        let found = self.find(&share).await;
+        self.update(&share, |scanned| {
+            scanned.fault = found.as_ref().err().cloned()
+        });
+        let (found, skipped) = found.unwrap_or_else(|why| {
             let mut skipped = Skipped::default();
-            skipped.note(share, why);
+            skipped.note(&share, why);
             (Vec::new(), skipped)
         });
-        let item = |name, origin: Arc<Origin>, sha1| {
-            let size = origin.bytes();
-            Item {
-                file: Arc::new(SharedFile { name, size, sha1 }),
-                origin,
-            }
-        };
         let (mut items, mut unhashed) = (Vec::new(), Vec::new());
         for (name, origin) in found {
             match self.hashes.get_key_value(&origin) {
@@ -121,52 +169,119 @@ impl Scanner {
                 None => unhashed.push((name, Arc::new(origin))),
             }
         }
-        let is_wanted = || lock(&shared.shares.state).all.contains_key(share);
-        let mut checkpoint = shared.host.now();
-        for (name, origin) in unhashed {
-            if !is_wanted() {
-                return;
-            }
-            match (origin.hash(&shared, is_wanted).await, &*origin) {
-                (Err(error), Origin::File { path, .. }) => skipped.note(path.display(), error),
-                (Err(error), Origin::Blob { .. }) => skipped.note(share, error),
-                (Ok(hash), _) => {
-                    if origin.shows_changes() {
-                        self.hashes.insert(origin.clone(), hash.0);
-                        self.is_saved = false;
-                    }
-                    items.push(item(name, origin, hash));
-                }
-            }
-            if shared.host.now().since(checkpoint) >= CHECKPOINT {
-                self.store(share, items.clone(), skipped.clone());
-                publish(&shared).await;
-                self.save().await;
-                checkpoint = shared.host.now();
-            }
+        unhashed.sort_by_key(|(_, origin)| Reverse(origin.bytes()));
+        let unhashed_bytes = unhashed.iter().fold(0, |sum: u64, (_, origin)| {
+            sum.saturating_add(origin.bytes())
+        });
+        Work {
+            share,
+            items,
+            unhashed,
+            unhashed_bytes,
+            skipped,
         }
-        self.store(share, items, skipped);
     }
 
-    fn store(&self, share: &Share, mut items: Vec<Item>, skipped: Skipped) {
-        items.sort_by(|one, other| one.origin.cmp(&other.origin));
-        let mut state = lock(&self.shared.shares.state);
-        let Some(known) = state.all.get_mut(share) else {
-            return;
-        };
-        let is_same = known
-            .items
-            .iter()
-            .map(identity)
-            .eq(items.iter().map(identity));
-        if skipped.count > known.skipped.count {
-            tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "Gnutella skips files of a share");
+    /// Hashes the new files of a share, and offers them. Returns false if a later request interrupts it.
+    async fn hash(&mut self, work: &mut Work, round: u64) -> bool {
+        let shared = self.shared.clone();
+        let (mut checkpoint, mut offered) = (shared.host.now(), work.items.len());
+        while let Some((name, origin)) = work.unhashed.pop() {
+            let begun = self
+                .begun
+                .extract_if(.., |hashing| hashing.origin == origin)
+                .next();
+            let mut hashing = begun.unwrap_or_else(|| Hashing::new(origin.clone()));
+            let hashed = loop {
+                if let Some(hashed) = hashing.advance(&shared).await.transpose() {
+                    break hashed;
+                }
+                let left = work.unhashed_bytes.saturating_sub(hashing.done_bytes);
+                self.update(&work.share, |scanned| scanned.unhashed_bytes = left);
+                if self.is_overtaken(round) {
+                    self.begun.push(hashing);
+                    return false;
+                }
+                if offered < work.items.len() && shared.host.now().since(checkpoint) >= CHECKPOINT {
+                    (checkpoint, offered) = self.offer(work).await;
+                }
+            };
+            self.take(work, name, origin, hashed);
+            if self.is_overtaken(round) {
+                return false;
+            }
+            if shared.host.now().since(checkpoint) >= CHECKPOINT {
+                (checkpoint, offered) = self.offer(work).await;
+            }
         }
-        *known = Scanned {
-            items: items.into(),
+        self.offer(work).await;
+        true
+    }
+
+    fn is_overtaken(&self, round: u64) -> bool {
+        lock(&self.shared.shares.state).asked > round
+    }
+
+    fn take(
+        &mut self,
+        work: &mut Work,
+        name: String,
+        origin: Arc<Origin>,
+        hashed: io::Result<Sha1>,
+    ) {
+        work.unhashed_bytes = work.unhashed_bytes.saturating_sub(origin.bytes());
+        self.update(&work.share, |scanned| {
+            scanned.unhashed_bytes = work.unhashed_bytes
+        });
+        match (hashed, &*origin) {
+            (Err(error), Origin::File { path, .. }) => work.skipped.note(path.display(), error),
+            (Err(error), Origin::Blob { .. }) => work.skipped.note(&work.share, error),
+            (Ok(hash), _) => {
+                if origin.shows_changes() {
+                    self.hashes.insert(origin.clone(), hash.0);
+                    self.is_saved = false;
+                }
+                work.items.push(item(name, origin, hash));
+            }
+        }
+    }
+
+    /// Offers the files that are hashed so far, and saves their hashes. Returns the time and their number.
+    async fn offer(&mut self, work: &Work) -> (Moment, usize) {
+        self.store(work);
+        publish(&self.shared).await;
+        self.save().await;
+        (self.shared.host.now(), work.items.len())
+    }
+
+    /// Changes the state of a share, unless it was removed.
+    fn update<T>(&self, share: &Share, change: impl FnOnce(&mut Scanned) -> T) -> Option<T> {
+        lock(&self.shared.shares.state)
+            .all
+            .get_mut(share)
+            .map(change)
+    }
+
+    fn store(
+        &self,
+        Work {
+            share,
+            items,
             skipped,
-        };
-        state.is_published &= is_same;
+            ..
+        }: &Work,
+    ) {
+        let mut items = items.clone();
+        items.sort_by(|one, other| one.origin.cmp(&other.origin));
+        let is_same = self.update(share, |known| {
+            if skipped.count > known.skipped.count {
+                tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "Gnutella skips files of a share");
+            }
+            let is_same = known.items.iter().map(identity).eq(items.iter().map(identity));
+            (known.items, known.skipped) = (items.into(), skipped.clone());
+            is_same
+        });
+        lock(&self.shared.shares.state).is_published &= is_same != Some(false);
     }
 
     fn forget_unused(&mut self) {

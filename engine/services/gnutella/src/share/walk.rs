@@ -119,6 +119,9 @@ impl Walk {
     }
 
     fn visit(&mut self, disk: &mut dyn Disk, path: &Path) -> Result<(), String> {
+        if path.to_str().is_none() {
+            return Err("its name is not UTF-8".to_owned());
+        }
         match disk.describe(path).map_err(|error| error.to_string())? {
             Entry::Other => Err("it is a symbolic link or a special file".to_owned()),
             Entry::File { .. } if self.found.len() >= MAX_FILES => {
@@ -144,11 +147,14 @@ impl Walk {
                 Err("it is a node's data folder".to_owned())
             }
             Entry::Directory => {
-                let names = disk.list(path).map_err(|error| error.to_string())?;
+                let names = disk.list_any(path).map_err(|error| error.to_string())?;
                 if self.pending.len() + names.len() > MAX_PENDING {
                     return Err("it has too many files".to_owned());
                 }
-                let visible = names.iter().rev().filter(|name| !name.starts_with('.'));
+                let visible = names
+                    .iter()
+                    .rev()
+                    .filter(|name| !name.as_encoded_bytes().starts_with(b"."));
                 self.pending.extend(visible.map(|name| path.join(name)));
                 Ok(())
             }

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod downloads;
+mod foreign;
 mod network;
 mod shares;
 mod support;

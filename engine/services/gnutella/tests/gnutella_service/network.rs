@@ -47,7 +47,7 @@ fn an_added_peer_is_called_after_a_restart() {
     let node = world.start("node", |section| section.discover = false);
     wait_for("a link", || node.peers().links.len() == 1);
     world.run(node.remove_peer(&peer)).expect("removed");
-    assert!(node.peers().configured.is_empty());
+    assert!(node.peers().configured.is_empty() && node.peers().links.is_empty());
 }
 
 #[test]
@@ -76,4 +76,41 @@ fn a_port_that_is_taken_fails_the_start() {
     settings.section.listen = Some(first.address());
     let started = world.run(Gnutella::start(&world.host, settings));
     assert!(matches!(started, Err(StartError::Listen { .. })));
+}
+
+#[test]
+fn downloads_that_somebody_deleted_free_their_quota() {
+    let (world, one, other) = (World::new(), content(3 * PIECE), content(3 * PIECE + 1));
+    let hub = world.start("hub", |_| {});
+    let _sharers = [("one", &one), ("other", &other)]
+        .map(|(name, file)| world.sharer(name, &hub, file, |_| {}));
+    let node = world.leaf("node", &hub, |section| {
+        section.download_bytes = 5 * PIECE as u64
+    });
+    world.fetch(&node, &one);
+    std::fs::remove_dir_all(world.path("node/downloads")).expect("removed");
+    world.fetch(&node, &other);
+    assert_eq!(node.downloads(None, 9).len(), 1);
+}
+
+#[test]
+fn callers_beyond_the_sockets_are_turned_away() {
+    let world = World::new();
+    let hub = world.start("hub", |section| section.sockets = 1);
+    let _leaf = world.leaf("leaf", &hub, |_| {});
+    assert_eq!(get(&hub, "/get/0/a.txt", ""), "");
+}
+
+#[test]
+fn downloads_without_a_source_hold_nobody_up() {
+    let (world, file) = (World::new(), content(PIECE));
+    let hub = world.start("hub", |_| {});
+    let _sharer = world.sharer("one", &hub, &file, |_| {});
+    let node = world.leaf("node", &hub, |_| {});
+    for byte in 0..12 {
+        world
+            .run(node.download(hash(&[byte]), None))
+            .expect("it begins");
+    }
+    world.fetch(&node, &file);
 }

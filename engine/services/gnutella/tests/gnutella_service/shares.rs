@@ -77,3 +77,66 @@ fn shares_and_hashes_survive_a_restart_until_they_are_removed() {
     world.run(node.shutdown());
     assert!(world.start("node", |_| {}).shares().is_empty());
 }
+
+#[test]
+fn nothing_waits_for_a_large_file() {
+    let world = World::new();
+    for name in ["large/huge.img", "known/a.txt", "new/b.txt"] {
+        world.write(name, b"some");
+    }
+    let node = world.start("node", |_| {});
+    world.share(&node, "large");
+    world.share(&node, "known");
+    world.run(node.shutdown());
+    let huge = std::fs::File::create(world.path("large/huge.img")).expect("made");
+    huge.set_len(1 << 40).expect("a sparse file");
+    let node = world
+        .run(Gnutella::start(&world.host, world.settings("node")))
+        .expect("it starts");
+    wait_for("the known file", || names(&node) == ["a.txt"]);
+    world
+        .run(node.share(Share::Path(world.path("new"))))
+        .expect("shared");
+    let is_scanning = || Vec::from_iter(node.shares().iter().map(|share| share.is_scanning));
+    wait_for("the new file", || is_scanning() == [false, true, false]);
+    assert_eq!(names(&node), ["a.txt", "b.txt"]);
+    wait_for("progress", || {
+        (1..1 << 40).contains(&node.shares()[1].unhashed_bytes)
+    });
+    world.run(node.shutdown());
+}
+
+#[test]
+fn a_name_that_is_not_utf8_costs_only_its_own_file() {
+    use std::os::unix::ffi::OsStrExt;
+    let world = World::new();
+    world.write("files/a.txt", b"one");
+    std::fs::write(
+        world
+            .path("files")
+            .join(std::ffi::OsStr::from_bytes(b"caf\xe9")),
+        b"two",
+    )
+    .expect("written");
+    let node = world.start("node", |_| {});
+    world.share(&node, "files");
+    assert_eq!(
+        (names(&node), node.shares()[0].skipped),
+        (vec!["a.txt".to_owned()], 1)
+    );
+}
+
+#[test]
+fn a_damaged_list_and_a_missing_folder_are_troubles_until_they_are_mended() {
+    let world = World::new();
+    world.write("node/shares", b"damaged");
+    let node = world.start("node", |section| {
+        section.folders = vec![world.path("files")]
+    });
+    assert_eq!(node.troubles().len(), 2, "{:?}", node.troubles());
+    world.write("files/a.txt", b"one");
+    world.share(&node, "files");
+    assert_eq!(node.troubles(), [""; 0]);
+    world.run(node.shutdown());
+    assert_eq!(world.start("node", |_| {}).troubles(), [""; 0]);
+}

@@ -85,3 +85,23 @@ fn a_changed_file_is_served_only_under_its_new_hash() {
         get(&node, &new, "").ends_with("abcdefghij")
     });
 }
+
+#[test]
+fn an_answer_names_its_file_and_a_range_of_another_version_gets_all() {
+    let world = World::new();
+    world.write("files/café 1.txt", b"some");
+    let node = world.start("node", |_| {});
+    world.share(&node, "files");
+    let ask = |tag: &str| {
+        get(
+            &node,
+            "/get/0/caf%C3%A9%201.txt",
+            &format!("Range: bytes=2-\r\nIf-Range: \"{tag}\"\r\n"),
+        )
+    };
+    assert!(
+        ask("old").ends_with("\r\n\r\nsome")
+            && ask(&hash(b"some").to_string()).ends_with("\r\n\r\nme")
+    );
+    assert!(ask("old").contains("filename*=UTF-8''caf%C3%A9%201.txt"));
+}
