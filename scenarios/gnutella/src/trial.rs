@@ -8,13 +8,13 @@ use crate::{
     watch::Watch,
     world::Exit,
 };
-use holdfast_gnutella::{Config, Ending, Event, Mutant, Role, SECOND, Wanted};
+use holdfast_gnutella::{Config, Ending, Event, Found, Mutant, Role, SECOND, Wanted};
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
     draw::{Domain, Draws},
     overlay::{BEGIN, Links},
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rare moments that runs should reach.
 pub const MARKS: &[&str] = &[
@@ -276,7 +276,7 @@ impl Trial {
     /// Each result has the words, and comes once.
     fn check_results(&self, inquiry: &Inquiry) -> Checked {
         let keywords = oracle::keywords(&inquiry.wanted);
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let mut files = inquiry.found.iter().map(|(_, file)| file);
         let wrong = files.find(|file| {
             !keywords.matches(&file.name, file.sha1)
@@ -462,8 +462,12 @@ impl Trial {
         if !self.has_all_faults && (!is_settled || self.closed_at >= began) {
             return Ok(());
         }
-        let world = &self.society.world;
-        let holder = |file: &holdfast_gnutella::Found| {
+        self.judge_results(&inquiry, reachable, enough)
+    }
+
+    fn judge_results(&mut self, inquiry: &Inquiry, reachable: usize, enough: usize) -> Checked {
+        let (world, node, began) = (&self.society.world, inquiry.node, inquiry.began);
+        let holder = |file: &Found| {
             world
                 .addresses
                 .index(file.source.address)
@@ -515,13 +519,7 @@ impl Trial {
     }
 
     /// A push reaches the firewalled node whose hit has just come.
-    fn judge_push(
-        &mut self,
-        node: u32,
-        holder: u32,
-        file: &holdfast_gnutella::Found,
-        began: u64,
-    ) -> Checked {
+    fn judge_push(&mut self, node: u32, holder: u32, file: &Found, began: u64) -> Checked {
         self.pushed.clear();
         self.society.world.act(node, |servent, turn| {
             servent.push(turn, file.source.servent, file.index)

@@ -50,6 +50,33 @@ struct Seen {
     search: Option<Box<LeafSearch>>,
 }
 
+impl Seen {
+    /// Checks a copy that goes on to another ultrapeer.
+    fn check_onward(&self, header: Header) -> Result<(), Broken> {
+        let Header { ttl, hops, .. } = header;
+        match &self.search {
+            None if ttl >= self.highest_ttl || hops <= self.fewest_hops => {
+                let came = format!(
+                    "came with TTL {} after {} hops",
+                    self.highest_ttl, self.fewest_hops
+                );
+                Err((
+                    "lifetime",
+                    format!("a query {came}, and went on with TTL {ttl} after {hops}"),
+                ))
+            }
+            Some(search) if search.has_enough() => Err((
+                "search-cost",
+                format!(
+                    "a search went on after the results of {} hosts",
+                    search.results.len()
+                ),
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
 struct LeafSearch {
     keywords: Keywords,
     wanted: usize,
@@ -58,6 +85,16 @@ struct LeafSearch {
 }
 
 impl LeafSearch {
+    /// One host counts for at most a fifth of the results.
+    fn has_enough(&self) -> bool {
+        let share = self.wanted.div_ceil(5);
+        self.results
+            .values()
+            .map(|results| share.min(*results))
+            .sum::<usize>()
+            >= self.wanted
+    }
+
     fn of(payload: &[u8]) -> Option<LeafSearch> {
         let query = Query::read(payload).ok()?;
         let keywords = Keywords::new(&wire::text(query.text), query.extensions.sha1())?;
@@ -280,41 +317,8 @@ impl Watch {
         else {
             return Ok(());
         };
-        match &seen.search {
-            None if goes_on
-                && (header.ttl >= seen.highest_ttl || header.hops <= seen.fewest_hops) =>
-            {
-                let came = format!(
-                    "came with TTL {} after {} hops",
-                    seen.highest_ttl, seen.fewest_hops
-                );
-                return Err((
-                    "lifetime",
-                    format!(
-                        "a query {came}, and went on with TTL {} after {}",
-                        header.ttl, header.hops
-                    ),
-                ));
-            }
-            Some(search) if goes_on => {
-                let share = search.wanted.div_ceil(5);
-                if search
-                    .results
-                    .values()
-                    .map(|results| share.min(*results))
-                    .sum::<usize>()
-                    >= search.wanted
-                {
-                    return Err((
-                        "search-cost",
-                        format!(
-                            "a search went on after the results of {} hosts",
-                            search.results.len()
-                        ),
-                    ));
-                }
-            }
-            _ => {}
+        if goes_on {
+            seen.check_onward(header)?;
         }
         let Some(source) = seen
             .unspread
@@ -323,6 +327,16 @@ impl Watch {
         else {
             return Ok(());
         };
+        self.count_spread(streams, source, &config)
+    }
+
+    /// Counts a query that has been spread against the budget of the direction that brought it.
+    fn count_spread(
+        &mut self,
+        streams: &Streams<Due>,
+        source: End,
+        config: &Config,
+    ) -> Result<(), Broken> {
         let rates = match self.role(streams.node(source)) {
             Role::Leaf => &[config.leaf_queries][..],
             Role::Ultrapeer => &config.relayed_queries,

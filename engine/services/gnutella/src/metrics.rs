@@ -15,6 +15,50 @@ pub(crate) struct Counters {
     pub wrong_hashes: AtomicU64,
 }
 
+impl Counters {
+    fn write(&self, page: &mut Page) {
+        for (name, help, counter) in [
+            (
+                "holdfast_gnutella_received_bytes_total",
+                "Bytes received on links.",
+                &self.received_bytes,
+            ),
+            (
+                "holdfast_gnutella_sent_bytes_total",
+                "Bytes sent on links.",
+                &self.sent_bytes,
+            ),
+            (
+                "holdfast_gnutella_uploaded_bytes_total",
+                "Bytes of files sent.",
+                &self.uploaded_bytes,
+            ),
+            (
+                "holdfast_gnutella_downloaded_bytes_total",
+                "Bytes of files received.",
+                &self.downloaded_bytes,
+            ),
+            (
+                "holdfast_gnutella_uploads_refused_total",
+                "Requests that found no upload slot.",
+                &self.uploads_refused,
+            ),
+            (
+                "holdfast_gnutella_callers_refused_total",
+                "Connections that were silent, spoke another protocol, or were too many.",
+                &self.callers_refused,
+            ),
+            (
+                "holdfast_gnutella_wrong_hashes_total",
+                "Complete downloads that did not match their hash.",
+                &self.wrong_hashes,
+            ),
+        ] {
+            page.counter(name, help, counter.load(Ordering::Relaxed) as f64);
+        }
+    }
+}
+
 pub(crate) fn add(counter: &AtomicU64, amount: u64) {
     counter.fetch_add(amount, Ordering::Relaxed);
 }
@@ -62,45 +106,7 @@ impl Gnutella {
         for (name, state) in DownloadState::NAMED {
             page.sample(&[("state", name)], shared.downloads.count(state) as f64);
         }
-        for (name, help, counter) in [
-            (
-                "holdfast_gnutella_received_bytes_total",
-                "Bytes received on links.",
-                &counters.received_bytes,
-            ),
-            (
-                "holdfast_gnutella_sent_bytes_total",
-                "Bytes sent on links.",
-                &counters.sent_bytes,
-            ),
-            (
-                "holdfast_gnutella_uploaded_bytes_total",
-                "Bytes of files sent.",
-                &counters.uploaded_bytes,
-            ),
-            (
-                "holdfast_gnutella_downloaded_bytes_total",
-                "Bytes of files received.",
-                &counters.downloaded_bytes,
-            ),
-            (
-                "holdfast_gnutella_uploads_refused_total",
-                "Requests that found no upload slot.",
-                &counters.uploads_refused,
-            ),
-            (
-                "holdfast_gnutella_callers_refused_total",
-                "Connections that were silent, spoke another protocol, or were too many.",
-                &counters.callers_refused,
-            ),
-            (
-                "holdfast_gnutella_wrong_hashes_total",
-                "Complete downloads that did not match their hash.",
-                &counters.wrong_hashes,
-            ),
-        ] {
-            page.counter(name, help, counter.load(Ordering::Relaxed) as f64);
-        }
+        counters.write(page);
         shared.overlay.write_metrics(page);
     }
 }

@@ -6,7 +6,10 @@ use crate::{
     wire::{Header, MAX_LIFE, Pong, kind},
 };
 use rand::seq::IteratorRandom;
-use std::{collections::VecDeque, net::SocketAddrV4};
+use std::{
+    collections::VecDeque,
+    net::{Ipv4Addr, SocketAddrV4},
+};
 
 /// The most pongs that answer one ping.
 const MAX_PONGS: usize = 10;
@@ -89,6 +92,45 @@ impl Servent {
             return Err(Dropped::Throttled);
         }
         let (asker, asker_ip) = (link.address(), *link.remote.ip());
+        let pongs = self.pongs_for(turn, ping, asker, asker_ip);
+        for Cached {
+            address,
+            files,
+            kilobytes,
+            hops,
+            ..
+        } in pongs
+        {
+            let header = Header {
+                id: ping.id,
+                kind: kind::PONG,
+                ttl: ping.hops.min(MAX_LIFE - 1 - hops) + 1,
+                hops,
+            };
+            self.send(
+                turn,
+                from,
+                header,
+                &Pong {
+                    address,
+                    files,
+                    kilobytes,
+                    extensions: &[],
+                }
+                .to_bytes(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns our own pong, and for a TTL above 1 some of other ultrapeers that the asker may call.
+    fn pongs_for(
+        &self,
+        turn: &mut Turn<'_>,
+        ping: Header,
+        asker: SocketAddrV4,
+        asker_ip: Ipv4Addr,
+    ) -> Vec<Cached> {
         let kilobytes = match (self.config.role, self.library.kilobytes()) {
             (Role::Ultrapeer, kilobytes) => marked(kilobytes),
             // A leaf must not pass for an ultrapeer.
@@ -126,34 +168,7 @@ impl Servent {
                 hosts.filter(|pong| pong.address != asker && may_call(asker_ip, pong.address));
             pongs.extend(hosts.choose_multiple(turn.rng, MAX_PONGS - 1));
         }
-        for Cached {
-            address,
-            files,
-            kilobytes,
-            hops,
-            ..
-        } in pongs
-        {
-            let header = Header {
-                id: ping.id,
-                kind: kind::PONG,
-                ttl: ping.hops.min(MAX_LIFE - 1 - hops) + 1,
-                hops,
-            };
-            self.send(
-                turn,
-                from,
-                header,
-                &Pong {
-                    address,
-                    files,
-                    kilobytes,
-                    extensions: &[],
-                }
-                .to_bytes(),
-            );
-        }
-        Ok(())
+        pongs
     }
 
     pub(super) fn on_pong(

@@ -4,7 +4,7 @@ use crate::rig::{Rig, messages};
 use data_encoding::HEXLOWER;
 use flate2::{Compression, write::ZlibEncoder};
 use holdfast_gnutella::{
-    Config, Event, LinkId, Role, SECOND, Wanted,
+    Config, Event, LinkId, Role, SECOND, Sha1, Wanted,
     handshake::Head,
     hash,
     qrp::Receiver,
@@ -81,6 +81,17 @@ impl Zlib {
     }
 }
 
+/// We say what the recorded peer said, apart from the headers that are a matter of choice.
+fn assert_same_head(ours: &[u8], recorded: &[u8]) {
+    let [ours, recorded] =
+        [ours, recorded].map(|bytes| Head::parse(bytes).expect("short").expect("whole").0);
+    assert_eq!(ours.line, recorded.line);
+    let is_choice = |name: &str| ["user-agent", "x-ultrapeer-needed"].contains(&name);
+    for (name, value) in recorded.headers.iter().filter(|(name, _)| !is_choice(name)) {
+        assert_eq!(ours.get(name), Some(value.as_str()), "{name}");
+    }
+}
+
 #[test]
 fn words_have_the_slots_of_the_specification() {
     let Some(Recording(Value::Array(cases))) = read("qrp-hashes") else {
@@ -128,15 +139,7 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     let mut rig = Rig::at("127.0.0.1:6421", Config::default());
     let link = rig.accept("127.0.0.1:50000");
     rig.give(link, &recording.step(1));
-    let (answer, _) = Head::parse(&rig.take(link)).expect("short").expect("whole");
-    let (recorded, _) = Head::parse(&recording.step(2))
-        .expect("short")
-        .expect("whole");
-    assert_eq!(answer.line, recorded.line);
-    let is_choice = |name: &str| ["user-agent", "x-ultrapeer-needed"].contains(&name);
-    for (name, value) in recorded.headers.iter().filter(|(name, _)| !is_choice(name)) {
-        assert_eq!(answer.get(name), Some(value.as_str()), "{name}");
-    }
+    assert_same_head(&rig.take(link), &recording.step(2));
     rig.give(link, &recording.step(3));
     let mut leaf = Zlib::new(link);
     leaf.say(
@@ -184,6 +187,33 @@ fn an_ultrapeer_serves_the_recorded_leaf() {
     );
 }
 
+/// Our table has the slots of the recorded one, and one more for the file's hash.
+fn assert_recorded_table(recording: &Recording, said: &[(Header, Vec<u8>)], sha1: Sha1) {
+    assert_eq!(said[0].1, recording.message(5).1, "the reset");
+    assert_eq!(
+        said[1].1[..5],
+        recording.message(6).1[..5],
+        "the patch, before its compressed data"
+    );
+    let slots = |parts: [&[u8]; 2]| {
+        let mut receiver = Receiver::default();
+        assert!(parts.iter().all(|part| receiver.take(part, None).is_ok()));
+        receiver
+            .table()
+            .expect("a table")
+            .slots()
+            .collect::<Vec<u32>>()
+    };
+    let theirs = slots([&recording.message(5).1, &recording.message(6).1]);
+    assert_eq!(
+        recording.0["leaf_table"]["set"],
+        Value::from(theirs.clone())
+    );
+    let mut with_hash = [theirs, vec![hash(&sha1.urn()) >> 18]].concat();
+    with_hash.sort_unstable();
+    assert_eq!(slots([&said[0].1, &said[1].1]), with_hash);
+}
+
 #[test]
 fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
     let Some(recording) = read("gtk-gnutella-as-leaf") else {
@@ -223,29 +253,7 @@ fn a_leaf_with_the_same_file_says_what_the_recorded_leaf_said() {
 
     let mut ultrapeer = Zlib::new(link);
     let said = ultrapeer.hear(&written[confirmation.len()..]);
-    assert_eq!(said[0].1, recording.message(5).1, "the reset");
-    assert_eq!(
-        said[1].1[..5],
-        recording.message(6).1[..5],
-        "the patch, before its compressed data"
-    );
-    let slots = |parts: [&[u8]; 2]| {
-        let mut receiver = Receiver::default();
-        assert!(parts.iter().all(|part| receiver.take(part, None).is_ok()));
-        receiver
-            .table()
-            .expect("a table")
-            .slots()
-            .collect::<Vec<u32>>()
-    };
-    let theirs = slots([&recording.message(5).1, &recording.message(6).1]);
-    assert_eq!(
-        recording.0["leaf_table"]["set"],
-        Value::from(theirs.clone())
-    );
-    let mut with_hash = [theirs, vec![hash(&sha1.urn()) >> 18]].concat();
-    with_hash.sort_unstable();
-    assert_eq!(slots([&said[0].1, &said[1].1]), with_hash);
+    assert_recorded_table(&recording, &said, sha1);
 
     let [(header, pong)] = &ultrapeer.say(&mut rig, &recording.step(4))[..] else {
         panic!("one pong")
@@ -293,14 +301,7 @@ fn a_leaf_searches_through_the_recorded_ultrapeer() {
         },
     );
     let link = rig.call("127.0.0.1:6411");
-    let (greeting, _) = Head::parse(&rig.take(link)).expect("short").expect("whole");
-    let (recorded, _) = Head::parse(&recording.step(1))
-        .expect("short")
-        .expect("whole");
-    assert_eq!(greeting.line, recorded.line);
-    for (name, value) in &recorded.headers[1..] {
-        assert_eq!(greeting.get(name), Some(value.as_str()), "{name}");
-    }
+    assert_same_head(&rig.take(link), &recording.step(1));
     rig.give(link, &recording.step(2));
     let mut ultrapeer = Zlib::new(link);
     let said = ultrapeer.hear(

@@ -1,0 +1,57 @@
+//! The measurements and the large check, on networks that take seconds.
+
+use holdfast_gnutella_scenario::{
+    compare::{Stage, WAYS},
+    hour, trial,
+};
+
+#[test]
+fn each_way_finds_the_files_and_the_refined_ones_say_less() {
+    let mut stage = Stage::new(1, 600, 60);
+    WAYS.into_iter().for_each(|way| stage.ask(way));
+    stage.ask_dht();
+    let comparison = stage.finish();
+    let [flooding, dynamic, routed, both, dht] =
+        [0, 1, 2, 3, 4].map(|way| comparison.figures(&comparison.ways[way], |_| true));
+    // A flood crosses each link to a leaf once, and most others in both directions.
+    assert!(
+        (1.0..2.0).contains(&(flooding.queries / comparison.links as f64)),
+        "{flooding:?}"
+    );
+    assert!(
+        [flooding, dynamic, routed, both]
+            .iter()
+            .all(|way| way.satisfied == 1.0)
+            && dht.satisfied > 0.8,
+        "{both:?} {dht:?}"
+    );
+    assert!(
+        dynamic.queries.max(routed.queries) < flooding.queries
+            && both.queries < dynamic.queries.min(routed.queries)
+    );
+    let upkeep: Vec<f64> = comparison.ways.iter().map(|way| way.upkeep).collect();
+    assert!(
+        upkeep[0] == 0.0 && 0.0 < upkeep[3] && upkeep[3] < upkeep[4],
+        "{upkeep:?}"
+    );
+}
+
+#[test]
+fn a_network_at_work_answers_and_repeats_itself() {
+    let [one, again] = [(); 2].map(|()| hour::run(1, 500, 20));
+    assert_eq!((one.hash, one.messages), (again.hash, again.messages));
+    assert!(
+        one.departed > 100 && one.answerable > 10 && one.satisfied + 1 >= one.answerable,
+        "{one:?}"
+    );
+}
+
+#[test]
+fn a_network_with_the_default_settings_withstands_all_villains() {
+    let tried = trial::run(1, Some(1_500), None);
+    assert_eq!(tried.broken, None);
+    assert!(
+        tried.marks["flooder-closed"] > 0 && tried.marks["garbage-closed"] > 0,
+        "{tried:?}"
+    );
+}
