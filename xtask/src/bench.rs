@@ -195,6 +195,16 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
         return Ok(vec![Worker::new(echo)]);
     }
+    if name == "gnutella" {
+        // As a release: zlib and the hash tables are hardly optimised in other builds.
+        let overlay = cargo::build_release(
+            root,
+            "holdfast-gnutella-scenario",
+            "gnutella-overlay",
+            output,
+        )?;
+        return Ok(vec![Worker::new(overlay)]);
+    }
     let python = match name {
         "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),
         "crawl" => Some((clients::ensure(root, &clients::SCRAPY, output)?, "Scrapy")),
@@ -225,7 +235,6 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     }
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],
-        "gnutella" => &["gnutella-overlay"],
         // They start a node.
         "documents" | "job" | "flags" | "operations" => &["benches", "engine"],
         _ => &["benches"],

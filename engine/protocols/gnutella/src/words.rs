@@ -87,9 +87,12 @@ impl Folded {
 
     /// Returns the words: the runs, but each letter by itself in scripts that have no blanks.
     pub fn words(&self) -> impl Iterator<Item = &str> {
-        self.runs().flat_map(|mut run| {
+        let is_ascii = self.0.is_ascii();
+        self.runs().flat_map(move |mut run| {
             std::iter::from_fn(move || {
-                let end = match run.char_indices().find(|(_, letter)| stands_alone(*letter)) {
+                let alone =
+                    |run: &str| run.char_indices().find(|(_, letter)| stands_alone(*letter));
+                let end = match if is_ascii { None } else { alone(run) } {
                     Some((0, letter)) => letter.len_utf8(),
                     Some((at, _)) => at,
                     None => run.len(),
@@ -174,8 +177,8 @@ fn stands_alone(letter: char) -> bool {
 
 /// Returns a long word without its last letter, so that `river` finds `rivers`.
 pub(crate) fn stem(word: &str) -> Option<&str> {
-    if word.len() < STEMMED_LETTERS {
-        return None;
+    if word.is_ascii() {
+        return (word.len() >= STEMMED_LETTERS).then(|| &word[..word.len() - 1]);
     }
     word.chars().nth(STEMMED_LETTERS - 1)?;
     word.char_indices().next_back().map(|(at, _)| &word[..at])
@@ -190,6 +193,8 @@ pub struct Keywords {
     needed: Vec<u32>,
     /// The hashes of the words as other servents cut them.
     usual: Vec<u32>,
+    /// The two lists differ.
+    is_cut_otherwise: bool,
 }
 
 impl Keywords {
@@ -221,6 +226,7 @@ impl Keywords {
             }
         };
         Some(Keywords {
+            is_cut_otherwise: needed != usual,
             text,
             sha1,
             needed,
@@ -257,7 +263,7 @@ impl Keywords {
     #[inline]
     pub(crate) fn are_all_in(&self, has: impl Fn(u32) -> bool) -> bool {
         let all = |hashes: &[u32]| !hashes.is_empty() && hashes.iter().all(|hash| has(*hash));
-        all(&self.needed) || (self.needed != self.usual && all(&self.usual))
+        all(&self.needed) || (self.is_cut_otherwise && all(&self.usual))
     }
 
     /// The same for any servent. By convention, two thirds of three or more words are enough.
