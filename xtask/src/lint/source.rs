@@ -57,7 +57,7 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
 
 /// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
-const LIFTED: [(&str, &str); 20] = [
+const LIFTED: [(&str, &str); 21] = [
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
@@ -95,6 +95,8 @@ const LIFTED: [(&str, &str); 20] = [
     ("sim/src/plan/read.rs", "std::fs"),
     // The worker reads plans and writes timelines.
     ("scenarios/src/bin", "*"),
+    // Reads the peak of its own memory, after the simulation.
+    ("scenarios/gnutella/src/bin", "std::fs"),
     // The benchmarks measure real time on a real disk.
     ("scenarios/benches", "*"),
 ];

@@ -25,6 +25,8 @@ pub(super) const WIDE_REACH: u64 = 1_000;
 /// A search stops when its reach is so many times the estimated number of ultrapeers. Ultrapeers cluster by age, so
 /// copies overlap more than by chance, and the estimate is too low.
 const COVERINGS: u64 = 10;
+/// The oldest ultrapeers see little but each other, and estimate lowest. So no search for a rare file stops before this reach.
+const LEAST_REACH: u64 = 3_900;
 /// The time for one hop there and back: beyond the slowest link's round trip, and at most. Other servents hold messages back for
 /// up to a second to fill packets, so they get the most.
 const HOP_MARGIN: Nanos = SECOND / 4;
@@ -233,7 +235,7 @@ impl Servent {
         }
         let goal = query.reach + query.more_reach();
         let goal = match self.network_size() {
-            Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(WIDE_REACH)),
+            Some(size) if !query.is_yielding() => goal.min((COVERINGS * size).max(LEAST_REACH)),
             _ => goal,
         };
         if !self.config.strategy.is_dynamic() || goal <= query.reach {
