@@ -26,7 +26,13 @@ use crate::{ApiKey, Grant, KeyId, MalformedKey, Problem, ProblemKind, Scope, per
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::Host;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 /// The header that carries a key where `Authorization` is taken by something else.
 pub const API_KEY_HEADER: &str = "x-api-key";
@@ -38,6 +44,8 @@ pub struct Authenticator {
     host: Host,
     /// Asked one after the other. `None`: nobody has to say who they are, and everybody may do everything.
     stores: Option<Vec<Arc<dyn KeyStore>>>,
+    /// Set while a node without keys must not be open to everybody.
+    is_locked: Arc<AtomicBool>,
 }
 
 /// Who asks.
@@ -65,6 +73,8 @@ pub struct Identity {
     pub actor: Actor,
     /// What. `None`: everything, since nobody has to say who they are.
     grants: Option<Arc<StoredKey>>,
+    /// Nobody has to say who they are, but the node is [locked](Authenticator::locked_by).
+    is_locked_out: bool,
 }
 
 impl Identity {
@@ -73,11 +83,23 @@ impl Identity {
         Identity {
             actor: Actor::Anonymous,
             grants: None,
+            is_locked_out: false,
+        }
+    }
+
+    fn check_lock(&self, scope: Scope) -> Result<(), Problem> {
+        match self.is_locked_out && scope != Scope::STATUS_READ {
+            true => Err(invalid(
+                "etcd's authentication is on, so this interface needs an API key, too, and the node has none. Set auth.mode = \
+                 \"keys\" (`engine keys new` makes a key), or run `etcdctl auth disable`",
+            )),
+            false => Ok(()),
         }
     }
 
     /// Refuses (403) who was not granted `scope`.
     pub fn check(&self, scope: Scope) -> Result<(), Problem> {
+        self.check_lock(scope)?;
         match &self.grants {
             Some(key) if !key.grants.cover(scope) => Err(insufficient(
                 scope.as_str(),
@@ -96,7 +118,7 @@ impl Identity {
     /// Refuses (403) a client unless it has `scope` for all keys, or for a prefix that `has_all` accepts.
     pub fn check_keys(&self, scope: Scope, has_all: impl Fn(&[u8]) -> bool) -> Result<(), Problem> {
         let Some(key) = &self.grants else {
-            return Ok(());
+            return self.check_lock(scope);
         };
         let prefixes = || key.grants.prefixes_for(scope);
         if prefixes().any(|prefix| has_all(prefix.as_bytes())) {
@@ -129,6 +151,7 @@ impl Authenticator {
         Authenticator {
             host: host.clone(),
             stores: None,
+            is_locked: Arc::default(),
         }
     }
 
@@ -137,7 +160,19 @@ impl Authenticator {
         Authenticator {
             host: host.clone(),
             stores: Some(stores),
+            is_locked: Arc::default(),
         }
+    }
+
+    /// While `is_locked` is set, a node without keys tells only its status. etcd's users would otherwise be passed by.
+    #[must_use]
+    pub fn locked_by(self, is_locked: Arc<AtomicBool>) -> Authenticator {
+        Authenticator { is_locked, ..self }
+    }
+
+    /// Whether clients must present a key.
+    pub fn asks_for_keys(&self) -> bool {
+        self.stores.is_some()
     }
 
     /// Who asks, by the key among a request's headers.
@@ -149,6 +184,7 @@ impl Authenticator {
             return Ok(Identity {
                 actor: Actor::Anonymous,
                 grants: None,
+                is_locked_out: self.is_locked.load(Ordering::Relaxed),
             });
         };
         let key = presented(headers)?;
@@ -162,6 +198,7 @@ impl Authenticator {
                 return Ok(Identity {
                     actor: Actor::Key(key.id()),
                     grants: Some(stored),
+                    is_locked_out: false,
                 });
             }
         }

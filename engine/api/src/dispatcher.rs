@@ -105,6 +105,23 @@ impl Dispatcher {
         Ok(found.call(&self.backend.host, request).await)
     }
 
+    /// Passes a gRPC call on to a service that identifies its clients by itself.
+    async fn pass_on(
+        &self,
+        handler: &dyn Handler,
+        request: Request<Incoming>,
+        remote: SocketAddr,
+    ) -> Result<Response<ReplyBody>, Problem> {
+        let (head, body) = request.into_parts();
+        self.origins.check(&head)?;
+        if let Some(rate) = &self.rate {
+            rate.take(Actor::Anonymous, remote.ip()).check()?;
+        }
+        Ok(handler
+            .handle(Request::from_parts(head, body), remote)
+            .await)
+    }
+
     /// Checks the rate limit, then the key, then the scope. A client that has a key is counted by it, others by their
     /// address.
     async fn admit(
@@ -145,6 +162,15 @@ impl Handler for Dispatcher {
         mut request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
+        if request.version() == Version::HTTP_2
+            && grpc::is_call(request.headers())
+            && let Some(handler) = self.grpc.handler(request.uri().path())
+        {
+            return Box::pin(async move {
+                let answer = self.pass_on(handler, request, remote).await;
+                answer.unwrap_or_else(|problem| grpc::refused(&problem))
+            });
+        }
         Box::pin(async move {
             auth::take_from_query(&mut request);
             let switch = socket::asked(&mut request);

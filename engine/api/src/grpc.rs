@@ -6,11 +6,11 @@
 mod methods;
 mod reflection;
 
-use crate::{Problem, ProblemKind, ReplyBody, table::Access};
+use crate::{Handler, Problem, ProblemKind, ReplyBody, table::Access};
 use holdfast_host::{BoxFuture, Host};
 use http::{HeaderMap, Request, Response, header};
 use hyper::body::Incoming;
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
 pub use methods::{duplex, duplex_up_to, stream, unary, unary_up_to};
@@ -20,7 +20,10 @@ type Run = Box<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Sen
 
 /// The gRPC services of a node.
 #[derive(Default)]
-pub struct GrpcServices(BTreeMap<&'static str, (Access, Run)>);
+pub struct GrpcServices(
+    BTreeMap<&'static str, (Access, Run)>,
+    BTreeMap<&'static str, Arc<dyn Handler>>,
+);
 
 /// A service that was found, with the access that it asks for.
 pub(crate) struct Found<'a> {
@@ -65,6 +68,20 @@ impl GrpcServices {
         self
     }
 
+    /// Adds a service that has its own way to identify clients. The dispatcher checks only the origin and the rate limit; the
+    /// handler checks keys, keeps deadlines and writes the audit log.
+    #[must_use]
+    pub fn with_handler(mut self, name: &'static str, handler: Arc<dyn Handler>) -> Self {
+        self.1.insert(name, handler);
+        self
+    }
+
+    /// Finds the handler of a call, if its service was added with one.
+    pub(crate) fn handler(&self, path: &str) -> Option<&dyn Handler> {
+        let handler = self.1.get(path.split('/').nth(1)?)?;
+        Some(&**handler)
+    }
+
     /// Finds the service of a call.
     ///
     /// # Errors
@@ -82,6 +99,7 @@ impl GrpcServices {
                 let known: Vec<&str> = self
                     .0
                     .keys()
+                    .chain(self.1.keys())
                     .copied()
                     .filter(|name| !name.contains('/'))
                     .collect();
@@ -113,7 +131,7 @@ impl Found<'_> {
 }
 
 /// The header `grpc-timeout`: up to eight digits and a unit.
-fn timeout(headers: &HeaderMap) -> Option<Duration> {
+pub fn timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let number: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;

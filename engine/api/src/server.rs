@@ -1,5 +1,5 @@
 use crate::{
-    Acceptor, HostExecutor, HostIo, HostTimer, Problem, ProblemKind, ReplyBody, http_date,
+    Acceptor, HostExecutor, HostIo, HostTimer, Problem, ProblemKind, ReplyBody, grpc, http_date,
     streams::{Streams, Watched},
 };
 use bytes::{Bytes, BytesMut};
@@ -31,8 +31,11 @@ use tokio::{
 
 /// What an HTTP/2 client says first (RFC 9113, §3.4).
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Most streams of one HTTP/2 connection at a time.
-const HTTP2_STREAMS: u32 = 128;
+/// Most streams of one HTTP/2 connection at a time. A gRPC client has all its calls and watches on one.
+const HTTP2_STREAMS: u32 = 2048;
+/// How long a connection that has carried a gRPC call may stay idle. Such clients keep one for their whole life, and some fail a
+/// call that meets its end.
+const GRPC_IDLE: Duration = Duration::from_secs(3600);
 /// Most header fields of one request.
 const MAX_HEADER_FIELDS: usize = 100;
 /// Most handshakes that go on at a time; further connections wait for one to end. Each costs a signature.
@@ -314,8 +317,11 @@ impl Connection {
         let (host, handler, limits) = (self.host.clone(), self.handler.clone(), self.limits);
         let streams = Streams::new(&host);
         let begun = streams.clone();
-        let service = service_fn(move |request| {
+        let service = service_fn(move |request: Request<Incoming>| {
             let open = begun.begin();
+            if grpc::is_call(request.headers()) {
+                begun.allow_idling(GRPC_IDLE);
+            }
             let answer = answer(host.clone(), handler.clone(), limits, peer, request);
             async move {
                 let response = answer.await?;
@@ -326,6 +332,7 @@ impl Connection {
             .timer(self.timer.clone())
             .auto_date_header(false)
             .max_concurrent_streams(HTTP2_STREAMS)
+            .max_pending_accept_reset_streams(HTTP2_STREAMS as usize)
             .max_header_list_size(limits.max_head_bytes as u32)
             .keep_alive_interval(limits.head_timeout)
             .keep_alive_timeout(limits.write_timeout)
@@ -352,13 +359,20 @@ async fn given_up(
 ) {
     let mut phases = phases.clone();
     let mut look = limits.head_timeout.min(limits.write_timeout) / 4;
-    let mut idle = limits.head_timeout;
-    while !streams.are_idle(idle) && !streams.have_stalled(limits.write_timeout) {
+    let mut is_stopping = false;
+    loop {
+        let idle = match is_stopping {
+            true => FAREWELL,
+            false => limits.head_timeout.max(streams.allowed_idling()),
+        };
+        if streams.are_idle(idle) || streams.have_stalled(limits.write_timeout) {
+            return;
+        }
         let stopping = phases.wait_for(|phase| *phase != Phase::Serving);
-        if idle != FAREWELL && host.timeout(look, stopping).await.is_ok() {
-            (look, idle) = (FAREWELL / 2, FAREWELL);
-        } else if idle == FAREWELL {
+        if is_stopping {
             host.sleep(look).await;
+        } else if host.timeout(look, stopping).await.is_ok() {
+            (look, is_stopping) = (FAREWELL / 2, true);
         }
     }
 }
@@ -423,8 +437,10 @@ async fn answer(
     } else {
         handler.handle(request, peer).await
     };
-    let date = HeaderValue::from_str(&http_date(host.unix_time())).expect("a date is ASCII");
-    response.headers_mut().insert(header::DATE, date);
+    if !matches!(response.body(), ReplyBody::Grpc(_)) {
+        let date = HeaderValue::from_str(&http_date(host.unix_time())).expect("a date is ASCII");
+        response.headers_mut().insert(header::DATE, date);
+    }
     Ok(response)
 }
 

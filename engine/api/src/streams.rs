@@ -26,6 +26,8 @@ struct Shared {
     open: BTreeMap<u64, Option<Moment>>,
     /// Since when there is none.
     idle_since: Moment,
+    /// How long the connection may stay idle, if that is longer than others may.
+    allowed_idling: Duration,
 }
 
 impl Streams {
@@ -37,6 +39,7 @@ impl Streams {
                 next: 0,
                 open: BTreeMap::new(),
                 idle_since: host.now(),
+                allowed_idling: Duration::ZERO,
             })),
         }
     }
@@ -51,6 +54,16 @@ impl Streams {
             id,
             streams: self.clone(),
         }
+    }
+
+    /// Lets this connection stay idle for longer than others.
+    pub fn allow_idling(&self, time: Duration) {
+        self.lock().allowed_idling = time;
+    }
+
+    /// The time of [`allow_idling`](Streams::allow_idling), or zero.
+    pub fn allowed_idling(&self) -> Duration {
+        self.lock().allowed_idling
     }
 
     /// Whether no stream has been open for this long.

@@ -15,6 +15,7 @@ mod config;
 mod cookie;
 mod error;
 mod exchange;
+pub mod grpc;
 mod mutant;
 mod origin;
 mod pool;

@@ -1,0 +1,423 @@
+//! The types that a field can have, in protobuf and in JSON, and the macros that declare messages.
+
+use base64::{
+    Engine,
+    alphabet::STANDARD,
+    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
+};
+use bytes::{Buf, BufMut, Bytes};
+use prost::{
+    DecodeError, Message,
+    encoding::{self, DecodeContext, WireType},
+};
+use serde_json::Value;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// A value as etcd's JSON gateway writes it: bytes in base64, long numbers as text, and no member that has its default.
+pub trait Json: Sized {
+    /// Writes the value.
+    fn to_json(&self) -> Value;
+
+    /// Reads the value. Unknown members are ignored, as in etcd. The error names the member that is wrong.
+    fn from_json(value: &Value) -> Result<Self, String>;
+}
+
+/// One value of a field, on the wire.
+pub trait Item: Json + Default {
+    fn put(&self, tag: u32, out: &mut impl BufMut);
+
+    fn size(&self, tag: u32) -> usize;
+
+    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
+
+    /// Adds what one occurrence of a repeated field holds. Numbers may come packed.
+    fn take_more(
+        all: &mut Vec<Self>,
+        wire: WireType,
+        from: &mut impl Buf,
+        depth: DecodeContext,
+    ) -> Taken {
+        let mut one = Self::default();
+        one.take(wire, from, depth)?;
+        all.push(one);
+        Ok(())
+    }
+}
+
+pub type Taken = Result<(), DecodeError>;
+
+/// A field: one value, an optional one, or many.
+pub trait Field: Json {
+    /// Whether it has its default, and so is left out.
+    fn is_absent(&self) -> bool;
+
+    fn write(&self, tag: u32, out: &mut impl BufMut);
+
+    fn written_len(&self, tag: u32) -> usize;
+
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken;
+}
+
+/// Makes a field of a single value, which is left out while it is the default.
+macro_rules! plain_field {
+    ($type:ty) => {
+        impl $crate::field::Field for $type {
+            #[inline]
+            fn is_absent(&self) -> bool {
+                *self == <$type>::default()
+            }
+
+            fn write(&self, tag: u32, out: &mut impl bytes::BufMut) {
+                if !self.is_absent() {
+                    $crate::field::Item::put(self, tag, out);
+                }
+            }
+
+            #[inline]
+            fn written_len(&self, tag: u32) -> usize {
+                match self.is_absent() {
+                    true => 0,
+                    false => $crate::field::Item::size(self, tag),
+                }
+            }
+
+            fn read(
+                &mut self,
+                wire: prost::encoding::WireType,
+                from: &mut impl bytes::Buf,
+                depth: prost::encoding::DecodeContext,
+            ) -> $crate::field::Taken {
+                $crate::field::Item::take(self, wire, from, depth)
+            }
+        }
+    };
+}
+
+macro_rules! scalars {
+    ($($type:ty: $module:ident),+) => {$(
+        impl Item for $type {
+            fn put(&self, tag: u32, out: &mut impl BufMut) {
+                encoding::$module::encode(tag, self, out);
+            }
+
+            #[inline]
+            fn size(&self, tag: u32) -> usize {
+                encoding::$module::encoded_len(tag, self)
+            }
+
+            fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+                encoding::$module::merge(wire, self, from, depth)
+            }
+
+            fn take_more(all: &mut Vec<Self>, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+                encoding::$module::merge_repeated(wire, all, from, depth)
+            }
+        }
+
+        plain_field!($type);
+    )+};
+}
+
+scalars!(i64: int64, u64: uint64, u32: uint32, i32: int32, bool: bool, String: string, Bytes: bytes);
+
+impl<T: Item> Field for Option<T> {
+    fn is_absent(&self) -> bool {
+        self.is_none()
+    }
+
+    fn write(&self, tag: u32, out: &mut impl BufMut) {
+        if let Some(one) = self {
+            one.put(tag, out);
+        }
+    }
+
+    fn written_len(&self, tag: u32) -> usize {
+        self.as_ref().map_or(0, |one| one.size(tag))
+    }
+
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+        self.get_or_insert_default().take(wire, from, depth)
+    }
+}
+
+impl<T: Item> Field for Vec<T> {
+    fn is_absent(&self) -> bool {
+        self.is_empty()
+    }
+
+    fn write(&self, tag: u32, out: &mut impl BufMut) {
+        self.iter().for_each(|one| one.put(tag, out));
+    }
+
+    fn written_len(&self, tag: u32) -> usize {
+        self.iter().map(|one| one.size(tag)).sum()
+    }
+
+    fn read(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+        T::take_more(self, wire, from, depth)
+    }
+}
+
+impl<M: Message + Json + Default> Item for Box<M> {
+    fn put(&self, tag: u32, out: &mut impl BufMut) {
+        encoding::message::encode(tag, &**self, out);
+    }
+
+    fn size(&self, tag: u32) -> usize {
+        encoding::message::encoded_len(tag, &**self)
+    }
+
+    fn take(&mut self, wire: WireType, from: &mut impl Buf, depth: DecodeContext) -> Taken {
+        encoding::message::merge(wire, &mut **self, from, depth)
+    }
+}
+
+impl<T: Json> Json for Box<T> {
+    fn to_json(&self) -> Value {
+        (**self).to_json()
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        T::from_json(value).map(Box::new)
+    }
+}
+
+impl<T: Json> Json for Option<T> {
+    fn to_json(&self) -> Value {
+        self.as_ref().map_or(Value::Null, T::to_json)
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        T::from_json(value).map(Some)
+    }
+}
+
+impl<T: Json> Json for Vec<T> {
+    fn to_json(&self) -> Value {
+        self.iter().map(T::to_json).collect()
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        let all = value.as_array().ok_or("it must be a list")?;
+        all.iter().map(T::from_json).collect()
+    }
+}
+
+macro_rules! json_numbers {
+    ($($type:ty: $write:expr),+) => {$(
+        impl Json for $type {
+            fn to_json(&self) -> Value {
+                $write(*self)
+            }
+
+            fn from_json(value: &Value) -> Result<Self, String> {
+                let number = match value {
+                    Value::String(text) => text.parse().ok(),
+                    other => other.to_string().parse().ok(),
+                };
+                number.ok_or_else(|| "it must be a whole number within its range".to_owned())
+            }
+        }
+    )+};
+}
+
+fn as_text(number: impl ToString) -> Value {
+    number.to_string().into()
+}
+
+json_numbers!(i64: as_text, u64: as_text, u32: Value::from, i32: Value::from);
+
+impl Json for bool {
+    fn to_json(&self) -> Value {
+        (*self).into()
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        Ok(value.as_bool().ok_or("it must be true or false")?)
+    }
+}
+
+impl Json for String {
+    fn to_json(&self) -> Value {
+        self.as_str().into()
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        Ok(value.as_str().ok_or("it must be a text")?.to_owned())
+    }
+}
+
+impl Json for Bytes {
+    fn to_json(&self) -> Value {
+        BASE64.encode(self).into()
+    }
+
+    fn from_json(value: &Value) -> Result<Self, String> {
+        // `base64` breaks its lines, and some clients take the alphabet for URLs.
+        let letters = String::from_json(value)?.replace(['\r', '\n'], "");
+        let decoded = BASE64.decode(letters.replace('-', "+").replace('_', "/"));
+        Ok(decoded.map_err(|_| "it must be in base64")?.into())
+    }
+}
+
+/// Whether a member of a JSON object names a field, in `snake_case` or `camelCase`.
+pub fn names(member: &str, field: &str) -> bool {
+    let letters = |name| str::bytes(name).filter(|letter| *letter != b'_');
+    let (member, field) = (letters(member), letters(field));
+    let lower = |letter: u8| letter.to_ascii_lowercase();
+    member.map(lower).eq(field.map(lower))
+}
+
+/// Declares enumerations. A number that is not listed is kept.
+macro_rules! enumerations {
+    ($($(#[$doc:meta])* $name:ident { $($number:literal $variant:ident),+ })+) => {$(
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+        pub struct $name(pub i32);
+
+        #[allow(missing_docs, reason = "they have etcd's names")]
+        impl $name {
+            $(pub const $variant: $name = $name($number);)+
+        }
+
+        impl $crate::Json for $name {
+            fn to_json(&self) -> serde_json::Value {
+                match self.0 {
+                    $($number => stringify!($variant).into(),)+
+                    other => other.into(),
+                }
+            }
+
+            fn from_json(value: &serde_json::Value) -> Result<Self, String> {
+                match value.as_str() {
+                    $(Some(stringify!($variant)) => Ok($name::$variant),)+
+                    _ => i32::from_json(value).map($name).map_err(|_| {
+                        format!("it must be one of {}", [$(stringify!($variant)),+].join(", "))
+                    }),
+                }
+            }
+        }
+
+        impl $crate::field::Item for $name {
+            fn put(&self, tag: u32, out: &mut impl bytes::BufMut) {
+                self.0.put(tag, out);
+            }
+
+            fn size(&self, tag: u32) -> usize {
+                self.0.size(tag)
+            }
+
+            fn take(
+                &mut self,
+                wire: prost::encoding::WireType,
+                from: &mut impl bytes::Buf,
+                depth: prost::encoding::DecodeContext,
+            ) -> $crate::field::Taken {
+                self.0.take(wire, from, depth)
+            }
+
+            fn take_more(
+                all: &mut Vec<Self>,
+                wire: prost::encoding::WireType,
+                from: &mut impl bytes::Buf,
+                depth: prost::encoding::DecodeContext,
+            ) -> $crate::field::Taken {
+                let mut numbers = Vec::new();
+                i32::take_more(&mut numbers, wire, from, depth)?;
+                all.extend(numbers.into_iter().map($name));
+                Ok(())
+            }
+        }
+
+        $crate::field::plain_field!($name);
+    )+};
+}
+
+/// Declares messages. Each field has its number, its name, its name in JSON where that differs, and its type.
+macro_rules! messages {
+    ($($(#[$doc:meta])* $name:ident { $($tag:literal $field:ident $($json:literal)?: $type:ty),* $(,)? })+) => {$(
+        $(#[$doc])*
+        #[derive(Clone, Debug, Default, PartialEq, Eq)]
+        #[allow(missing_docs, reason = "the fields have etcd's names and meanings")]
+        pub struct $name {
+            $(pub $field: $type,)*
+        }
+
+        #[allow(unused_variables, reason = "some messages have no field")]
+        impl prost::Message for $name {
+            fn encode_raw(&self, out: &mut impl bytes::BufMut) {
+                $($crate::field::Field::write(&self.$field, $tag, out);)*
+            }
+
+            fn merge_field(
+                &mut self,
+                tag: u32,
+                wire: prost::encoding::WireType,
+                from: &mut impl bytes::Buf,
+                depth: prost::encoding::DecodeContext,
+            ) -> $crate::field::Taken {
+                match tag {
+                    $($tag => $crate::field::Field::read(&mut self.$field, wire, from, depth),)*
+                    _ => prost::encoding::skip_field(wire, tag, from, depth),
+                }
+            }
+
+            fn encoded_len(&self) -> usize {
+                0 $(+ $crate::field::Field::written_len(&self.$field, $tag))*
+            }
+
+            fn clear(&mut self) {
+                *self = $name::default();
+            }
+        }
+
+        #[allow(unused_mut, unused_variables, reason = "some messages have no field")]
+        impl $crate::Json for $name {
+            fn to_json(&self) -> serde_json::Value {
+                let mut members = serde_json::Map::new();
+                $(if !$crate::field::Field::is_absent(&self.$field) {
+                    let name = [$($json,)? stringify!($field)][0];
+                    members.insert(name.to_owned(), self.$field.to_json());
+                })*
+                members.into()
+            }
+
+            fn from_json(value: &serde_json::Value) -> Result<Self, String> {
+                let mut message = $name::default();
+                let members = value.as_object().ok_or("it must be an object")?;
+                for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
+                    $(if $crate::field::names(name, [$($json,)? stringify!($field)][0]) {
+                        let read = $crate::Json::from_json(value);
+                        message.$field = read.map_err(|why| format!("{name}: {why}"))?;
+                    })*
+                }
+                Ok(message)
+            }
+        }
+
+        impl $crate::field::Item for $name {
+            fn put(&self, tag: u32, out: &mut impl bytes::BufMut) {
+                prost::encoding::message::encode(tag, self, out);
+            }
+
+            fn size(&self, tag: u32) -> usize {
+                prost::encoding::message::encoded_len(tag, self)
+            }
+
+            fn take(
+                &mut self,
+                wire: prost::encoding::WireType,
+                from: &mut impl bytes::Buf,
+                depth: prost::encoding::DecodeContext,
+            ) -> $crate::field::Taken {
+                prost::encoding::message::merge(wire, self, from, depth)
+            }
+        }
+    )+};
+}
+
+pub(crate) use {enumerations, messages, plain_field};
