@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 24] = [
+pub const BENCHES: [(&str, &str); 25] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -25,6 +25,10 @@ pub const BENCHES: [(&str, &str); 24] = [
     (
         "raft",
         "the Raft core: entries committed by a group in one process",
+    ),
+    (
+        "etcd",
+        "the key-value store beside etcd 3.5.1, three members each: puts, reads, 10,000 watchers, a compaction of 2 GB",
     ),
     (
         "groups",
@@ -111,7 +115,7 @@ pub const BENCHES: [(&str, &str); 24] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
+    /// Which benchmark: sim, echo, log, raft, etcd, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -146,12 +150,18 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         _ => None,
     };
     let openfeature = openfeature.map(|home| home.to_string_lossy().into_owned());
+    let etcd = match name.as_str() {
+        "etcd" => declared_client(root, "etcd", output)?,
+        _ => None,
+    };
+    let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
         "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         "gnutella" => vec!["bench"],
+        "etcd" => vec!["--json"],
         _ => vec![name.as_str(), "--json"],
     };
     if let Some(home) = &libtorrent {
@@ -159,6 +169,9 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     }
     if let Some(home) = &openfeature {
         arguments.extend(["--openfeature", home]);
+    }
+    if let Some(home) = &etcd {
+        arguments.extend(["--etcd", home]);
     }
     output.note(&format!(
         "measuring {name}; leave the machine alone meanwhile"
@@ -204,6 +217,12 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
             output,
         )?;
         return Ok(vec![Worker::new(overlay)]);
+    }
+    if name == "etcd" {
+        // As releases: HTTP/2 and tokio are hardly optimised in other builds.
+        let load = cargo::build_release(root, "holdfast-etcd-bench", "etcd-bench", output)?;
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
+        return Ok(vec![Worker::new(load).with_engine(engine)]);
     }
     let python = match name {
         "columns" => Some((declared_client(root, "sql", output)?, "DuckDB")),

@@ -16,7 +16,7 @@ pub struct Tool {
 }
 
 /// Every such program.
-pub const TOOLS: [Tool; 10] = [
+pub const TOOLS: [Tool; 11] = [
     Tool {
         program: "curl",
         package: "curl",
@@ -66,6 +66,11 @@ pub const TOOLS: [Tool; 10] = [
         program: "/usr/share/java/postgresql.jar",
         package: "libpostgresql-jdbc-java",
         needed_for: "the column store, used through JDBC",
+    },
+    Tool {
+        program: "/usr/bin/etcdctl",
+        package: "etcd-client",
+        needed_for: "the key-value store, used by etcdctl 3.4",
     },
 ];
 

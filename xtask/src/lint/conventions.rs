@@ -38,7 +38,10 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
             }
         }
         for file in files(root, Path::new(room), &["Cargo.toml"])? {
-            findings.extend(manifest(&file, &read(root, &file)?));
+            // It is a client that tests build apart, with the versions of its own lock file.
+            if !file.starts_with("fixtures/etcd-client") {
+                findings.extend(manifest(&file, &read(root, &file)?));
+            }
         }
     }
     Ok(findings)

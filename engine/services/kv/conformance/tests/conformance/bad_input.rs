@@ -1,0 +1,263 @@
+//! Requests that are wrong get etcd's own error, and other clients go on.
+
+use crate::server::{PATIENCE, Watch, all_of, ask, get, next, put, subject};
+use holdfast_etcd::{Call, Code, Error, Message, Method, messages::*};
+use holdfast_http::grpc::{Channel, Status};
+use std::{fmt::Debug, time::Duration};
+use tokio::time::{sleep, timeout};
+
+#[track_caller]
+fn refused<A: Debug>(reply: Result<A, Status>, error: Error) {
+    let status = reply.expect_err("it is refused");
+    assert_eq!(status, Status::new(error.code as u16, error.text));
+}
+
+async fn watch(channel: &Channel, key: &'static str) -> Watch {
+    let mut watch = Watch::open(channel).await;
+    watch.create(WatchCreateRequest {
+        key: key.into(),
+        ..WatchCreateRequest::default()
+    });
+    let created = watch.next().await;
+    assert!(created.created && !created.canceled, "{created:?}");
+    watch
+}
+
+#[tokio::test]
+async fn requests_over_a_limit_or_without_sense_are_refused_and_the_connection_goes_on() {
+    let Some(server) = subject("etcd's limits").await else {
+        return;
+    };
+    let channel = &server.connect().await;
+    let sized = |bytes: usize| put("large", vec![7; bytes]);
+    ask(channel, Call::PUT, &sized(1_500_000))
+        .await
+        .expect("within the limit");
+    refused(
+        ask(channel, Call::PUT, &sized(1_600_000)).await,
+        Error::REQUEST_TOO_LARGE,
+    );
+    let huge = ask(channel, Call::PUT, &sized(3 << 20))
+        .await
+        .expect_err("too large");
+    let text = "grpc: received message larger than max (3145740 vs. 2097152)";
+    assert_eq!(huge, Status::new(Status::RESOURCE_EXHAUSTED, text));
+
+    let reads = |count| all_of(vec![get("a").into(); count]);
+    ask(channel, Call::TXN, &reads(128))
+        .await
+        .expect("within the limit");
+    refused(
+        ask(channel, Call::TXN, &reads(129)).await,
+        Error::TOO_MANY_OPS,
+    );
+    let deep = (0..200).fold(reads(1), |inner, _| all_of(vec![inner.into()]));
+    ask(channel, Call::TXN, &deep).await.expect_err("too deep");
+
+    let broken = channel.call(Method::Put.path(), b"\x0a\x7fcut").await;
+    assert_eq!(broken.expect_err("no message").code, Status::INTERNAL);
+    let unknown = channel.call("/etcdserverpb.KV/Guess", b"").await;
+    assert_eq!(unknown.expect_err("no method").code, Status::UNIMPLEMENTED);
+
+    let found = ask(channel, Call::RANGE, &get("large"))
+        .await
+        .expect("read");
+    assert_eq!(
+        (found.kvs[0].version, found.kvs[0].value.len()),
+        (1, 1_500_000)
+    );
+}
+
+#[tokio::test]
+async fn a_lease_that_has_expired_takes_its_keys_and_is_of_no_use() {
+    let Some(server) = subject("dead leases").await else {
+        return;
+    };
+    let channel = &server.connect().await;
+    let mut watch = watch(channel, "held").await;
+    let (id, held) = (
+        9,
+        PutRequest {
+            lease: 9,
+            ..put("held", "1")
+        },
+    );
+    ask(
+        channel,
+        Call::LEASE_GRANT,
+        &LeaseGrantRequest { ttl: 3, id },
+    )
+    .await
+    .expect("granted");
+    ask(channel, Call::PUT, &held).await.expect("it lives");
+    assert_eq!(watch.next().await.events[0].kind, EventType::PUT);
+    assert_eq!(watch.next().await.events[0].kind, EventType::DELETE);
+
+    refused(ask(channel, Call::PUT, &held).await, Error::LEASE_NOT_FOUND);
+    refused(
+        ask(channel, Call::LEASE_REVOKE, &LeaseId { id }).await,
+        Error::LEASE_NOT_FOUND,
+    );
+    let renewed = ask(channel, Call::LEASE_KEEP_ALIVE, &LeaseId { id }).await;
+    assert_eq!(renewed.expect("an answer").ttl, 0);
+    let left = ask(
+        channel,
+        Call::LEASE_TIME_TO_LIVE,
+        &LeaseTimeToLiveRequest { id, keys: true },
+    )
+    .await;
+    assert_eq!(left.expect("an answer").ttl, -1);
+    // etcd's locks are clients of its own store, and pass an error on without its code.
+    let lock = LockRequest {
+        name: "lock".into(),
+        lease: id,
+    };
+    let passed_on = Error::new(Code::Unknown, Error::LEASE_NOT_FOUND.text);
+    refused(ask(channel, Call::LOCK, &lock).await, passed_on);
+}
+
+#[tokio::test]
+async fn wrong_tokens_read_nothing() {
+    let Some(server) = subject("wrong tokens").await else {
+        return;
+    };
+    let channel = &server.connect().await;
+    let (name, password) = (String::from("root"), String::from("secret"));
+    let login = Credentials {
+        name: name.clone(),
+        password: password.clone(),
+    };
+    let grant = AuthUserGrantRoleRequest {
+        user: name.clone(),
+        role: name.clone(),
+    };
+    let user = AuthUserAddRequest {
+        name,
+        password,
+        ..AuthUserAddRequest::default()
+    };
+    ask(channel, Call::USER_ADD, &user).await.expect("added");
+    ask(channel, Call::USER_GRANT_ROLE, &grant)
+        .await
+        .expect("granted");
+    ask(channel, Call::AUTH_ENABLE, &Empty {})
+        .await
+        .expect("enabled");
+    let token = ask(channel, Call::AUTHENTICATE, &login)
+        .await
+        .expect("a token")
+        .token;
+
+    refused(
+        ask(channel, Call::RANGE, &get("a")).await,
+        Error::USER_EMPTY,
+    );
+    let other = if token.starts_with('A') { 'B' } else { 'A' };
+    for wrong in ["nonsense", "a.1", ".", &format!("{other}{}", &token[1..])] {
+        let stranger = &channel.clone().with("token", wrong);
+        refused(
+            ask(stranger, Call::RANGE, &get("a")).await,
+            Error::INVALID_TOKEN,
+        );
+        refused(
+            ask(stranger, Call::PUT, &put("a", "1")).await,
+            Error::INVALID_TOKEN,
+        );
+        let mut watch = Watch::open(stranger).await;
+        watch.create(WatchCreateRequest {
+            key: "a".into(),
+            ..WatchCreateRequest::default()
+        });
+        assert!(watch.next().await.canceled);
+    }
+    let root = &channel.clone().with("token", &token);
+    assert_eq!(
+        ask(root, Call::RANGE, &get("a")).await.expect("read").count,
+        0
+    );
+    let changed = AuthUserChangePasswordRequest {
+        name: login.name.clone(),
+        password: "new".into(),
+        hashed_password: String::new(),
+    };
+    ask(root, Call::USER_CHANGE_PASSWORD, &changed)
+        .await
+        .expect("changed");
+    refused(
+        ask(root, Call::RANGE, &get("a")).await,
+        Error::INVALID_TOKEN,
+    );
+    refused(
+        ask(channel, Call::AUTHENTICATE, &login).await,
+        Error::AUTH_FAILED,
+    );
+}
+
+#[tokio::test]
+async fn a_half_closed_watch_goes_on_and_a_half_closed_renewal_ends() {
+    let Some(server) = subject("half-closed streams").await else {
+        return;
+    };
+    let channel = &server.connect().await;
+    let mut watch = watch(channel, "a").await;
+    watch.requests.finish().expect("closed");
+    // The server is to see the end before the put.
+    sleep(Duration::from_millis(100)).await;
+    ask(channel, Call::PUT, &put("a", "1")).await.expect("put");
+    assert_eq!(watch.next().await.events.len(), 1);
+
+    ask(
+        channel,
+        Call::LEASE_GRANT,
+        &LeaseGrantRequest { ttl: 600, id: 1 },
+    )
+    .await
+    .expect("granted");
+    let (mut requests, mut replies) = channel
+        .open(Method::LeaseKeepAlive.path())
+        .await
+        .expect("a stream");
+    for id in [1, 2] {
+        requests
+            .send(&LeaseId { id }.encode_to_vec())
+            .expect("sent");
+    }
+    requests.finish().expect("closed");
+    for expected in [(1, 600), (2, 0)] {
+        let renewed: LeaseResponse = next(&mut replies).await;
+        assert_eq!((renewed.id, renewed.ttl), expected);
+    }
+    assert_eq!(timeout(PATIENCE, replies.message()).await, Ok(Ok(None)));
+
+    let (mut requests, mut replies) = channel.open(Method::Put.path()).await.expect("a stream");
+    requests.finish().expect("closed");
+    let end = timeout(PATIENCE, replies.message()).await.expect("it ends");
+    end.expect_err("a call without a request fails");
+}
+
+#[tokio::test]
+async fn a_watcher_that_does_not_read_holds_nobody_up_and_misses_nothing() {
+    /// 32 MB of events, far more than the windows of HTTP/2 and the server's buffer take.
+    const PUTS: i64 = 2_000;
+    let Some(server) = subject("a watcher that does not read").await else {
+        return;
+    };
+    let channel = &server.connect().await;
+    let (mut stalled, mut lively) = (watch(channel, "a").await, watch(channel, "a").await);
+    let (request, version) = (put("a", vec![7; 16 << 10]), |event: &Event| {
+        event.kv.as_ref().map(|pair| pair.version)
+    });
+    for expected in 1..=PUTS {
+        ask(channel, Call::PUT, &request).await.expect("put");
+        assert_eq!(version(&lively.next().await.events[0]), Some(expected));
+    }
+    let mut seen = 0;
+    while seen < PUTS {
+        let response = stalled.next().await;
+        assert!(!response.canceled, "{response:?}");
+        for event in &response.events {
+            seen += 1;
+            assert_eq!(version(event), Some(seen));
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Puts at a fixed rate, first on a quiet cluster and then while it compacts its history.
+
+use crate::{
+    Figure, Options,
+    cluster::Cluster,
+    load::{self, CONNECTIONS, VALUE, ask},
+    measure::{Result, percentile},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Call, messages::*};
+use holdfast_http::grpc::{Channel, Status};
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+
+/// Puts a second.
+pub const RATE: u32 = 500;
+const KEYS: usize = 20_000;
+/// The most puts, and about the most bytes, of one transaction that writes history.
+const BATCH: (usize, usize) = (100, 64 << 10);
+/// The puts are measured at least so long from the start of the compaction, so that their p99 has a meaning.
+const SHORTEST: Duration = Duration::from_secs(1);
+/// The times that a busy cluster may refuse a transaction.
+const REFUSALS: usize = 20;
+
+async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
+    for _ in 0..REFUSALS {
+        let Err(error) = ask(channel, Call::TXN, request.clone()).await else {
+            return Ok(());
+        };
+        let code = error.downcast_ref::<Status>().map(|status| status.code);
+        if code != Some(Status::UNAVAILABLE) {
+            return Err(error);
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Err("the cluster does not take the history".into())
+}
+
+/// Writes each key once, and then as many versions more as the history is to weigh.
+async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
+    let size = options.history_value_bytes.max(1);
+    let old = (options.history_megabytes << 20) / size;
+    let batch = (BATCH.1 / size).clamp(1, BATCH.0);
+    let keys = (old / 10).clamp(batch, KEYS);
+    let (value, writers) = (Bytes::from(vec![b'h'; size]), channels.len());
+    let mut tasks = JoinSet::<Result<()>>::new();
+    for (writer, channel) in channels.iter().cloned().enumerate() {
+        let value = value.clone();
+        tasks.spawn(async move {
+            for first in (writer * batch..old + keys).step_by(writers * batch) {
+                let key = |number| format!("/bench/history/{:08}", number % keys).into();
+                let put = |number| load::put_request(key(number), value.clone()).into();
+                let success = (first..first + batch).map(put).collect();
+                write(
+                    &channel,
+                    TxnRequest {
+                        success,
+                        ..TxnRequest::default()
+                    },
+                )
+                .await?;
+            }
+            Ok(())
+        });
+    }
+    tasks.join_all().await.into_iter().collect()
+}
+
+/// Waits until the members use less than a tenth of a core, for up to a minute: they may still write snapshots.
+async fn settle(cluster: &Cluster) -> Result<()> {
+    for _ in 0..60 {
+        let before = cluster.cpu_seconds()?;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        if cluster.cpu_seconds()? - before < 0.1 {
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn puts_while(channels: &[Channel], goes_on: impl Fn() -> bool) -> Result<Vec<f64>> {
+    let next = |number| goes_on().then(|| (load::key(number), Bytes::from_static(&VALUE)));
+    load::paced(channels, RATE, next).await
+}
+
+pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Result<Vec<Figure>> {
+    write_history(&cluster.connect(CONNECTIONS).await?, options).await?;
+    settle(cluster).await?;
+    let channels = cluster.connect(CONNECTIONS).await?;
+    let began = Instant::now();
+    let idle = puts_while(&channels, || began.elapsed() < time).await?;
+
+    let channel = channels[0].clone();
+    let last = load::put(&channel, "last".into(), Bytes::new()).await?;
+    let revision = last.header.ok_or("an answer without a header")?.revision;
+    let (before, began) = (cluster.cpu_seconds()?, Instant::now());
+    let compaction = tokio::spawn(async move {
+        let request = CompactionRequest {
+            revision,
+            physical: true,
+        };
+        let done = ask(&channel, Call::COMPACT, request).await;
+        done.map(|_| began.elapsed())
+    });
+    let goes_on = || !compaction.is_finished() || began.elapsed() < SHORTEST;
+    let busy = puts_while(&channels, goes_on).await?;
+    let (took, cpu) = (compaction.await??, cluster.cpu_seconds()? - before);
+    let (idle, longest) = (percentile(idle, 99), percentile(busy.clone(), 100));
+    let busy = percentile(busy, 99);
+    Ok(vec![
+        ("p99 of puts, over that without", busy / idle, "times"),
+        ("p99 of puts without", idle, "ms"),
+        ("p99 of puts meanwhile", busy, "ms"),
+        ("longest put meanwhile", longest, "ms"),
+        ("its length", took.as_secs_f64(), "s"),
+        ("CPU time of the members", cpu, "s"),
+        ("peak memory of a member", cluster.peak_megabytes()?, "MB"),
+    ])
+}
