@@ -153,7 +153,7 @@ methods! {
         UserGet USER_GET "auth/user/get" Unary: Name => RolesResponse;
         UserList USER_LIST "auth/user/list" Unary: Empty => UsersResponse;
         UserDelete USER_DELETE "auth/user/delete" Unary: Name => Done;
-        UserChangePassword USER_CHANGE_PASSWORD "auth/user/changepw" Unary: Credentials => Done;
+        UserChangePassword USER_CHANGE_PASSWORD "auth/user/changepw" Unary: AuthUserChangePasswordRequest => Done;
         UserGrantRole USER_GRANT_ROLE "auth/user/grant" Unary: AuthUserGrantRoleRequest => Done;
         UserRevokeRole USER_REVOKE_ROLE "auth/user/revoke" Unary: AuthUserRevokeRoleRequest => Done;
         RoleAdd ROLE_ADD "auth/role/add" Unary: Name => Done;

@@ -19,6 +19,20 @@ impl Budget {
         }
     }
 
+    /// The same for a command of etcd's interface, whose clients know no bound.
+    pub fn of_order() -> Self {
+        Budget::within(1_000_000, 64 << 20)
+    }
+
+    /// For so many keys, and so many bytes of an answer.
+    pub fn within(keys: u64, outcome: u64) -> Self {
+        Budget {
+            keys,
+            outcome,
+            deleted: u64::MAX,
+        }
+    }
+
     /// For a read outside of commands, which nobody else waits for.
     pub fn unlimited() -> Self {
         Budget {
@@ -36,8 +50,19 @@ impl Budget {
 
     /// A pair becomes part of the outcome.
     pub fn tell(&mut self, pair: &KeyValue) -> Result<(), KvError> {
-        let bytes = (pair.key.len() + pair.value.len()) as u64;
-        let left = self.outcome.checked_sub(bytes);
+        self.spend(pair.key.len() + pair.value.len())
+    }
+
+    /// The same for one of etcd's, whose numbers count, too.
+    pub fn tell_message(
+        &mut self,
+        pair: &holdfast_etcd::messages::KeyValue,
+    ) -> Result<(), KvError> {
+        self.spend(pair.key.len() + pair.value.len() + 32)
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<(), KvError> {
+        let left = self.outcome.checked_sub(bytes as u64);
         self.outcome = left.ok_or(KvError::OutcomeTooLarge)?;
         Ok(())
     }

@@ -18,7 +18,7 @@ pub const MAX_OUTCOME_BYTES: u64 = 8 << 20;
 pub const MAX_DELETED_BYTES: u64 = 4 << 20;
 
 /// The smallest value that shares its memory with its entry of the log, which it then keeps alive.
-const SHARED_BYTES: usize = 4 << 10;
+pub(crate) const SHARED_BYTES: usize = 4 << 10;
 
 /// What changes the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,11 +3,13 @@
 //! any revision still kept.
 //!
 //! [`Kv`] is the store: a pure state machine without network, clock or disk, whose clones are snapshots. A replica
-//! (`holdfast-replica`) applies committed [`KvCommand`]s to it. [`api`] has the operations for clients.
+//! (`holdfast-replica`) applies committed [`KvCommand`]s to it. [`api`] has the operations for clients, and [`etcd`] has
+//! etcd's interface.
 
 pub mod api;
 mod budget;
 mod command;
+pub mod etcd;
 pub mod model;
 mod mutant;
 mod range;
@@ -20,7 +22,8 @@ pub use command::{
     MAX_DELETED_BYTES, MAX_KEY_BYTES, MAX_OUTCOME_BYTES, MAX_TXN_STEPS, MAX_VALUE_BYTES, Put,
     RangeRead, Step, StepOutcome, Txn,
 };
-pub use mutant::Mutant;
+pub use etcd::{EtcdSection, member_id, peer_address};
+pub use mutant::{EtcdMutant, Mutant};
 pub use range::KeyRange;
 pub use retention::{KvSection, Retention};
 pub use snapshot::SnapshotPieces;

@@ -28,3 +28,46 @@ impl Mutant {
         cfg!(debug_assertions) && planted == Some(self)
     }
 }
+
+/// The same for etcd's interface. The numbers name etcd's issues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EtcdMutant {
+    /// E1: a range skips the check by a quorum (#741).
+    StaleRead,
+    /// E2: a transaction that only reads does so.
+    StaleTxn,
+    /// E3: a requested notification of progress does not wait for the watchers of its stream (#15220).
+    ProgressAheadOfEvents,
+    /// E4: a watcher from a revision that the node has not reached gets earlier events (#15271, #20221).
+    FutureWatchGetsPast,
+    /// E5: a watcher that catches up gets a revision twice (#17247).
+    CatchUpRepeats,
+    /// E6: a watcher behind a compaction goes on without a cancellation (#17529).
+    SlowWatcherSkips,
+    /// E7: a deletion at the revision of a compaction is lost (#18089).
+    TombstoneSwept,
+    /// E8: a transaction that reads a compacted revision fails after its earlier writes (#18667).
+    TxnFailsLate,
+    /// E9: a former leader proposes expiries, and they revoke leases that were renewed meanwhile (#15247).
+    ExpiryIgnoresRenewal,
+    /// E10: leases run on the wall clock.
+    LeaseOnWallClock,
+    /// E11: reading a snapshot forgets the leases of keys.
+    LeaseKeysLostInSnapshot,
+    /// E12: a node tracks only the leases that are granted or renewed while it leads.
+    NewLeaderForgetsLeases,
+    /// E13: reading a snapshot forgets that authentication is on (#14571).
+    AuthLostInSnapshot,
+    /// E14: only the first key of a watcher is checked against permissions.
+    WatchChecksFirstKey,
+    /// E15: a waiter takes a lock when the one before it goes, without looking for earlier ones.
+    LockWaitsOnce,
+    /// E16: catching up cuts a revision into two answers.
+    RevisionSplit,
+}
+
+impl EtcdMutant {
+    pub(crate) fn is_in(self, planted: Option<EtcdMutant>) -> bool {
+        cfg!(debug_assertions) && planted == Some(self)
+    }
+}

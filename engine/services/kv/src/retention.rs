@@ -50,6 +50,10 @@ impl Retention {
     /// The revision to compact now, if a bound is exceeded. `now` is of a monotonic clock. Ask again after the compaction: a large
     /// one goes in steps.
     pub fn due(&mut self, bounds: &KvSection, store: &Kv, now: Duration) -> Option<u64> {
+        // Until then the store's size counts versions that are on their way out.
+        if store.is_sweeping() {
+            return None;
+        }
         let size = store.size();
         // An eighth more than the excess, so that not every write needs a compaction.
         let excess = |have: u64, bound: u64| match bound > 0 && have > bound {

@@ -1,12 +1,17 @@
 //! The store as bytes.
 //!
 //! ```text
-//! version u8 = 1 | revision u64 | compact_revision u64 | changes...
-//! changes: length u64 | postcard (revision, [change])          a length of 0 ends the snapshot
+//! version u8 | revision u64 | compact_revision u64 | annex, in version 2 | changes...
+//! annex:   length u64 | postcard (leases, users, ...)
+//! changes: length u64 | postcard (revision, [change]) | postcard [lease], if a change has one
 //! ```
-//! Integers are little-endian. The index is not written: replaying the changes makes it.
+//! A length of 0 ends the changes. Integers are little-endian. The index is not written: replaying the changes makes it. A store
+//! whose annex was never used writes version 1, which every program reads.
 
-use crate::{Kv, Mutant, store::Change};
+use crate::{
+    EtcdMutant, Kv,
+    store::{Annex, Change},
+};
 use fnv::FnvHasher;
 use holdfast_replica::CorruptSnapshot;
 use std::{
@@ -14,7 +19,8 @@ use std::{
     io::{self, Read, Write},
 };
 
-const VERSION: u8 = 1;
+const PLAIN: u8 = 1;
+const WITH_ANNEX: u8 = 2;
 /// Bytes after which a piece ends.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -42,24 +48,66 @@ impl Iterator for SnapshotPieces {
     fn next(&mut self) -> Option<Vec<u8>> {
         let (from, mut piece) = (self.next.take()?, Vec::new());
         if from == 0 {
-            piece.push(VERSION);
+            let annex = &self.kv.annex;
+            piece.push(if annex.is_used { WITH_ANNEX } else { PLAIN });
             piece.extend(self.kv.revision().to_le_bytes());
-            piece.extend(self.kv.compact_revision().to_le_bytes());
+            piece.extend(self.kv.swept_revision().to_le_bytes());
+            if annex.is_used {
+                put_part(&mut piece, |part| encode(annex, part));
+            }
         }
         for entry in self.kv.changes_from(from) {
             if piece.len() >= PIECE_BYTES {
                 self.next = Some(entry.0);
                 return Some(piece);
             }
-            let begin = piece.len() + 8;
-            piece.resize(begin, 0);
-            postcard::to_io(&entry, &mut piece).expect("changes encode");
-            let length = (piece.len() - begin) as u64;
-            piece[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
+            put_part(&mut piece, |part| {
+                encode(&entry, part);
+                let leases = entry.1.iter().flat_map(|change| &change.stored);
+                let leases = leases.map(|stored| stored.lease);
+                if leases.clone().any(|lease| lease != 0) {
+                    encode(&leases.collect::<Vec<_>>(), part);
+                }
+            });
         }
         piece.extend(0_u64.to_le_bytes());
         Some(piece)
     }
+}
+
+fn encode(value: &impl serde::Serialize, out: &mut Vec<u8>) {
+    postcard::to_io(value, out).expect("it is plain data");
+}
+
+/// Writes a part behind its length.
+fn put_part(piece: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    let begin = piece.len() + 8;
+    piece.resize(begin, 0);
+    write(piece);
+    let length = (piece.len() - begin) as u64;
+    piece[begin - 8..begin].copy_from_slice(&length.to_le_bytes());
+}
+
+fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
+    let len = u64::from_le_bytes(take(source)?);
+    // Not allocated before it is there: the length may be a lie.
+    let mut bytes = Vec::new();
+    match source.take(len).read_to_end(&mut bytes) {
+        Ok(read) if read as u64 == len => Ok(bytes),
+        Ok(_) => Err(corrupt("it ends too early".to_owned())),
+        Err(error) => Err(corrupt(error.to_string())),
+    }
+}
+
+fn decode_changes(part: &[u8], kv: &Kv) -> postcard::Result<(u64, Vec<Change>)> {
+    let ((at, mut changes), rest): ((u64, Vec<Change>), _) = postcard::take_from_bytes(part)?;
+    if !rest.is_empty() && !kv.plants(EtcdMutant::LeaseKeysLostInSnapshot) {
+        let leases: Vec<i64> = postcard::from_bytes(rest)?;
+        let puts = changes.iter_mut().flat_map(|change| &mut change.stored);
+        puts.zip(leases)
+            .for_each(|(stored, lease)| stored.lease = lease);
+    }
+    Ok((at, changes))
 }
 
 pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
@@ -67,9 +115,10 @@ pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
         .try_for_each(|piece| sink.write_all(&piece))
 }
 
-pub fn read(source: &mut dyn Read, mutant: Option<Mutant>) -> Result<Kv, CorruptSnapshot> {
+/// Reads a snapshot. The store gets the planted bugs of `template`.
+pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     let [version] = take(source)?;
-    if version != VERSION {
+    if ![PLAIN, WITH_ANNEX].contains(&version) {
         return Err(corrupt(format!("version {version} is not known here")));
     }
     let revision = u64::from_le_bytes(take(source)?);
@@ -79,21 +128,26 @@ pub fn read(source: &mut dyn Read, mutant: Option<Mutant>) -> Result<Kv, Corrupt
             "compacted at {compact_revision} of {revision}"
         )));
     }
-    let mut kv = Kv::with_revisions(revision, compact_revision).with_mutant(mutant);
+    let mut kv = Kv::with_revisions(revision, compact_revision);
+    (kv.mutant, kv.etcd_mutant) = (template.mutant, template.etcd_mutant);
+    if version == WITH_ANNEX {
+        let annex = postcard::from_bytes::<Annex>(&take_part(source)?);
+        kv.annex = annex.map_err(|error| corrupt(error.to_string()))?;
+        if kv.compact_revision() > revision {
+            return Err(corrupt(format!("compacted beyond revision {revision}")));
+        }
+        if kv.plants(EtcdMutant::AuthLostInSnapshot) {
+            std::sync::Arc::make_mut(&mut kv.annex.users).is_on = false;
+        }
+    }
     let mut last = 1;
     loop {
-        let len = u64::from_le_bytes(take(source)?);
-        if len == 0 {
+        let part = take_part(source)?;
+        if part.is_empty() {
             return Ok(kv);
         }
-        // Not allocated before it is there: the length may be a lie.
-        let mut bytes = Vec::new();
-        source
-            .take(len)
-            .read_to_end(&mut bytes)
-            .map_err(|error| corrupt(error.to_string()))?;
-        let (at, changes): (u64, Vec<Change>) =
-            postcard::from_bytes(&bytes).map_err(|error| corrupt(error.to_string()))?;
+        let decoded = decode_changes(&part, &kv);
+        let (at, changes) = decoded.map_err(|error| corrupt(error.to_string()))?;
         if at <= last || at > revision || changes.is_empty() {
             return Err(corrupt(format!("revision {at} after {last} of {revision}")));
         }

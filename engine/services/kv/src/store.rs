@@ -1,10 +1,19 @@
+mod annex;
 mod history;
+mod leases;
+mod reads;
+mod writes;
 
 pub use history::{Size, VERSION_BYTES};
+pub(crate) use {
+    annex::{Annex, Card},
+    leases::Leases,
+    reads::TOO_MUCH,
+};
 
 use crate::{
-    Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, KvError, KvOutcome, Mutant, Put,
-    Step, StepOutcome, Txn, budget::Budget,
+    Compare, CompareWith, Comparison, Delete, EtcdMutant, KeyRange, KvCommand, KvError, KvOutcome,
+    Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::order::Order,
 };
 use bytes::Bytes;
 use holdfast_replica::{Command, CorruptSnapshot, StateMachine};
@@ -40,6 +49,9 @@ pub(crate) struct Stored {
     pub value: Bytes,
     pub create_revision: u64,
     pub version: u64,
+    /// 0 is none. Snapshots write it behind the changes of a revision.
+    #[serde(skip)]
+    pub lease: i64,
 }
 
 impl Stored {
@@ -128,6 +140,7 @@ pub struct RangeResult {
 #[derive(Clone, Debug)]
 pub struct Kv {
     revision: u64,
+    /// The versions before this revision are gone from memory. Readers may be refused up to the annex's floor.
     compact_revision: u64,
     live: u64,
     /// The weight of the keys' present versions.
@@ -139,7 +152,9 @@ pub struct Kv {
     keys: OrdMap<Bytes, Index>,
     /// Every change that is kept, by its revision. Revisions below `compact_revision` lack what was superseded since.
     changes: OrdMap<u64, Arc<[Change]>>,
-    mutant: Option<Mutant>,
+    pub(crate) annex: Annex,
+    pub(crate) mutant: Option<Mutant>,
+    pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
 
 impl Default for Kv {
@@ -153,7 +168,9 @@ impl Default for Kv {
             version_bytes: 0,
             keys: OrdMap::new(),
             changes: OrdMap::new(),
+            annex: Annex::default(),
             mutant: None,
+            etcd_mutant: None,
         }
     }
 }
@@ -181,7 +198,7 @@ impl Kv {
 
     /// The oldest revision that can be read, and watched from.
     pub fn compact_revision(&self) -> u64 {
-        self.compact_revision
+        self.compact_revision.max(self.annex.floor.unwrap_or(0))
     }
 
     /// How many keys there are now.
@@ -298,10 +315,10 @@ impl Kv {
         limit: usize,
         mut tell: impl FnMut(u64, &'a Change),
     ) -> Result<u64, KvError> {
-        if from < self.compact_revision {
+        if from < self.compact_revision() {
             return Err(KvError::Compacted {
                 asked: from,
-                compact_revision: self.compact_revision,
+                compact_revision: self.compact_revision(),
             });
         }
         let mut told = 0;
@@ -361,10 +378,10 @@ impl Kv {
                 })
             }
             KvCommand::Compact { revision } => {
-                self.compact(*revision)?;
+                self.compact_or_raise(*revision)?;
                 Ok(KvOutcome::Compact {
                     revision: self.revision,
-                    compact_revision: self.compact_revision,
+                    compact_revision: self.compact_revision(),
                 })
             }
         }
@@ -444,46 +461,54 @@ impl Kv {
         if let Some(previous) = &previous {
             batch.budget.tell(previous)?;
         }
-        self.set(put, batch);
+        self.set(&put.key, put.value.clone(), 0, batch);
         Ok(previous)
     }
 
-    fn set(&mut self, put: &Put, batch: &mut Batch) {
-        let revision = batch.revision;
-        let fresh = || Stored {
-            value: put.value.clone(),
-            create_revision: revision,
+    /// Makes a key's next version. The key is copied only if it is new: all its versions share one.
+    fn set(&mut self, key: &[u8], value: Bytes, lease: i64, batch: &mut Batch) {
+        let mut stored = Stored {
+            value,
+            create_revision: batch.revision,
             version: 1,
+            lease,
         };
-        let (stored, old) = match self.keys.get_mut(&put.key) {
+        let (key, old) = match self.keys.get_key_value_mut(key) {
             None => {
                 let index = Index {
-                    modified: revision,
-                    stored: Some(fresh()),
+                    modified: batch.revision,
+                    stored: Some(stored.clone()),
                     past: Vector::new(),
                 };
-                let stored = index.stored.clone();
-                self.keys.insert(put.key.clone(), index);
-                (stored, None)
+                let key = Bytes::copy_from_slice(key);
+                self.keys.insert(key.clone(), index);
+                (key, None)
             }
-            Some(index) => {
-                let next = match &index.stored {
-                    None => fresh(),
-                    Some(old) => Stored {
-                        value: put.value.clone(),
-                        create_revision: old.create_revision,
-                        version: old.version + 1,
-                    },
-                };
+            Some((key, index)) => {
+                if let Some(old) = &index.stored {
+                    (stored.create_revision, stored.version) =
+                        (old.create_revision, old.version + 1);
+                }
                 index.past.push_back(index.modified);
-                index.modified = revision;
-                let old = index.stored.replace(next.clone());
-                (Some(next), old)
+                index.modified = batch.revision;
+                (key.clone(), index.stored.replace(stored.clone()))
             }
         };
+        let stored = Some(stored);
+        let change = Change { key, stored };
+        self.count(&change, old.as_ref());
+        batch.changes.push(change);
+    }
+
+    /// Deletes a key that exists.
+    fn remove(&mut self, key: &Bytes, batch: &mut Batch) {
+        let index = self.keys.get_mut(key).expect("it exists");
+        let old = index.stored.take();
+        index.past.push_back(index.modified);
+        index.modified = batch.revision;
         let change = Change {
-            key: put.key.clone(),
-            stored,
+            key: key.clone(),
+            stored: None,
         };
         self.count(&change, old.as_ref());
         batch.changes.push(change);
@@ -514,16 +539,7 @@ impl Kv {
             }
         }
         for key in &doomed {
-            let index = self.keys.get_mut(key).expect("it was just there");
-            let old = index.stored.take();
-            index.past.push_back(index.modified);
-            index.modified = batch.revision;
-            let change = Change {
-                key: key.clone(),
-                stored: None,
-            };
-            self.count(&change, old.as_ref());
-            batch.changes.push(change);
+            self.remove(key, batch);
         }
         Ok((doomed.len() as u64, previous))
     }
@@ -544,10 +560,10 @@ impl Kv {
                 revision: self.revision,
             });
         }
-        if revision < self.compact_revision {
+        if revision < self.compact_revision() {
             return Err(KvError::Compacted {
                 asked: revision,
-                compact_revision: self.compact_revision,
+                compact_revision: self.compact_revision(),
             });
         }
         Ok(())
@@ -635,6 +651,9 @@ impl Batch {
 
 impl StateMachine for Kv {
     fn apply(&mut self, command: Command<'_>) -> Bytes {
+        if let Some(order) = Order::decode(command.payload) {
+            return self.obey(order);
+        }
         let outcome = match KvCommand::decode_shared(command.payload) {
             Some(command) => self.execute(&command),
             None => KvOutcome::Refused {
@@ -654,6 +673,6 @@ impl StateMachine for Kv {
     }
 
     fn read_snapshot(&self, source: &mut dyn io::Read) -> Result<Self, CorruptSnapshot> {
-        crate::snapshot::read(source, self.mutant)
+        crate::snapshot::read(source, self)
     }
 }

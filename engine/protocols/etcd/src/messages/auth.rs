@@ -12,14 +12,18 @@ messages! {
     Permission { 1 perm_type "permType": PermissionType, 2 key: Bytes, 3 range_end: Bytes }
     /// Tells whether clients must log in.
     AuthStatusResponse { 1 header: Option<ResponseHeader>, 2 enabled: bool, 3 auth_revision "authRevision": u64 }
-    /// Logs in, or changes a password.
+    /// Logs in.
     Credentials { 1 name: String, 2 password: String }
     /// The token that later calls carry in the header `token`.
     AuthenticateResponse { 1 header: Option<ResponseHeader>, 2 token: String }
     /// The options of a new user.
     UserAddOptions { 1 no_password: bool }
     /// Adds a user.
-    AuthUserAddRequest { 1 name: String, 2 password: String, 3 options: Option<UserAddOptions> }
+    AuthUserAddRequest {
+        1 name: String, 2 password: String, 3 options: Option<UserAddOptions>, 4 hashed_password "hashedPassword": String,
+    }
+    /// Changes a password.
+    AuthUserChangePasswordRequest { 1 name: String, 2 password: String, 3 hashed_password "hashedPassword": String }
     /// Names a user, or a new role.
     Name { 1 name: String }
     /// Names a role.

@@ -1,6 +1,7 @@
 //! Keeps the store within its bounds: compacts old versions, and refuses puts beyond the quota.
 
 use crate::{Kv, KvCommand, KvSection, Put, Retention, Step};
+use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind, backend::unread, units::format_bytes};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::{Consistency, ReplicaHandle, RequestError};
@@ -85,21 +86,31 @@ impl Keeper {
 
     /// Refuses a command that may add a key or make a value longer while the store is full.
     pub(super) async fn admit(&self, command: &KvCommand) -> Result<(), Problem> {
-        let quota = self.bounds().quota_bytes;
-        if quota == 0 || self.seen.load(Ordering::Relaxed) + NEAR_BYTES < quota {
+        if !self.is_near_quota() {
             return Ok(());
         }
-        let puts = puts_of(command);
+        let puts = puts_of(command).into_iter();
+        let puts: Vec<_> = puts.map(|put| (&put.key, put.value.len())).collect();
+        self.admit_puts(&puts).await
+    }
+
+    /// Whether puts have to ask [`admit_puts`](Keeper::admit_puts).
+    pub(crate) fn is_near_quota(&self) -> bool {
+        let quota = self.bounds().quota_bytes;
+        quota > 0 && self.seen.load(Ordering::Relaxed) + NEAR_BYTES >= quota
+    }
+
+    /// The same for keys and the lengths of their new values.
+    pub(crate) async fn admit_puts(&self, puts: &[(&Bytes, usize)]) -> Result<(), Problem> {
+        let quota = self.bounds().quota_bytes;
         if puts.is_empty() {
             return Ok(());
         }
         // A deletion that was acknowledged makes room at once, also at a node that is behind.
         for consistency in [Consistency::Stale, Consistency::Linearizable] {
             let store = self.replica.read(consistency).await.map_err(unread)?;
-            let grows = |put: &&Put| {
-                store
-                    .get(&put.key)
-                    .is_none_or(|old| old.value.len() < put.value.len())
+            let grows = |(key, len): &(&Bytes, usize)| {
+                store.get(key).is_none_or(|old| old.value.len() < *len)
             };
             if store.size().bytes < quota || !puts.iter().any(grows) {
                 return Ok(());

@@ -1,5 +1,6 @@
 use super::{
     KvApi, check_change, check_scope, check_size, convert,
+    leases::lease_id,
     types::{DeleteReply, GetReply, PutReply},
 };
 use crate::{
@@ -65,7 +66,9 @@ impl KvApi {
     /// Puts a key.
     pub(super) async fn put(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let (key, head) = (self.key(&call)?, call.head);
-        let (return_previous, session) = command_options(head)?;
+        let mut query = Query::parse(head.uri.query())?;
+        let lease = query.text("lease")?.as_deref().map(lease_id).transpose()?;
+        let (return_previous, session) = command_options(query, head)?;
         check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let value = call.read_body().await?;
@@ -75,6 +78,9 @@ impl KvApi {
             return_previous,
         };
         let (revision, previous) = match compare.is_empty() {
+            _ if let Some(lease) = lease => {
+                Box::pin(self.put_leased(&call, session, (put, lease), &compare)).await?
+            }
             true => match self.carry_out(session, &KvCommand::Put(put)).await? {
                 KvOutcome::Put { revision, previous } => (revision, previous),
                 other => return Err(unexpected(&other)),
@@ -96,7 +102,7 @@ impl KvApi {
     /// Deletes a key.
     pub(super) async fn delete(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let (key, head) = (self.key(&call)?, call.head);
-        let (return_previous, session) = command_options(head)?;
+        let (return_previous, session) = command_options(Query::parse(head.uri.query())?, head)?;
         check_change(&call, &KeyRange::key(key.clone()), return_previous)?;
         let compare = conditions(&head.headers, &key)?;
         let delete = Delete {
@@ -182,8 +188,7 @@ impl KvApi {
 }
 
 /// What every command's request may say beside the command: `prev_kv`, and a session's ticket.
-pub(super) fn command_options(head: &Parts) -> Result<(bool, Option<Session>), Problem> {
-    let mut query = Query::parse(head.uri.query())?;
+fn command_options(mut query: Query, head: &Parts) -> Result<(bool, Option<Session>), Problem> {
     let return_previous = query.switch("prev_kv")?;
     query.finish()?;
     Ok((return_previous, session(&head.headers)?))
@@ -198,7 +203,7 @@ pub(super) fn unexpected(outcome: &dyn std::fmt::Debug) -> Problem {
     )
 }
 
-fn precondition_failed() -> Problem {
+pub(super) fn precondition_failed() -> Problem {
     Problem::new(
         ProblemKind::PreconditionFailed,
         "the key is not as If-Match or If-None-Match says; nothing was changed",

@@ -1,8 +1,10 @@
-//! The operations for clients: keys, ranges, transactions, watches.
+//! The operations for clients: keys, ranges, transactions, watches, leases and locks.
 
 mod convert;
 mod keeper;
 mod keys;
+mod leased;
+pub mod leases;
 mod range;
 mod table;
 mod txn;

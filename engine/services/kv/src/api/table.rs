@@ -1,15 +1,15 @@
 //! The key-value store's part of the table.
 
-use super::kv;
 use super::types::{
     CompactReply, CompactRequest, DeleteReply, GetReply, PutReply, RangeReply, TxnReply,
     TxnRequest, WatchLine,
 };
+use super::{kv, leases};
 use holdfast_api::{
     ProblemKind as P, Scope,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
-        Reply, RequestBody, Service, schema_of,
+        Reply, RequestBody, Service, joined, schema_of,
     },
 };
 use http::Method;
@@ -19,46 +19,49 @@ pub static SERVICE: Service = Service {
     name: "kv",
     about: "A replicated, multi-version key-value store. Keys are any bytes, percent-encoded in paths, queries and \
             JSON; values are any bytes, base64 in JSON.",
-    paths: &[
-        Path {
-            template: "/v1/kv/keys/{+key}",
-            label: "keys",
-            parameters: &[Parameter {
-                name: "key",
-                place: Place::Path,
-                kind: Kind::Text,
-                about: "The key: everything after `keys/`, slashes included, percent-encoded.",
-            }],
-            operations: &[GET, PUT, DELETE],
-        },
-        Path {
-            template: "/v1/kv/range",
-            label: "range",
-            parameters: &[],
-            operations: &[RANGE, DELETE_RANGE],
-        },
-        Path {
-            template: "/v1/kv/txn",
-            label: "txn",
-            parameters: &[],
-            operations: &[TXN],
-        },
-        Path {
-            template: "/v1/kv/compact",
-            label: "compact",
-            parameters: &[],
-            operations: &[COMPACT],
-        },
-        Path {
-            template: "/v1/kv/watch",
-            label: "watch",
-            parameters: &[],
-            operations: &[WATCH],
-        },
-    ],
+    paths: &joined::<{ PATHS.len() + leases::PATHS.len() }>(PATHS, leases::PATHS),
+    foreign: crate::etcd::serve::gateway::PATHS,
     page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
+
+const PATHS: &[Path] = &[
+    Path {
+        template: "/v1/kv/keys/{+key}",
+        label: "keys",
+        parameters: &[Parameter {
+            name: "key",
+            place: Place::Path,
+            kind: Kind::Text,
+            about: "The key: everything after `keys/`, slashes included, percent-encoded.",
+        }],
+        operations: &[GET, PUT, DELETE],
+    },
+    Path {
+        template: "/v1/kv/range",
+        label: "range",
+        parameters: &[],
+        operations: &[RANGE, DELETE_RANGE],
+    },
+    Path {
+        template: "/v1/kv/txn",
+        label: "txn",
+        parameters: &[],
+        operations: &[TXN],
+    },
+    Path {
+        template: "/v1/kv/compact",
+        label: "compact",
+        parameters: &[],
+        operations: &[COMPACT],
+    },
+    Path {
+        template: "/v1/kv/watch",
+        label: "watch",
+        parameters: &[],
+        operations: &[WATCH],
+    },
+];
 
 const KEY: Parameter = Parameter::query("key", Kind::Text, "This key.");
 const PREFIX: Parameter = Parameter::query(
@@ -78,6 +81,11 @@ const PREV_KV: Parameter = Parameter::query(
     "prev_kv",
     Kind::Switch,
     "Tell what was there before; asks for the scope `kv:read` as well.",
+);
+const LEASE: Parameter = Parameter::query(
+    "lease",
+    Kind::Text,
+    "The id of a lease, with whose end the key is deleted.",
 );
 const IF_MATCH: Parameter = Parameter::header(
     "If-Match",
@@ -151,7 +159,7 @@ const PUT: Operation = Operation {
     access: Access::Scope(Scope::KV_WRITE),
     effect: Effect::Change,
     types: None,
-    parameters: &[PREV_KV, IF_MATCH, IF_NONE_MATCH, SESSION],
+    parameters: &[PREV_KV, LEASE, IF_MATCH, IF_NONE_MATCH, SESSION],
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Value,
@@ -161,7 +169,7 @@ const PUT: Operation = Operation {
         headers: &[ETAG],
         ..Reply::json::<PutReply>("It was put.")
     },
-    refusals: &[&[P::PreconditionFailed], QUOTA, COMMAND],
+    refusals: &[&[P::PreconditionFailed, P::NotFound], QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).put(call)),
 };
 

@@ -1,7 +1,7 @@
 //! Counts the size of the store, and compacts its history.
 
 use super::{Change, Kv, Stored};
-use crate::{KvError, Mutant};
+use crate::{EtcdMutant, KvError, Mutant};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,8 +63,10 @@ impl Kv {
         self.revision
     }
 
-    /// Counts a change that takes the place of `old`.
+    /// Counts a change that takes the place of `old`, and moves the key to its new lease.
     pub(super) fn count(&mut self, change: &Change, old: Option<&Stored>) {
+        let [from, to] = [old, change.stored.as_ref()].map(|one| one.map_or(0, |one| one.lease));
+        self.annex.leases.move_key(&change.key, from, to);
         let bytes = weight(&change.key, change.stored.as_ref());
         self.versions += 1;
         self.version_bytes += bytes;
@@ -93,10 +95,11 @@ impl Kv {
             });
         }
         let before = std::mem::replace(&mut self.compact_revision, revision);
-        let end = match self.has(Mutant::TombstoneCompacted) {
-            true => revision + 1,
-            false => revision,
-        };
+        let end =
+            match self.has(Mutant::TombstoneCompacted) || self.plants(EtcdMutant::TombstoneSwept) {
+                true => revision + 1,
+                false => revision,
+            };
         // Versions that outlived the last compaction, and whose keys have changed since.
         let mut replaced: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
         for (_, changes) in self.changes.range(before..=revision) {

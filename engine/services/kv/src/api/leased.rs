@@ -1,0 +1,84 @@
+//! A put with a lease in the REST interface.
+
+use super::{
+    KvApi,
+    keys::{precondition_failed, unexpected},
+    leases::refusal,
+};
+use crate::{
+    Compare, CompareWith, Comparison, KeyValue, Put,
+    etcd::{
+        check::Op,
+        order::{Action, Applied, Order, read},
+        serve::{Caller, gateway::etcd},
+        users::Who,
+    },
+};
+use holdfast_api::{Problem, table::Call};
+use holdfast_etcd::{Message, messages as etcd};
+use holdfast_replica::Session;
+
+/// The same condition on a key's last change, in etcd's form.
+fn condition(compare: &Compare) -> etcd::Compare {
+    let CompareWith::ModRevision(revision) = compare.with else {
+        unreachable!("headers compare only revisions");
+    };
+    etcd::Compare {
+        result: match compare.comparison {
+            Comparison::Equal => etcd::CompareResult::EQUAL,
+            Comparison::NotEqual => etcd::CompareResult::NOT_EQUAL,
+            Comparison::Greater => etcd::CompareResult::GREATER,
+            Comparison::Less => etcd::CompareResult::LESS,
+        },
+        target: etcd::CompareTarget::MOD,
+        key: compare.key.clone(),
+        mod_revision: Some(revision.try_into().unwrap_or(i64::MAX)),
+        ..etcd::Compare::default()
+    }
+}
+
+impl KvApi {
+    /// Returns the revision of the put, and what was there before if that was asked for.
+    pub(super) fn put_leased<'a>(
+        &'a self,
+        call: &Call<'a>,
+        session: Option<Session>,
+        (put, lease): (Put, i64),
+        conditions: &[Compare],
+    ) -> impl Future<Output = Result<(u64, Option<KeyValue>), Problem>> + use<'a> {
+        let put = etcd::PutRequest {
+            key: put.key,
+            value: put.value,
+            lease,
+            prev_kv: put.return_previous,
+            ..etcd::PutRequest::default()
+        };
+        let identity = call.identity.clone().expect("a put asks for a scope");
+        let (etcd, caller) = (etcd(call), Caller::of_identity(identity));
+        let compare = conditions.iter().map(condition).collect();
+        async move {
+            etcd.admit(&caller, Op::Put(&put)).await.map_err(refusal)?;
+            etcd.check_versions().await.map_err(refusal)?;
+            let txn = etcd::TxnRequest {
+                compare,
+                success: vec![put.into()],
+                failure: Vec::new(),
+            };
+            let order = Order::encode(&Who::Node, &Action::Txn, &txn.encode_to_vec());
+            let applied = Applied::decode(self.propose(session, order).await?).map_err(refusal)?;
+            let answer = read::<etcd::TxnResponse>(&applied.answer);
+            let Some(step) = answer.map_err(|error| unexpected(&error))?.responses.pop() else {
+                return Err(precondition_failed().with("revision", applied.revision));
+            };
+            let previous = step.response_put.and_then(|put| put.prev_kv);
+            let previous = previous.map(|pair| KeyValue {
+                key: pair.key,
+                value: pair.value,
+                create_revision: pair.create_revision as u64,
+                mod_revision: pair.mod_revision as u64,
+                version: pair.version as u64,
+            });
+            Ok((applied.revision, previous))
+        }
+    }
+}

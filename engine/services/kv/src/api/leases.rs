@@ -1,0 +1,432 @@
+//! Leases and locks in the REST interface. They are those of etcd's.
+
+use super::types::Key;
+use crate::etcd::{Etcd, serve::Caller};
+use holdfast_api::{
+    Answer, Asked, Carrying, Problem, ProblemKind as P, Scope, Typed,
+    backend::{COMMAND, READ},
+    call::cut,
+    page::{ListRequest, PageRequest, Position},
+    table::{Operation, Path, Reply},
+    typed_paths, units,
+};
+use holdfast_etcd::{Code, Error, messages as etcd};
+use http::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The most leases in one page.
+const PAGE: usize = 1_000;
+
+/// Their paths.
+pub(super) const PATHS: &[Path] = typed_paths!("leases":
+    Leases, Grant;
+    Show, Revoke;
+    Renew;
+    Lock;
+    Unlock;
+);
+
+/// The refusals of any operation here, beside those of the replica.
+const OWN: &[P] = &[P::NotFound, P::QuotaReached, P::OutcomeUnknown];
+
+/// Reads the id of a lease: up to 16 hexadecimal digits, as etcdctl writes it.
+pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
+    let is_plain = text.bytes().all(|letter| letter.is_ascii_hexdigit());
+    let id = u64::from_str_radix(text, 16).ok();
+    let id = id.filter(|id| is_plain && *id != 0).map(u64::cast_signed);
+    id.ok_or_else(|| {
+        Problem::bad_request(format!(
+            "`{text}` is no lease: its id has up to 16 hexadecimal digits"
+        ))
+    })
+}
+
+/// Turns one of etcd's errors into a refusal.
+pub(super) fn refusal(error: Error) -> Problem {
+    let kind = match error.code {
+        _ if error == Error::LEASE_NOT_FOUND || error == Error::SESSION_EXPIRED => {
+            return Problem::new(P::NotFound, "there is no such lease; it may have expired");
+        }
+        _ if error == Error::NO_SPACE => P::QuotaReached,
+        _ if error == Error::TIMED_OUT => P::OutcomeUnknown,
+        _ if error == Error::REQUEST_TOO_LARGE => P::TooLarge,
+        Code::PermissionDenied => {
+            let detail = "the API key lacks the scope for some of these keys, or of the lease's";
+            return Problem::new(P::InsufficientScope, detail);
+        }
+        Code::ResourceExhausted => P::Overloaded,
+        Code::InvalidArgument | Code::OutOfRange => P::BadRequest,
+        _ => P::Unavailable,
+    };
+    Problem::new(kind, error.text.trim_start_matches("etcdserver: "))
+}
+
+fn parts<'a>(asked: &Asked<'a>) -> (&'a Etcd, Caller) {
+    let etcd = asked.parts.get().expect("the node brings it");
+    (etcd, Caller::of_identity(asked.identity.clone()))
+}
+
+/// Reads a time such as `30s`. A number alone counts seconds.
+fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
+    let seconds = text.parse().map(std::time::Duration::from_secs);
+    let time = seconds.or_else(|_| units::parse_duration(text));
+    time.map_err(|why| Problem::bad_request(format!("{name}: {why}")))
+}
+
+/// A time: a number of seconds, or a text such as `30s` or `5m`.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Time {
+    /// Seconds.
+    Seconds(u64),
+    /// With its unit.
+    Text(String),
+}
+
+impl Time {
+    fn read(&self, name: &str) -> Result<std::time::Duration, Problem> {
+        match self {
+            Time::Seconds(seconds) => time(name, &seconds.to_string()),
+            Time::Text(text) => time(name, text),
+        }
+    }
+}
+
+/// Asks for a lease.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GrantRequest {
+    /// The time for which it lives without a renewal, such as `30s`. It is rounded up to seconds.
+    pub ttl: Time,
+}
+
+/// Names a lease.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LeaseRequest {
+    /// The lease's id.
+    pub lease: String,
+}
+
+/// A lease.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Lease {
+    /// Its id.
+    pub lease: String,
+    /// The seconds for which it lives without a renewal.
+    pub ttl: u64,
+}
+
+impl Lease {
+    fn new(id: i64, ttl: i64) -> Lease {
+        Lease {
+            lease: format!("{id:016x}"),
+            ttl: ttl as u64,
+        }
+    }
+}
+
+/// A lease, with its time and its keys.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LeaseDetails {
+    /// The lease.
+    #[serde(flatten)]
+    pub lease: Lease,
+    /// The whole seconds that it has left.
+    pub left: u64,
+    /// The keys that go with it.
+    pub keys: Vec<Key>,
+}
+
+/// A page of leases.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LeasesReply {
+    /// The leases.
+    pub leases: Vec<Lease>,
+    /// The cursor of the next page, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// The store's revision after a change.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RevisionReply {
+    /// The revision.
+    pub revision: u64,
+}
+
+/// The last lease of a page.
+#[derive(Serialize, Deserialize)]
+struct LeasePosition(i64);
+
+impl Position for LeasePosition {
+    const LIST: u8 = 31;
+}
+
+/// Declares a change. None takes an `Idempotency-Key`: asked twice, each leaves at most a lease that expires.
+const fn change<T: Typed>(
+    method: Method,
+    id: &'static str,
+    summary: &'static str,
+    about: &'static str,
+) -> Operation {
+    let reply = Reply::json::<T::Reply>(about);
+    let operation = Operation::change::<T>(method, id, Scope::KV_WRITE, summary, reply);
+    operation.taking(&[]).refusing(&[OWN, COMMAND])
+}
+
+/// Grants a lease.
+pub struct Grant;
+
+impl Typed for Grant {
+    type Request = GrantRequest;
+    type Reply = Lease;
+
+    const PATH: &'static str = "/v1/kv/leases";
+    const OPERATION: Operation = change::<Self>(
+        Method::POST,
+        "kvGrant",
+        "Grant a lease. Its keys are deleted when it is not renewed in time",
+        "The lease.",
+    )
+    .with_body::<Self>("The lease's time.")
+    .verb("grant", &[("ttl", "")]);
+
+    fn show(reply: &Lease) -> String {
+        format!("{}\n", reply.lease)
+    }
+
+    fn carry_out(asked: Asked<'_>, request: GrantRequest) -> Carrying<'_, Lease> {
+        Box::pin(async move {
+            let (etcd, caller) = parts(&asked);
+            let seconds = request.ttl.read("ttl")?.as_millis().div_ceil(1000);
+            let ttl = seconds.try_into().unwrap_or(i64::MAX);
+            let granted = etcd.grant(&caller, etcd::LeaseGrantRequest { ttl, id: 0 });
+            let (_, granted) = granted.await.map_err(refusal)?;
+            Ok(Lease::new(granted.id, granted.ttl).into())
+        })
+    }
+}
+
+/// Lists the leases.
+pub struct Leases;
+
+impl Typed for Leases {
+    type Request = ListRequest;
+    type Reply = LeasesReply;
+
+    const PATH: &'static str = "/v1/kv/leases";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "kvLeases",
+        Scope::KV_READ,
+        "List the leases",
+        "A page of leases.",
+    )
+    .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
+    .verb("leases", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, LeasesReply> {
+        Box::pin(async move {
+            let PageRequest { limit, from } = request.page::<LeasePosition>(PAGE)?;
+            let store: &super::KvApi = asked.parts.get().expect("the node brings it");
+            let all = store.read(request.consistency).await?.annex.leases;
+            let after = from.map(|LeasePosition(id)| id);
+            let ids = all
+                .ids(after.unwrap_or(i64::MIN))
+                .filter(|id| Some(*id) != after);
+            let mut ids: Vec<i64> = ids.take(limit + 1).collect();
+            let next = cut(&mut ids, limit, |id| LeasePosition(*id));
+            let described = |id| Some(Lease::new(id, all.get(id)?.ttl as i64));
+            let reply = LeasesReply {
+                leases: ids.into_iter().filter_map(described).collect(),
+                next: next.clone(),
+            };
+            Ok(Answer::from(reply).then(next))
+        })
+    }
+}
+
+/// Tells a lease's time and keys.
+pub struct Show;
+
+impl Typed for Show {
+    type Request = LeaseRequest;
+    type Reply = LeaseDetails;
+
+    const PATH: &'static str = "/v1/kv/leases/{lease}";
+    const OPERATION: Operation = Operation::read::<Self>(
+        "kvLease",
+        Scope::KV_READ,
+        "Show the time that a lease has left, and its keys",
+        "The lease.",
+    )
+    .refusing(&[&[P::NotFound, P::OutcomeUnknown], READ])
+    .verb("lease", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, LeaseDetails> {
+        Box::pin(async move {
+            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+            let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
+            let (_, found) = found.await.map_err(refusal)?;
+            let details = LeaseDetails {
+                lease: Lease::new(id, found.granted_ttl),
+                left: found
+                    .ttl
+                    .try_into()
+                    .map_err(|_| refusal(Error::LEASE_NOT_FOUND))?,
+                keys: found.keys.into_iter().map(Key).collect(),
+            };
+            Ok(details.into())
+        })
+    }
+}
+
+/// Ends a lease.
+pub struct Revoke;
+
+impl Typed for Revoke {
+    type Request = LeaseRequest;
+    type Reply = RevisionReply;
+
+    const PATH: &'static str = "/v1/kv/leases/{lease}";
+    const OPERATION: Operation = change::<Self>(
+        Method::DELETE,
+        "kvRevoke",
+        "End a lease, and delete its keys",
+        "It has ended.",
+    )
+    .verb("revoke", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, RevisionReply> {
+        Box::pin(async move {
+            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+            let revision = etcd.revoke(&caller, id).await.map_err(refusal)?;
+            Ok(RevisionReply { revision }.into())
+        })
+    }
+}
+
+/// Gives a lease its whole time again.
+pub struct Renew;
+
+impl Typed for Renew {
+    type Request = LeaseRequest;
+    type Reply = Lease;
+
+    const PATH: &'static str = "/v1/kv/leases/{lease}/renew";
+    const OPERATION: Operation = change::<Self>(
+        Method::POST,
+        "kvRenew",
+        "Give a lease its whole time again",
+        "The lease.",
+    )
+    .verb("renew", &[]);
+
+    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, Lease> {
+        Box::pin(async move {
+            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+            match etcd.renew(&caller, vec![id]).await.map_err(refusal)?.1[..] {
+                [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
+                _ => Err(refusal(Error::LEASE_NOT_FOUND)),
+            }
+        })
+    }
+}
+
+/// Asks for a lock.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LockRequest {
+    /// The lock's name. Its holder and those who wait have keys that begin with the name and `/`.
+    pub name: Key,
+    /// The lease that holds the lock.
+    pub lease: String,
+    /// The longest time to wait, such as `10s`. Without it, the request waits as long as its client does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Time>,
+}
+
+/// A lock that is held.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LockReply {
+    /// The key that exists while it is held.
+    pub key: Key,
+    /// The revision that created the key. It is higher for each later holder, so others can refuse a former one.
+    pub fence: u64,
+}
+
+/// Waits for a lock.
+pub struct Lock;
+
+impl Typed for Lock {
+    type Request = LockRequest;
+    type Reply = LockReply;
+
+    const PATH: &'static str = "/v1/kv/lock";
+    const OPERATION: Operation = change::<Self>(
+        Method::POST,
+        "kvLock",
+        "Wait for a lock, and hold it as long as a lease lives; needs `kv:read`, too",
+        "The lock is held.",
+    )
+    .with_body::<Self>("The lock and the lease.")
+    .refusing(&[OWN, &[P::WrongStatus], COMMAND]);
+
+    fn carry_out(asked: Asked<'_>, request: LockRequest) -> Carrying<'_, LockReply> {
+        Box::pin(async move {
+            let (etcd, caller) = parts(&asked);
+            let wait = request.wait.map(|wait| wait.read("wait")).transpose()?;
+            let campaign = etcd::CampaignRequest {
+                name: request.name.0,
+                lease: lease_id(&request.lease)?,
+                ..etcd::CampaignRequest::default()
+            };
+            let won = etcd.win(&caller, campaign, wait).await;
+            let (_, won) = won.map_err(|error| match error.code {
+                Code::DeadlineExceeded => {
+                    Problem::new(P::WrongStatus, "another lease holds the lock")
+                }
+                _ => refusal(error),
+            })?;
+            let (key, fence) = (Key(won.key), won.rev as u64);
+            Ok(LockReply { key, fence }.into())
+        })
+    }
+}
+
+/// Names a lock that is held.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnlockRequest {
+    /// The key that the lock's answer has told.
+    pub key: Key,
+}
+
+/// Gives up a lock.
+pub struct Unlock;
+
+impl Typed for Unlock {
+    type Request = UnlockRequest;
+    type Reply = RevisionReply;
+
+    const PATH: &'static str = "/v1/kv/unlock";
+    const OPERATION: Operation = change::<Self>(
+        Method::POST,
+        "kvUnlock",
+        "Give up a lock",
+        "It is not held any more.",
+    )
+    .with_body::<Self>("The lock's key.");
+
+    fn carry_out(asked: Asked<'_>, request: UnlockRequest) -> Carrying<'_, RevisionReply> {
+        Box::pin(async move {
+            let (etcd, caller) = parts(&asked);
+            let revision = etcd
+                .unlock(&caller, &request.key.0)
+                .await
+                .map_err(refusal)?;
+            Ok(RevisionReply { revision }.into())
+        })
+    }
+}

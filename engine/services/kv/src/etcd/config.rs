@@ -1,0 +1,108 @@
+//! The section `[etcd]`, and the numbers of members that are named by URLs.
+
+use fnv::FnvHasher;
+use holdfast_api::units;
+use serde::Deserialize;
+use std::{hash::Hasher, net::SocketAddr, time::Duration};
+
+/// `[etcd]`: etcd's interface on the client port.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct EtcdSection {
+    /// The node's name in the list of members. Empty: `node-<id>`.
+    pub name: String,
+    /// The URLs that clients are told. Empty: that of `node.listen`.
+    pub client_urls: Vec<String>,
+    /// Further addresses at which clients connect.
+    pub listen: Vec<SocketAddr>,
+    /// Addresses that answer only metrics and health checks, without TLS.
+    pub listen_metrics: Vec<SocketAddr>,
+    /// Tell the cluster the name and URLs at the start, and not only at the first use.
+    pub publish: bool,
+    /// The most comparisons, or steps of a branch, in a transaction.
+    pub max_txn_ops: usize,
+    /// The largest request that changes something.
+    #[serde(deserialize_with = "units::bytes")]
+    pub request_bytes: u64,
+    /// The time between two notifications of a quiet watcher that has asked for them.
+    #[serde(deserialize_with = "units::duration")]
+    pub progress_interval: Duration,
+    /// The time after which a token that is not used expires.
+    #[serde(deserialize_with = "units::duration")]
+    pub token_ttl: Duration,
+    /// The rounds of PBKDF2 for new passwords.
+    pub password_rounds: u32,
+    /// The most watchers of the node.
+    pub watchers: usize,
+    /// The events that may wait for one stream. Beyond that, its watchers catch up from the store at their client's pace.
+    #[serde(deserialize_with = "units::bytes")]
+    pub stream_bytes: u64,
+}
+
+impl Default for EtcdSection {
+    fn default() -> Self {
+        EtcdSection {
+            name: String::new(),
+            client_urls: Vec::new(),
+            listen: Vec::new(),
+            listen_metrics: Vec::new(),
+            publish: false,
+            max_txn_ops: 128,
+            request_bytes: 3 << 19,
+            progress_interval: Duration::from_secs(600),
+            token_ttl: Duration::from_secs(300),
+            password_rounds: 100_000,
+            watchers: 100_000,
+            stream_bytes: 1 << 20,
+        }
+    }
+}
+
+impl EtcdSection {
+    /// The first key whose value cannot work, and why.
+    pub fn fault(&self) -> Option<String> {
+        let ranges = [
+            ("max_txn_ops", self.max_txn_ops as u64, 1, 1 << 16),
+            ("request_bytes", self.request_bytes, 1 << 10, 7 << 20),
+            ("password_rounds", self.password_rounds.into(), 1, 1 << 24),
+            ("watchers", self.watchers as u64, 1, 1 << 24),
+            ("stream_bytes", self.stream_bytes, 1, 1 << 30),
+        ];
+        for (key, value, least, most) in ranges {
+            if !(least..=most).contains(&value) {
+                return Some(format!(
+                    "etcd.{key} is {value}; it must be from {least} to {most}"
+                ));
+            }
+        }
+        if self.progress_interval.is_zero() || self.token_ttl.is_zero() {
+            return Some("etcd.progress_interval and etcd.token_ttl must be above zero".into());
+        }
+        let wrong = self
+            .client_urls
+            .iter()
+            .find(|url| peer_address(url).is_none())?;
+        Some(format!(
+            "etcd.client_urls: `{wrong}` must be like http://HOST:PORT"
+        ))
+    }
+}
+
+/// The `host:port` of a URL such as `http://10.0.0.2:2380`.
+pub fn peer_address(url: &str) -> Option<String> {
+    let rest = url
+        .strip_prefix("http://")
+        .or(url.strip_prefix("https://"))?;
+    let address = rest.strip_suffix('/').unwrap_or(rest);
+    let (host, port) = address.rsplit_once(':')?;
+    let is_host = !host.is_empty() && !host.contains(['/', '@', '?', '#', ' ']);
+    (is_host && port.parse::<u16>().is_ok()).then(|| address.to_owned())
+}
+
+/// The number of the member that first listens for peers at `address`. It has 48 bits, so JavaScript reads it exactly.
+pub fn member_id(address: &str) -> u64 {
+    let mut hash = FnvHasher::default();
+    hash.write(address.as_bytes());
+    let mixed = hash.finish().wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (mixed >> 16).max(1)
+}

@@ -1,0 +1,82 @@
+//! The deadlines of leases on one node.
+//!
+//! Every node counts a lease's time on its own monotonic clock, from the moment at which it saw the last renewal. The client sent that
+//! renewal before, so no node finds a lease due early, and a new leader knows the deadlines already. Nodes never compare clocks.
+
+use crate::store::Leases;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+#[derive(Debug, Default)]
+pub struct Lessor {
+    /// The last stamp that was looked at.
+    seen: u64,
+    /// The stamp and the end of each lease.
+    ends: BTreeMap<i64, (u64, Duration)>,
+    queue: BTreeSet<(Duration, i64)>,
+}
+
+impl Lessor {
+    /// Takes note of new grants and renewals. `now` must be read after the leases were. Each time is longer by `drift_ppm`, since
+    /// this clock may run fast.
+    pub fn look(&mut self, leases: &Leases, now: Duration, drift_ppm: u32) {
+        if leases.last_stamp() < self.seen {
+            return;
+        }
+        for (id, lease) in leases.stamped_after(self.seen) {
+            let margin = Duration::from_micros(lease.left.saturating_mul(drift_ppm.into()));
+            let end = now + Duration::from_secs(lease.left) + margin;
+            self.forget(id);
+            self.ends.insert(id, (lease.stamp, end));
+            self.queue.insert((end, id));
+        }
+        self.seen = leases.last_stamp();
+        // Revoked leases would stay until they are due.
+        if self.ends.len() > 2 * leases.len() + 1024 {
+            self.ends.retain(|id, _| leases.get(*id).is_some());
+            self.queue.retain(|(_, id)| leases.get(*id).is_some());
+        }
+    }
+
+    /// Passes over all grants and renewals so far.
+    pub fn overlook(&mut self, leases: &Leases) {
+        self.seen = self.seen.max(leases.last_stamp());
+    }
+
+    fn forget(&mut self, id: i64) {
+        if let Some((_, end)) = self.ends.remove(&id) {
+            self.queue.remove(&(end, id));
+        }
+    }
+
+    /// Up to `most` leases that have run out, with their stamps. They stay due until they are gone or renewed.
+    pub fn due(&mut self, leases: &Leases, now: Duration, most: usize) -> Vec<(i64, u64)> {
+        let (mut due, mut gone) = (Vec::new(), Vec::new());
+        for (_, id) in self.queue.range(..=(now, i64::MAX)) {
+            let stamp = self.ends[id].0;
+            match leases.get(*id) {
+                _ if due.len() == most => break,
+                Some(_) => due.push((*id, stamp)),
+                // Another caller may have looked at a newer state.
+                None if stamp <= leases.last_stamp() => gone.push(*id),
+                None => {}
+            }
+        }
+        gone.into_iter().for_each(|id| self.forget(id));
+        due
+    }
+
+    /// The time that a lease has left.
+    pub fn left(&self, id: i64, now: Duration) -> Option<Duration> {
+        Some(self.ends.get(&id)?.1.saturating_sub(now))
+    }
+
+    /// The leases that have more than `least` left: their stamps, and their seconds, rounded up.
+    pub fn long_lived(&self, now: Duration, least: Duration) -> Vec<(i64, u64, u64)> {
+        let late = self.queue.range((now + least, i64::MIN)..);
+        let told = late.map(|(end, id)| (*id, self.ends[id].0, (*end - now).as_secs() + 1));
+        told.collect()
+    }
+}

@@ -1,0 +1,282 @@
+//! The commands of the log that came with data version 14, and how the store applies them.
+//!
+//! ```text
+//! order:    0x40 | postcard (who, action) | etcd's request in protobuf, for actions on keys
+//! outcome:  0 | revision u64 | etcd's answer without its header, or what the action says
+//!           code of the error | its text
+//! ```
+//! A [`KvCommand`](crate::KvCommand) begins with a byte below 4. Everything random is drawn before an order is proposed.
+
+use super::{
+    check::{Need, Op},
+    users::{UserChange, Who},
+};
+use crate::{Kv, budget::Budget, store::Card};
+use bytes::{Buf, BufMut, Bytes};
+use holdfast_etcd::{Code, Error, Message, messages::*};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const MARK: u8 = 0x40;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Action {
+    Put,
+    Delete,
+    Txn,
+    Compact {
+        revision: i64,
+    },
+    /// Removes the compacted versions among about so many changes.
+    Sweep {
+        changes: u32,
+    },
+    Grant {
+        id: i64,
+        ttl: u64,
+    },
+    Revoke {
+        id: i64,
+    },
+    /// The outcome has the time of each lease in eight bytes; 0 for one that is gone.
+    Renew(Vec<i64>),
+    /// Leases, each with the stamp that has run out.
+    Expire(Vec<(i64, u64)>),
+    /// Leases, each with its stamp and the seconds that it has left.
+    Checkpoint(Vec<(i64, u64, u64)>),
+    Users(UserChange),
+    Card {
+        node: u64,
+        card: Card,
+    },
+    /// Raises or ends an alarm. The outcome is an `AlarmResponse`.
+    Alarm {
+        node: u64,
+        kind: i32,
+        is_raised: bool,
+    },
+}
+
+#[derive(Debug)]
+pub struct Order {
+    who: Who,
+    action: Action,
+    request: Bytes,
+}
+
+/// The outcome of an order that was carried out.
+#[derive(Clone, Debug, Default)]
+pub struct Applied {
+    pub revision: u64,
+    pub answer: Bytes,
+}
+
+impl Order {
+    pub fn encode(who: &Who, action: &Action, request: &[u8]) -> Bytes {
+        let mut bytes = Vec::with_capacity(16 + request.len());
+        bytes.push(MARK);
+        let mut bytes = postcard::to_extend(&(who, action), bytes).expect("it is plain data");
+        bytes.extend_from_slice(request);
+        bytes.into()
+    }
+
+    /// `None` for anything that is no order.
+    pub fn decode(bytes: &Bytes) -> Option<Order> {
+        let head = bytes.strip_prefix(&[MARK])?;
+        let ((who, action), request) = postcard::take_from_bytes(head).ok()?;
+        let request = bytes.slice(bytes.len() - request.len()..);
+        Some(Order {
+            who,
+            action,
+            request,
+        })
+    }
+}
+
+impl Applied {
+    pub fn decode(mut outcome: Bytes) -> Result<Applied, Error> {
+        match outcome.try_get_u8() {
+            Ok(0) if outcome.len() >= 8 => Ok(Applied {
+                revision: outcome.get_u64_le(),
+                answer: outcome,
+            }),
+            code => {
+                let text = String::from_utf8_lossy(&outcome).into_owned();
+                Err(Error::new(Code::of(code.unwrap_or(0).into()), text))
+            }
+        }
+    }
+}
+
+/// Decodes a message of etcd's interface.
+pub fn read<M: Message + Default>(bytes: &Bytes) -> Result<M, Error> {
+    M::decode(bytes.clone()).map_err(|error| {
+        let text = format!("grpc: error unmarshalling request: {error}");
+        Error::new(Code::Internal, text)
+    })
+}
+
+fn write(answer: &impl Message, out: &mut Vec<u8>) {
+    out.reserve(answer.encoded_len());
+    answer.encode_raw(out);
+}
+
+impl Kv {
+    /// Applies an order, and returns its encoded outcome.
+    pub(crate) fn obey(&mut self, order: Order) -> Bytes {
+        self.annex.is_used = true;
+        let mut outcome = vec![0; 9];
+        match self.act(order, &mut outcome) {
+            Ok(()) => outcome[1..9].copy_from_slice(&self.revision().to_le_bytes()),
+            Err(error) => outcome = [&[error.code as u8], error.text.as_bytes()].concat(),
+        }
+        outcome.into()
+    }
+
+    fn act(&mut self, order: Order, out: &mut Vec<u8>) -> Result<(), Error> {
+        let (who, request) = (&order.who, &order.request);
+        match order.action {
+            Action::Put => {
+                let put = read(request)?;
+                self.admit(who, Op::Put(&put))?;
+                write(&self.answer_put(&put)?, out);
+            }
+            Action::Delete => {
+                let delete = read(request)?;
+                self.admit(who, Op::Delete(&delete))?;
+                write(&self.answer_delete(&delete)?, out);
+            }
+            Action::Txn => {
+                let txn = read(request)?;
+                self.admit(who, Op::Txn(&txn))?;
+                write(&self.answer_txn(&txn, Budget::of_order())?, out);
+            }
+            Action::Compact { revision } => {
+                let all = Bytes::from_static(&[0]);
+                self.allow(who, Need::Write(&all, &all))?;
+                self.raise_floor(revision)?;
+            }
+            Action::Sweep { changes } => self.sweep(changes as usize),
+            Action::Users(change) => {
+                self.annex.users.check_root(who)?;
+                Arc::make_mut(&mut self.annex.users).apply(change)?;
+            }
+            Action::Card { node, card } => {
+                Arc::make_mut(&mut self.annex.cards).insert(node, card);
+            }
+            Action::Alarm {
+                node,
+                kind,
+                is_raised,
+            } => {
+                self.annex.users.check_root(who)?;
+                write(&self.set_alarm((node, kind), is_raised), out);
+            }
+            action => self.act_on_leases(who, action, out)?,
+        }
+        Ok(())
+    }
+
+    fn act_on_leases(&mut self, who: &Who, action: Action, out: &mut Vec<u8>) -> Result<(), Error> {
+        self.annex.users.check_known(who)?;
+        match action {
+            Action::Grant { id, ttl } => {
+                self.check_space()?;
+                self.annex.leases.grant(id, ttl)?;
+            }
+            Action::Revoke { id } => {
+                self.allow(who, Need::Lease(id))?;
+                self.revoke(id)?;
+            }
+            Action::Renew(ids) => {
+                for id in ids {
+                    out.put_u64_le(self.annex.leases.renew(id));
+                }
+            }
+            Action::Expire(due) => due
+                .into_iter()
+                .for_each(|(id, stamp)| self.expire(id, stamp)),
+            Action::Checkpoint(all) => {
+                for (id, stamp, left) in all {
+                    self.annex.leases.checkpoint(id, stamp, left);
+                }
+            }
+            other => unreachable!("{other:?} is no action on leases"),
+        }
+        Ok(())
+    }
+
+    fn set_alarm(&mut self, alarm: (u64, i32), is_raised: bool) -> AlarmResponse {
+        let alarms = Arc::make_mut(&mut self.annex.alarms);
+        let is_told = match is_raised {
+            true => alarms.insert(alarm) | true,
+            false => alarms.remove(&alarm),
+        };
+        let alarm = AlarmMember {
+            member_id: alarm.0,
+            alarm: AlarmType(alarm.1),
+        };
+        AlarmResponse {
+            header: None,
+            alarms: is_told.then_some(alarm).into_iter().collect(),
+        }
+    }
+
+    fn has_alarm(&self, kind: AlarmType) -> bool {
+        self.annex.alarms.iter().any(|alarm| alarm.1 == kind.0)
+    }
+
+    fn check_space(&self) -> Result<(), Error> {
+        match self.has_alarm(AlarmType::NOSPACE) {
+            true => Err(Error::NO_SPACE),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks the form of a request, the alarms, and the rights of its user. The log is not trusted with the form: a key that changed
+    /// twice would break the store.
+    fn admit(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
+        op.check(usize::MAX)?;
+        if self.has_alarm(AlarmType::CORRUPT) {
+            return Err(Error::CORRUPT);
+        }
+        if !op.all(&mut |step| !matches!(step, Op::Put(_))) {
+            self.check_space()?;
+        }
+        self.allow_all(who, op)
+    }
+
+    /// Refuses a user who lacks a right that a request needs.
+    pub(crate) fn allow_all(&self, who: &Who, op: Op<'_>) -> Result<(), Error> {
+        self.annex.users.check_known(who)?;
+        op.needs(&mut |need| self.allow(who, need))
+    }
+
+    /// Refuses a user who lacks a right.
+    pub(crate) fn allow(&self, who: &Who, need: Need<'_>) -> Result<(), Error> {
+        let Some(rights) = self.annex.users.rights(who)? else {
+            return Ok(());
+        };
+        match self.has_right(need, &|kind, keys| rights.cover(kind, keys)) {
+            true => Ok(()),
+            false => Err(Error::PERMISSION_DENIED),
+        }
+    }
+
+    /// Whether `covers` accepts all keys of a right.
+    pub(crate) fn has_right(
+        &self,
+        need: Need<'_>,
+        covers: &dyn Fn(PermissionType, &crate::KeyRange) -> bool,
+    ) -> bool {
+        let span = super::check::span;
+        match need {
+            Need::Read(key, end) => covers(PermissionType::READ, &span(key, end)),
+            Need::Write(key, end) => covers(PermissionType::WRITE, &span(key, end)),
+            Need::Lease(id) => {
+                let mut keys = self.annex.leases.get(id).into_iter().flat_map(|l| &l.keys);
+                keys.all(|key| covers(PermissionType::WRITE, &crate::KeyRange::key(key.clone())))
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The answers that wait for one stream of watches. An event is encoded once, and all streams share its bytes.
+
+use bytes::{BufMut, Bytes, BytesMut};
+use holdfast_etcd::{Message, messages::*};
+use holdfast_http::grpc::put_prefix;
+
+/// Answers of one watcher are joined up to this size.
+const JOINED_BYTES: usize = 64 << 10;
+/// Events of this size are passed on without a copy.
+const SHARED_BYTES: usize = 4 << 10;
+/// The weight of an answer beside its events.
+const ANSWER_BYTES: usize = 64;
+
+/// Encodes an event as one element of a `WatchResponse`.
+pub fn encoded(event: Event) -> Bytes {
+    let holder = WatchResponse {
+        events: vec![event],
+        ..WatchResponse::default()
+    };
+    holder.encode_to_vec().into()
+}
+
+/// One answer. Its events stand beside it, encoded.
+#[derive(Debug)]
+struct Answer {
+    head: WatchResponse,
+    revision: u64,
+    events: Vec<Bytes>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+pub struct Outbox {
+    answers: Vec<Answer>,
+    bytes: usize,
+}
+
+impl Outbox {
+    /// The weight of all that waits.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Adds an answer without events.
+    pub fn tell(&mut self, head: WatchResponse, revision: u64) {
+        self.bytes += ANSWER_BYTES;
+        self.answers.push(Answer {
+            head,
+            revision,
+            events: Vec::new(),
+            bytes: 0,
+        });
+    }
+
+    /// Adds a watcher's events of one revision. They stay in one answer, unless they are cut into fragments of about `fragment` bytes.
+    pub fn add(
+        &mut self,
+        (watch_id, revision): (i64, u64),
+        events: impl Iterator<Item = Bytes>,
+        fragment: usize,
+    ) {
+        let head = || WatchResponse {
+            watch_id,
+            ..WatchResponse::default()
+        };
+        let joins = self.answers.last().is_some_and(|last| {
+            last.head.watch_id == watch_id && (1..JOINED_BYTES).contains(&last.bytes)
+        });
+        if !joins {
+            self.tell(head(), revision);
+        }
+        for event in events {
+            let last = self.answers.last_mut().expect("one was added");
+            last.revision = revision;
+            if last.bytes > 0 && last.bytes + event.len() >= fragment {
+                last.head.fragment = true;
+                self.tell(head(), revision);
+            }
+            let last = self.answers.last_mut().expect("one was added");
+            last.bytes += event.len();
+            self.bytes += event.len();
+            last.events.push(event);
+        }
+    }
+
+    /// Ends the last answer, so that the next events are not joined to it.
+    pub fn seal(&mut self) {
+        if let Some(last) = self.answers.last_mut() {
+            last.bytes = 0;
+        }
+    }
+
+    /// Encodes all answers as the bytes of a gRPC stream, in pieces.
+    pub fn into_pieces(self, mut header: ResponseHeader) -> Vec<Bytes> {
+        let mut pieces = Vec::new();
+        let mut piece = BytesMut::with_capacity(self.bytes.min(JOINED_BYTES));
+        for mut answer in self.answers {
+            header.revision = answer.revision as i64;
+            answer.head.header = Some(header.clone());
+            let events: usize = answer.events.iter().map(Bytes::len).sum();
+            put_prefix(answer.head.encoded_len() + events, &mut piece);
+            answer.head.encode_raw(&mut piece);
+            for event in answer.events {
+                if event.len() < SHARED_BYTES {
+                    piece.put(event);
+                } else {
+                    pieces.extend([piece.split().freeze(), event]);
+                }
+            }
+        }
+        pieces.push(piece.freeze());
+        pieces.retain(|piece| !piece.is_empty());
+        pieces
+    }
+}

@@ -1,0 +1,228 @@
+//! The service Auth.
+
+use super::{Caller, Etcd, locked};
+use crate::etcd::{
+    order::{Action, read},
+    users::{Grant, Password, UserChange, Users, Who},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Code, Error, Message, Method, messages::*};
+use rand_chacha::rand_core::RngCore;
+use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
+use std::num::NonZeroU32;
+
+/// The largest request that changes users or roles.
+const REQUEST_BYTES: usize = 256 << 10;
+
+fn rounds(password: &Password) -> NonZeroU32 {
+    NonZeroU32::new(password.rounds).unwrap_or(NonZeroU32::MIN)
+}
+
+/// Answers a method that reads users and roles. A user may read itself and its roles. `None` for another method.
+fn inquire(
+    method: Method,
+    caller: &Caller,
+    users: &Users,
+    request: &Bytes,
+) -> Result<Option<Vec<u8>>, Error> {
+    let (header, is_admin) = (None, caller.check_admin(users));
+    let own = match &caller.who {
+        Who::User(name, _) if is_admin == Err(Error::PERMISSION_DENIED) => {
+            users.users.get_key_value(name)
+        }
+        _ => None,
+    };
+    Ok(Some(match method {
+        Method::UserGet => {
+            let Name { name } = read(request)?;
+            if own.is_none_or(|(own, _)| *own != name) {
+                is_admin?;
+            }
+            let user = users.users.get(&name).ok_or(Error::USER_NOT_FOUND)?;
+            let roles = user.roles.iter().cloned().collect();
+            RolesResponse { header, roles }.encode_to_vec()
+        }
+        Method::RoleGet => {
+            let RoleName { role } = read(request)?;
+            if own.is_none_or(|(_, user)| !user.roles.contains(&role)) {
+                is_admin?;
+            }
+            let perm = users.permissions(&role)?;
+            AuthRoleGetResponse { header, perm }.encode_to_vec()
+        }
+        _ if is_admin.is_err() => return is_admin.map(|()| None),
+        Method::AuthStatus => {
+            let (enabled, auth_revision) = (users.is_on, users.revision());
+            AuthStatusResponse {
+                header,
+                enabled,
+                auth_revision,
+            }
+            .encode_to_vec()
+        }
+        Method::UserList => {
+            let users = users.users.keys().cloned().collect();
+            UsersResponse { header, users }.encode_to_vec()
+        }
+        Method::RoleList => {
+            let roles = users.roles.keys().cloned().collect();
+            RolesResponse { header, roles }.encode_to_vec()
+        }
+        _ => return Ok(None),
+    }))
+}
+
+impl Etcd {
+    pub(super) async fn auth(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        if request.len() > REQUEST_BYTES {
+            return Err(Error::REQUEST_TOO_LARGE);
+        }
+        let store = self.current().await?;
+        let (revision, users) = (store.revision(), store.annex.users.clone());
+        drop(store);
+        if method == Method::Authenticate {
+            let token = self.log_in(&users, read(request)?).await?;
+            return Ok(self.reply(
+                revision,
+                &AuthenticateResponse {
+                    header: None,
+                    token,
+                },
+            ));
+        }
+        if let Some(answer) = inquire(method, caller, &users, request)? {
+            return Ok(self.frame(revision, answer.len(), |out| out.extend(&answer)));
+        }
+        let change = Action::Users(self.change_of(method, request).await?);
+        Ok(self.reply_applied(&self.order(&caller.who, change, &[]).await?))
+    }
+
+    async fn change_of(&self, method: Method, request: &Bytes) -> Result<UserChange, Error> {
+        Ok(match method {
+            Method::AuthEnable => UserChange::Enable,
+            Method::AuthDisable => UserChange::Disable,
+            Method::UserAdd => {
+                let AuthUserAddRequest {
+                    name,
+                    password,
+                    options,
+                    hashed_password,
+                } = read(request)?;
+                let password = match options.is_some_and(|options| options.no_password) {
+                    true => None,
+                    false => Some(self.hash(password, &hashed_password).await?),
+                };
+                UserChange::AddUser(name, password)
+            }
+            Method::UserChangePassword => {
+                let AuthUserChangePasswordRequest {
+                    name,
+                    password,
+                    hashed_password,
+                } = read(request)?;
+                UserChange::SetPassword(name, self.hash(password, &hashed_password).await?)
+            }
+            Method::UserDelete => UserChange::DeleteUser(read::<Name>(request)?.name),
+            Method::UserGrantRole => {
+                let AuthUserGrantRoleRequest { user, role } = read(request)?;
+                UserChange::GrantRole { user, role }
+            }
+            Method::UserRevokeRole => {
+                let AuthUserRevokeRoleRequest { name: user, role } = read(request)?;
+                UserChange::RevokeRole { user, role }
+            }
+            Method::RoleAdd => UserChange::AddRole(read::<Name>(request)?.name),
+            Method::RoleDelete => UserChange::DeleteRole(read::<RoleName>(request)?.role),
+            Method::RoleGrantPermission => {
+                let AuthRoleGrantPermissionRequest { name, perm } = read(request)?;
+                let Permission {
+                    perm_type,
+                    key,
+                    range_end: end,
+                } = perm.ok_or(Error::PERMISSION_NOT_GIVEN)?;
+                UserChange::Permit(
+                    name,
+                    Grant {
+                        kind: perm_type.0,
+                        key,
+                        end,
+                    },
+                )
+            }
+            _ => {
+                let AuthRoleRevokePermissionRequest {
+                    role,
+                    key,
+                    range_end: end,
+                } = read(request)?;
+                UserChange::Forbid { role, key, end }
+            }
+        })
+    }
+
+    /// Hashes a new password. etcd also takes one that bcrypt has hashed. That is refused: the user would get an empty one.
+    async fn hash(&self, text: String, hashed: &str) -> Result<Password, Error> {
+        if text.is_empty() && !hashed.is_empty() {
+            let text = "etcdserver: hashedPassword is not supported; send the password";
+            return Err(Error::new(Code::InvalidArgument, text));
+        }
+        let mut password = Password {
+            rounds: self.parts.config.password_rounds,
+            salt: [0; 16],
+            hash: [0; 32],
+        };
+        locked(&self.rng).fill_bytes(&mut password.salt);
+        let _turn = self.hashing.acquire().await;
+        let hashed = self.host.blocking(move |_| {
+            let (rounds, salt) = (rounds(&password), password.salt);
+            pbkdf2::derive(
+                PBKDF2_HMAC_SHA256,
+                rounds,
+                &salt,
+                text.as_bytes(),
+                &mut password.hash,
+            );
+            password
+        });
+        Ok(hashed.await)
+    }
+
+    /// Returns the token for a name and a password. An API key is its own token, whatever the name.
+    async fn log_in(&self, users: &Users, given: Credentials) -> Result<String, Error> {
+        let has_keys = self.parts.backend.authenticator.asks_for_keys();
+        if has_keys && let Ok(key) = given.password.parse() {
+            match self.holder(&key).await {
+                Ok(_) => return Ok(given.password),
+                Err(error) if error != Error::INVALID_TOKEN => return Err(error),
+                Err(_) => {}
+            }
+        }
+        if !users.is_on {
+            return Err(if has_keys {
+                Error::AUTH_FAILED
+            } else {
+                Error::AUTH_NOT_ENABLED
+            });
+        }
+        let user = users.users.get(&given.name).ok_or(Error::AUTH_FAILED)?;
+        let password = user.password.clone().ok_or(Error::AUTH_FAILED)?;
+        let _turn = self.hashing.acquire().await;
+        let checked = self.host.blocking(move |_| {
+            let text = given.password.as_bytes();
+            pbkdf2::verify(
+                PBKDF2_HMAC_SHA256,
+                rounds(&password),
+                &password.salt,
+                text,
+                &password.hash,
+            )
+        });
+        checked.await.map_err(|_| Error::AUTH_FAILED)?;
+        self.issue(&given.name, user).ok_or(Error::AUTH_FAILED)
+    }
+}

@@ -1,0 +1,264 @@
+//! Finds out who calls: a user of etcd by a token, or the holder of an API key.
+//!
+//! A token is `etcd.<name>.<second of issue>.<signature>`, signed with the hash of its user's password. So every member can check it,
+//! and none keeps a list. A member takes it for `etcd.token_ttl` after its issue or its last use there.
+
+use super::{Etcd, locked};
+use crate::{
+    KeyRange, Kv,
+    etcd::{
+        check::{Need, Op},
+        users::{User, Users, Who},
+    },
+};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
+use holdfast_api::{ProblemKind, Scope, auth::Identity};
+use holdfast_etcd::{Code, Error, Method, messages::PermissionType};
+use holdfast_host::{
+    Moment,
+    race::{First, first},
+};
+use http::{HeaderMap, HeaderValue, header};
+use ring::hmac;
+use std::{collections::BTreeMap, sync::Arc};
+
+const BEGIN: &str = "etcd.";
+/// The most tokens whose last use is remembered.
+const MAX_TOKENS: usize = 100_000;
+
+/// The client of a call.
+#[derive(Clone)]
+pub(crate) struct Caller {
+    pub(super) who: Who,
+    /// The holder of an API key. The node checks its scopes, and `who` is the node itself.
+    pub(super) identity: Option<Identity>,
+    /// The key, for a stream that has to look at it again.
+    pub(super) key: Option<Arc<HeaderMap>>,
+    /// It wants an error, and no wait, from a node that knows no leader.
+    pub(super) needs_leader: bool,
+}
+
+/// The last use of each token on this node.
+pub(super) type Tokens = BTreeMap<String, Moment>;
+
+impl Caller {
+    pub(super) const fn of(who: Who) -> Caller {
+        Caller {
+            who,
+            identity: None,
+            key: None,
+            needs_leader: false,
+        }
+    }
+
+    /// A client of the REST interface.
+    pub fn of_identity(identity: Identity) -> Caller {
+        Caller {
+            identity: Some(identity),
+            ..Caller::of(Who::Node)
+        }
+    }
+
+    /// Whether its API key, if it has one, has the scope for all of `keys`.
+    pub(super) fn has_scope(&self, kind: PermissionType, keys: &KeyRange) -> bool {
+        let scope = match kind {
+            PermissionType::READ => Scope::KV_READ,
+            _ => Scope::KV_WRITE,
+        };
+        let identity = self.identity.as_ref();
+        identity.is_none_or(|own| own.check_keys(scope, |p| keys.is_under(p)).is_ok())
+    }
+
+    /// Refuses an API key that has `scope` for no key at all.
+    pub(super) fn check_some(&self, scope: Scope) -> Result<(), Error> {
+        match &self.identity {
+            Some(own) if own.check_keys(scope, |_| true).is_err() => Err(Error::PERMISSION_DENIED),
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses an API key that lacks a right. The store checks those of users.
+    pub(super) fn check_scope(&self, store: &Kv, need: Need<'_>) -> Result<(), Error> {
+        match store.has_right(need, &|kind, keys| self.has_scope(kind, keys)) {
+            true => Ok(()),
+            false => Err(Error::PERMISSION_DENIED),
+        }
+    }
+
+    /// Refuses a client of either kind that may not do all of a request.
+    pub(super) fn check_all(&self, store: &Kv, op: Op<'_>) -> Result<(), Error> {
+        store.allow_all(&self.who, op)?;
+        match self.identity {
+            Some(_) => op.needs(&mut |need| self.check_scope(store, need)),
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses a client that is neither root nor has the scope `admin`.
+    pub(super) fn check_admin(&self, users: &Users) -> Result<(), Error> {
+        match &self.identity {
+            Some(own) => own
+                .check(Scope::ADMIN)
+                .map_err(|_| Error::PERMISSION_DENIED),
+            None => users.check_root(&self.who),
+        }
+    }
+}
+
+fn signer(user: &User) -> Option<hmac::Key> {
+    let secret = [&user.password.as_ref()?.hash[..], &user.epoch.to_le_bytes()].concat();
+    Some(hmac::Key::new(hmac::HMAC_SHA256, &secret))
+}
+
+/// The user of a token that is signed rightly, and the second of its issue.
+fn verified(token: &str, users: &Users) -> Option<(Who, u64)> {
+    let (signed, signature) = token.rsplit_once('.')?;
+    let (name, issued) = signed.strip_prefix(BEGIN)?.split_once('.')?;
+    let name = String::from_utf8(BASE64.decode(name).ok()?).ok()?;
+    let user = users.users.get(&name).filter(|_| users.is_on)?;
+    let signature = BASE64.decode(signature).ok()?;
+    hmac::verify(&signer(user)?, signed.as_bytes(), &signature).ok()?;
+    Some((Who::User(name, user.epoch), issued.parse().ok()?))
+}
+
+impl Etcd {
+    fn second(&self) -> u64 {
+        self.host.unix_time().as_nanos() / 1_000_000_000
+    }
+
+    /// Makes a token for a user who has a password.
+    pub(super) fn issue(&self, name: &str, user: &User) -> Option<String> {
+        let signed = format!("{BEGIN}{}.{}", BASE64.encode(name), self.second());
+        let signature = hmac::sign(&signer(user)?, signed.as_bytes());
+        let token = format!("{signed}.{}", BASE64.encode(signature));
+        self.is_alive(&token, self.second());
+        Some(token)
+    }
+
+    /// Whether a token has not expired. Notes its use.
+    fn is_alive(&self, token: &str, issued: u64) -> bool {
+        let (ttl, now) = (self.parts.config.token_ttl, self.host.now());
+        let mut tokens = locked(&self.tokens);
+        if let Some(used) = tokens
+            .get_mut(token)
+            .filter(|used| now.since(**used) <= ttl)
+        {
+            *used = now;
+            return true;
+        }
+        if self.second().abs_diff(issued) > ttl.as_secs() {
+            return false;
+        }
+        if tokens.len() >= MAX_TOKENS {
+            // The half that was not used for longest. Their clients log in again.
+            let mut times: Vec<Moment> = tokens.values().copied().collect();
+            let middle = *times.select_nth_unstable(MAX_TOKENS / 2).1;
+            tokens.retain(|_, used| *used > middle);
+        }
+        tokens.insert(token.to_owned(), now);
+        true
+    }
+
+    pub(super) async fn identify(
+        &self,
+        method: Method,
+        headers: &HeaderMap,
+    ) -> Result<Caller, Error> {
+        let token = headers.get("token").or(headers.get(header::AUTHORIZATION));
+        let token = token.filter(|token| !token.is_empty());
+        let has_keys = self.parts.backend.authenticator.asks_for_keys();
+        let mut caller = match token {
+            _ if method == Method::Authenticate => Caller::of(Who::Anonymous),
+            None if !has_keys => Caller::of(Who::Anonymous),
+            _ => Box::pin(self.identify_by(token, headers)).await?,
+        };
+        caller.needs_leader = headers
+            .get("hasleader")
+            .is_some_and(|value| value == "true");
+        Ok(caller)
+    }
+
+    async fn identify_by(
+        &self,
+        token: Option<&HeaderValue>,
+        headers: &HeaderMap,
+    ) -> Result<Caller, Error> {
+        let has_keys = self.parts.backend.authenticator.asks_for_keys();
+        let text = token.and_then(|token| token.to_str().ok()).unwrap_or("");
+        let text = text.strip_prefix("Bearer ").unwrap_or(text);
+        if has_keys && !text.starts_with(BEGIN) {
+            let named = headers.get(holdfast_api::auth::API_KEY_HEADER);
+            return self.holder(token.or(named).ok_or(Error::USER_EMPTY)?).await;
+        }
+        let mut users = self.parts.pulse.users();
+        let mut found = verified(text, &users);
+        if found.is_none() && text.starts_with(BEGIN) {
+            // Another member may have issued it for a user that this one does not know yet.
+            users = self.current().await?.annex.users;
+            found = verified(text, &users);
+        }
+        match found {
+            Some((who, issued)) if self.is_alive(text, issued) => Ok(Caller::of(who)),
+            _ if !users.is_on && !has_keys => Ok(Caller::of(Who::Anonymous)),
+            _ => Err(Error::INVALID_TOKEN),
+        }
+    }
+
+    /// The client that has this API key.
+    pub(super) async fn holder(&self, key: &HeaderValue) -> Result<Caller, Error> {
+        let headers = HeaderMap::from_iter([(header::AUTHORIZATION, key.clone())]);
+        match self.parts.backend.authenticator.identify(&headers).await {
+            Ok(identity) => Ok(Caller {
+                key: Some(Arc::new(headers)),
+                ..Caller::of_identity(identity)
+            }),
+            Err(problem) if problem.kind == ProblemKind::Unavailable => {
+                Err(Error::new(Code::Unavailable, problem.detail))
+            }
+            Err(_) => Err(Error::INVALID_TOKEN),
+        }
+    }
+
+    /// Completes when a stream has to end: the node stops, its API key is revoked, or it needs a leader and there has been none for
+    /// three election timeouts.
+    pub(super) async fn end_of(&self, caller: &Caller) -> Error {
+        let mut closing = self.parts.backend.listeners.closing();
+        let closed = closing.wait_for(|closing| *closing);
+        let looking = async {
+            if !caller.needs_leader && caller.key.is_none() {
+                return std::future::pending().await;
+            }
+            let mut leaderless = 0;
+            loop {
+                self.host.sleep(self.parts.election_timeout).await;
+                leaderless = if self.has_leader() { 0 } else { leaderless + 1 };
+                if caller.needs_leader && leaderless >= 3 {
+                    return Error::NO_LEADER;
+                }
+                if let Some(key) = &caller.key
+                    && let Err(problem) = self.parts.backend.authenticator.identify(key).await
+                    && problem.kind == ProblemKind::Unauthenticated
+                {
+                    return Error::INVALID_TOKEN;
+                }
+            }
+        };
+        let closed = async { closed.await.is_ok() };
+        match first(closed, looking).await {
+            First::One(_) => Error::STOPPED,
+            First::Other(error) => error,
+        }
+    }
+
+    /// Runs `work` until it ends, or until [`end_of`](Etcd::end_of) says so.
+    pub(super) async fn while_allowed<T>(
+        &self,
+        caller: &Caller,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        match first(self.end_of(caller), work).await {
+            First::One(error) => Err(error),
+            First::Other(result) => result,
+        }
+    }
+}

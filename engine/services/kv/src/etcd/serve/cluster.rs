@@ -1,0 +1,187 @@
+//! The service Cluster, on the members of the replica's group.
+
+use super::{Caller, Etcd, RETRY, unanswered};
+use crate::{
+    Kv,
+    etcd::{
+        member_id,
+        order::{Action, read},
+        peer_address,
+        users::Who,
+    },
+    store::Card,
+};
+use bytes::Bytes;
+use holdfast_etcd::{Error, Method, messages::*};
+use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus};
+
+/// The number of times that a request looks whether something that it has begun is over, [`RETRY`] apart.
+const LOOKS: usize = 40;
+
+/// The address in the one URL of a member.
+fn address_in(urls: &[String]) -> Result<String, Error> {
+    let mut addresses = urls.iter().map(|url| peer_address(url));
+    let first = addresses.next().flatten();
+    let first = first.filter(|_| addresses.all(|other| other.is_some()));
+    first.ok_or(Error::MEMBER_BAD_URLS)
+}
+
+impl Etcd {
+    pub(super) async fn cluster(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        let mut added = None;
+        if method == Method::MemberList {
+            self.introduce(read(request)?).await?;
+        } else {
+            caller.check_admin(&self.current().await?.annex.users)?;
+        }
+        match method {
+            Method::MemberAdd => added = Some(self.add_member(read(request)?).await?),
+            Method::MemberRemove => {
+                let MemberId { id: node } = read(request)?;
+                self.regroup(GroupCommand::Remove { node }).await?;
+            }
+            Method::MemberUpdate => self.move_member(read(request)?).await?,
+            Method::MemberPromote => self.promote(read(request)?).await?,
+            _ => {}
+        }
+        let (all, store) = (self.members().await?, self.local().await?);
+        let members: Vec<Member> = all.iter().map(|one| self.describe(&store, one)).collect();
+        let (header, revision) = (None, store.revision());
+        Ok(match added {
+            None => self.reply(revision, &MembersResponse { header, members }),
+            Some(id) => {
+                let member = members.iter().find(|member| member.id == id).cloned();
+                self.reply(
+                    revision,
+                    &MemberAddResponse {
+                        header,
+                        member,
+                        members,
+                    },
+                )
+            }
+        })
+    }
+
+    /// The members that stay.
+    pub(super) async fn members(&self) -> Result<Vec<MemberStatus>, Error> {
+        let mut members = self
+            .parts
+            .replica
+            .status()
+            .await
+            .map_err(unanswered)?
+            .members;
+        members.retain(|member| member.role != MemberRole::Leaving);
+        Ok(members)
+    }
+
+    /// Makes the list of members current. In a cluster that has not used etcd's interface yet, it has the members publish their cards.
+    async fn introduce(&self, request: MemberListRequest) -> Result<(), Error> {
+        if request.linearizable {
+            self.current().await?;
+        }
+        if self.parts.pulse.is_extended() || !self.has_leader() || self.publish().await.is_err() {
+            return Ok(());
+        }
+        for _ in 0..LOOKS {
+            let (members, cards) = (self.members().await?, self.local().await?.annex.cards);
+            if members.iter().all(|member| cards.contains_key(&member.id)) {
+                break;
+            }
+            self.host.sleep(RETRY).await;
+        }
+        Ok(())
+    }
+
+    fn describe(&self, store: &Kv, member: &MemberStatus) -> Member {
+        let card = match member.id == self.parts.node {
+            true => self.own_card(store),
+            false => store
+                .annex
+                .cards
+                .get(&member.id)
+                .cloned()
+                .unwrap_or_default(),
+        };
+        let scheme = if card.has_peer_tls { "https" } else { "http" };
+        Member {
+            id: member.id,
+            name: card.name,
+            peer_urls: vec![format!("{scheme}://{}", member.address)],
+            client_urls: card.client_urls,
+            is_learner: card.was_learner && member.role != MemberRole::Voter,
+        }
+    }
+
+    async fn add_member(&self, request: MemberAddRequest) -> Result<u64, Error> {
+        let address = address_in(&request.peer_urls)?;
+        let node = member_id(&address);
+        for member in self.members().await? {
+            if member.address == address {
+                return Err(Error::PEER_URL_EXISTS);
+            } else if member.id == node {
+                return Err(Error::MEMBER_EXISTS);
+            }
+        }
+        let card = Card {
+            has_peer_tls: request.peer_urls[0].starts_with("https"),
+            was_learner: request.is_learner,
+            ..Card::default()
+        };
+        self.order(&Who::Node, Action::Card { node, card }, &[])
+            .await?;
+        self.regroup(GroupCommand::Add { node, address }).await?;
+        Ok(node)
+    }
+
+    async fn move_member(&self, request: MemberUpdateRequest) -> Result<(), Error> {
+        let (node, address) = (request.id, address_in(&request.peer_urls)?);
+        let members = self.members().await?;
+        if !members.iter().any(|member| member.id == node) {
+            return Err(Error::MEMBER_NOT_FOUND);
+        }
+        match members.iter().find(|member| member.address == address) {
+            Some(member) if member.id == node => Ok(()),
+            Some(_) => Err(Error::PEER_URL_EXISTS),
+            None => self.regroup(GroupCommand::Add { node, address }).await,
+        }
+    }
+
+    /// Every new member votes by itself as soon as it has the data. So this only tells whether it does.
+    async fn promote(&self, MemberId { id }: MemberId) -> Result<(), Error> {
+        let (members, cards) = (self.members().await?, self.local().await?.annex.cards);
+        let member = members.iter().find(|member| member.id == id);
+        match member.ok_or(Error::MEMBER_NOT_FOUND)?.role {
+            _ if !cards.get(&id).is_some_and(|card| card.was_learner) => {
+                Err(Error::MEMBER_NOT_LEARNER)
+            }
+            MemberRole::Voter => Ok(()),
+            _ => Err(Error::LEARNER_NOT_READY),
+        }
+    }
+
+    async fn regroup(&self, command: GroupCommand) -> Result<(), Error> {
+        let change = || self.parts.replica.change_group(command.clone());
+        // A new leader first has to meet all members.
+        for _ in 0..LOOKS {
+            return match self.patiently(change).await? {
+                Ok(()) => Ok(()),
+                Err(GroupRefusal::NotAble) => {
+                    self.host.sleep(3 * RETRY).await;
+                    continue;
+                }
+                Err(GroupRefusal::Invalid) => Err(Error::MEMBER_BAD_URLS),
+                Err(GroupRefusal::IsMember) => Err(Error::MEMBER_EXISTS),
+                Err(GroupRefusal::NotMember) => Err(Error::MEMBER_NOT_FOUND),
+                Err(GroupRefusal::LastVoter | GroupRefusal::Full) => break,
+            };
+        }
+        Err(Error::NOT_ENOUGH_STARTED)
+    }
+}

@@ -1,0 +1,187 @@
+//! etcd's routes over HTTP: the JSON gateway, `/health` and `/version`.
+
+use super::{Etcd, Reply, grpc::Requests};
+use crate::etcd::VERSION;
+use bytes::Bytes;
+use holdfast_api::{
+    Problem, ProblemKind, ReplyBody,
+    call::json_reply,
+    table::{self, Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, RequestBody},
+};
+use holdfast_etcd::{Code, Error, Flow, Method, messages::AlarmType};
+use holdfast_host::race::{First, first};
+use holdfast_http::grpc::{Deframer, PREFIX_BYTES};
+use http::{HeaderValue, Response, StatusCode, header};
+use serde_json::{Value, json};
+use std::{collections::VecDeque, time::Duration};
+use tokio::sync::mpsc;
+
+/// The time within which a healthy node confirms that its state is current.
+const HEALTHY_WITHIN: Duration = Duration::from_secs(1);
+
+const fn path(template: &'static str, operations: &'static [Operation]) -> Path {
+    Path {
+        template,
+        label: "etcd",
+        parameters: &[],
+        operations,
+    }
+}
+
+/// The routes.
+pub const PATHS: &[Path] = &[
+    path("/v3/{+method}", &[GATEWAY]),
+    path("/v3beta/{+method}", &[GATEWAY]),
+    path("/health", &[HEALTH]),
+    path("/version", &[ABOUT]),
+];
+
+const ABOUT: Operation = Operation {
+    method: http::Method::GET,
+    head: Head::AsGet,
+    id: "etcdVersion",
+    summary: "As etcd does",
+    access: Access::Probe,
+    effect: Effect::Read,
+    parameters: &[],
+    types: None,
+    request: None,
+    reply: table::Reply::text("application/json", "As etcd answers."),
+    refusals: &[],
+    run: |_| {
+        let versions = json!({"etcdserver": VERSION, "etcdcluster": "3.5.0"});
+        Box::pin(std::future::ready(Ok(json_reply(&versions))))
+    },
+};
+
+const HEALTH: Operation = Operation {
+    id: "etcdHealth",
+    run: |call| Box::pin(async move { Ok(etcd(&call).health(call.head.uri.query()).await) }),
+    ..ABOUT
+};
+
+const GATEWAY: Operation = Operation {
+    method: http::Method::POST,
+    head: Head::No,
+    id: "etcdGateway",
+    // Each method checks its client, and is audited if it changes something.
+    access: Access::Open,
+    request: Some(RequestBody {
+        content: Content::Bytes,
+        limit: BodyLimit::Body,
+        about: "One of etcd's requests in JSON, or several for a stream.",
+    }),
+    refusals: &[&[ProblemKind::UnknownRoute]],
+    run: |call| Box::pin(etcd(&call).pass_through(call)),
+    ..ABOUT
+};
+
+pub(crate) fn etcd<'a>(call: &Call<'a>) -> &'a Etcd {
+    call.parts.get().expect("the node brings it")
+}
+
+fn refused(error: &Error) -> Response<ReplyBody> {
+    let body = json!({"error": error.text, "code": error.code as u16, "message": error.text});
+    let mut response = json_reply(&body);
+    *response.status_mut() = StatusCode::from_u16(error.code.http_status()).expect("a status");
+    response
+}
+
+/// Turns a body of JSON objects into protobuf. An empty one is a request without fields.
+fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    let objects = serde_json::Deserializer::from_slice(body).into_iter::<Value>();
+    let all = objects.map(|object| method.request_of(&object.map_err(|error| error.to_string())?));
+    let all: Result<VecDeque<Bytes>, String> = all.collect();
+    let mut all = all.map_err(|why| Error::new(Code::InvalidArgument, why))?;
+    if method.flow() != Flow::Duplex {
+        all.resize(1, Bytes::new());
+    }
+    Ok(Requests::Read(all))
+}
+
+/// Writes each answer of a stream as a line of JSON.
+async fn transcribe(
+    method: Method,
+    mut pieces: mpsc::Receiver<Result<Bytes, Error>>,
+    lines: mpsc::Sender<Bytes>,
+) {
+    let mut messages = Deframer::new(usize::MAX);
+    while let First::One(Some(piece)) = first(pieces.recv(), lines.closed()).await {
+        let mut told = Vec::new();
+        match piece {
+            Ok(piece) => messages.push(piece),
+            Err(error) => told.push(json!({"error": {
+                "grpc_code": error.code as u16, "http_code": error.code.http_status(), "message": error.text,
+            }})),
+        }
+        while let Ok(Some(message)) = messages.message() {
+            told.push(json!({"result": method.answer_to_json(message)}));
+        }
+        for line in told {
+            if lines.send(format!("{line}\n").into()).await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+impl Etcd {
+    async fn pass_through(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let name = call.path.get("method");
+        let Some(method) = str::from_utf8(&name).ok().and_then(Method::of_gateway) else {
+            let detail = "etcd's gateway has no such method; it has /v3/kv/put, /v3/kv/range, /v3/watch and others";
+            return Err(Problem::new(ProblemKind::UnknownRoute, detail));
+        };
+        let remote = *call.head.extensions.get().expect("the node notes it");
+        let body = call.read_body().await?;
+        let answer = match requests(method, &body) {
+            Ok(all) => self.call(method, (&call.head.headers, remote), all).await,
+            Err(error) => Err(error),
+        };
+        Ok(match answer {
+            Err(error) => refused(&error),
+            Ok(Reply::One(frame)) => {
+                json_reply(&method.answer_to_json(frame.slice(PREFIX_BYTES..)))
+            }
+            Ok(Reply::Many(pieces)) => {
+                let (lines, body) = mpsc::channel(1);
+                self.host
+                    .spawn("etcd-gateway", transcribe(method, pieces, lines));
+                let mut response = Response::new(ReplyBody::Stream(body));
+                let json = HeaderValue::from_static("application/json");
+                response.headers_mut().insert(header::CONTENT_TYPE, json);
+                response
+            }
+        })
+    }
+
+    /// Answers `/health`. With `serializable=true` it needs no quorum, and `exclude` names alarms that do not count.
+    pub async fn health(&self, query: Option<&str>) -> Response<ReplyBody> {
+        let asks = |part: &str| query.is_some_and(|all| all.split('&').any(|one| one == part));
+        let store = match asks("serializable=true") {
+            true => Ok(self.local().await),
+            false => self.host.timeout(HEALTHY_WITHIN, self.current()).await,
+        };
+        let reason = match store {
+            Ok(Ok(store)) => {
+                let alarms = self.alarms(&store).into_iter();
+                let mut names = alarms.map(|alarm| match alarm.alarm {
+                    AlarmType::NOSPACE => "NOSPACE",
+                    _ => "CORRUPT",
+                });
+                let found = names.find(|name| !asks(&format!("exclude={name}")));
+                found.map(|name| format!("ALARM {name}"))
+            }
+            _ if !self.has_leader() => Some("RAFT NO LEADER".to_owned()),
+            _ => Some(format!("RANGE ERROR:{}", Error::TIMED_OUT)),
+        };
+        let health = reason.is_none().to_string();
+        let mut response =
+            json_reply(&json!({"health": health, "reason": reason.as_deref().unwrap_or("")}));
+        if reason.is_some() {
+            *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+        }
+        response
+    }
+}

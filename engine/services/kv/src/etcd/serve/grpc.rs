@@ -1,0 +1,201 @@
+//! Calls over gRPC.
+
+use super::{Etcd, Reply};
+use bytes::Bytes;
+use holdfast_api::{
+    Handler, ReplyBody,
+    grpc::{GrpcServices, timeout},
+};
+use holdfast_etcd::{Code, Error, Method};
+use holdfast_host::BoxFuture;
+use holdfast_http::grpc::{Deframer, MEDIA_TYPE, Status};
+use http::{HeaderMap, Request, Response, header};
+use hyper::body::{Body, Frame, Incoming};
+use std::{
+    collections::VecDeque,
+    convert::Infallible,
+    future::poll_fn,
+    net::SocketAddr,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+/// A message may be so much larger than `etcd.request_bytes` before gRPC itself refuses it, as in etcd.
+const OVERHEAD_BYTES: usize = 512 << 10;
+/// The most bytes of an answer that are handed over at once: a client's pace is told by how it takes them.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// The messages of a client in one call.
+pub(super) enum Requests {
+    Coming(Incoming, Deframer),
+    Read(VecDeque<Bytes>),
+}
+
+impl Requests {
+    /// `None` once the client has sent all.
+    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Error>> {
+        let (body, messages) = match self {
+            Requests::Read(all) => return Poll::Ready(Ok(all.pop_front())),
+            Requests::Coming(body, messages) => (body, messages),
+        };
+        loop {
+            let refused = |status: Status| Error::new(Code::of(status.code), status.message);
+            if let Some(message) = messages.message().map_err(refused)? {
+                return Poll::Ready(Ok(Some(message)));
+            }
+            match ready!(Pin::new(&mut *body).poll_frame(cx)) {
+                Some(Ok(frame)) => messages.push(frame.into_data().unwrap_or_default()),
+                None if messages.is_empty() => return Poll::Ready(Ok(None)),
+                None => return Poll::Ready(Err(Error::new(Code::Internal, "unexpected EOF"))),
+                Some(Err(_)) => {
+                    return Poll::Ready(Err(Error::new(Code::Cancelled, "context canceled")));
+                }
+            }
+        }
+    }
+
+    /// Dropping the future loses nothing.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+        poll_fn(|cx| self.poll_next(cx)).await
+    }
+
+    /// The next message, if it has come already.
+    pub async fn waiting(&mut self) -> Result<Option<Bytes>, Error> {
+        poll_fn(|cx| match self.poll_next(cx) {
+            Poll::Pending => Poll::Ready(Ok(None)),
+            ready => ready,
+        })
+        .await
+    }
+
+    /// The one message of a call that has no stream of them. It waits for the end, or the answer would reset the call.
+    pub async fn only(&mut self) -> Result<Bytes, Error> {
+        match (self.next().await?, self.next().await?) {
+            (Some(message), None) => Ok(message),
+            _ => Err(Error::new(Code::Internal, "this method takes one message")),
+        }
+    }
+}
+
+fn write_end(end: Result<(), Error>, trailers: &mut HeaderMap) {
+    let end = end.map_err(|error| Status::new(error.code as u16, error.text));
+    Status::write(end.as_ref().copied(), trailers);
+}
+
+/// The messages of an answer, and then its status.
+struct Answer {
+    left: Bytes,
+    rest: Option<Reply>,
+}
+
+impl Body for Answer {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        while self.left.is_empty() {
+            let next = match &mut self.rest {
+                None => return Poll::Ready(None),
+                Some(Reply::One(all)) => (!all.is_empty()).then(|| Ok(std::mem::take(all))),
+                Some(Reply::Many(pieces)) => ready!(pieces.poll_recv(cx)),
+            };
+            match next.transpose() {
+                Ok(Some(piece)) => self.left = piece,
+                end => {
+                    let mut trailers = HeaderMap::new();
+                    write_end(end.map(drop), &mut trailers);
+                    self.rest = None;
+                    return Poll::Ready(Some(Ok(Frame::trailers(trailers))));
+                }
+            }
+        }
+        let piece = match self.left.len() > PIECE_BYTES {
+            true => self.left.split_to(PIECE_BYTES),
+            false => std::mem::take(&mut self.left),
+        };
+        Poll::Ready(Some(Ok(Frame::data(piece))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.rest.is_none()
+    }
+}
+
+impl Etcd {
+    /// Adds etcd's services to those of a node.
+    pub fn add_to(&self, services: GrpcServices) -> GrpcServices {
+        let add =
+            |all: GrpcServices, name: &&'static str| all.with_handler(name, Arc::new(self.clone()));
+        Method::SERVICES.iter().fold(services, add)
+    }
+
+    /// Identifies a client and answers it. Counts the call, and audits it if it asks for a change.
+    pub(super) async fn call(
+        &self,
+        method: Method,
+        (headers, remote): (&HeaderMap, SocketAddr),
+        requests: Requests,
+    ) -> Result<Reply, Error> {
+        let mut witness = self.witness(method, remote);
+        let answer = match self.identify(method, headers).await {
+            Ok(caller) => {
+                witness.knows(&caller);
+                self.answer(method, caller, requests).await
+            }
+            Err(error) => Err(error),
+        };
+        witness.ends(answer.as_ref().err());
+        answer
+    }
+
+    async fn take(&self, request: Request<Incoming>, remote: SocketAddr) -> Result<Reply, Error> {
+        let (head, body) = request.into_parts();
+        let Some(method) = Method::of_path(head.uri.path()) else {
+            let text = format!("unknown method {}", head.uri.path());
+            return Err(Error::new(Code::Unimplemented, text));
+        };
+        let messages = Deframer::new(self.parts.config.request_bytes as usize + OVERHEAD_BYTES);
+        let call = self.call(
+            method,
+            (&head.headers, remote),
+            Requests::Coming(body, messages),
+        );
+        let call = std::pin::pin!(call);
+        match timeout(&head.headers) {
+            None => call.await,
+            Some(time) => self.host.timeout(time, call).await.unwrap_or_else(|_| {
+                Err(Error::new(
+                    Code::DeadlineExceeded,
+                    "context deadline exceeded",
+                ))
+            }),
+        }
+    }
+}
+
+impl Handler for Etcd {
+    fn handle(
+        &self,
+        request: Request<Incoming>,
+        remote: SocketAddr,
+    ) -> BoxFuture<'_, Response<ReplyBody>> {
+        Box::pin(async move {
+            let (mut headers, mut answer) = (HeaderMap::new(), tonic::body::Body::empty());
+            headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
+            match self.take(request, remote).await {
+                Ok(reply) => {
+                    let (left, rest) = (Bytes::new(), Some(reply));
+                    answer = tonic::body::Body::new(Answer { left, rest });
+                }
+                Err(error) => write_end(Err(error), &mut headers),
+            }
+            let mut response = Response::new(ReplyBody::Grpc(answer));
+            *response.headers_mut() = headers;
+            response
+        })
+    }
+}

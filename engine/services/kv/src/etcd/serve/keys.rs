@@ -1,0 +1,176 @@
+//! The service KV.
+
+use super::{Caller, Etcd};
+use crate::{
+    EtcdMutant, Kv,
+    budget::Budget,
+    etcd::{
+        check::{Need, Op},
+        order::{Action, Applied, read},
+        users::Who,
+    },
+    store::TOO_MUCH,
+};
+use bytes::Bytes;
+use holdfast_api::ProblemKind;
+use holdfast_etcd::{Error, Message, Method, messages::*};
+use holdfast_replica::Consistency;
+
+/// A read of more keys or bytes than these runs where it holds up no other request.
+const SHORT_KEYS: u64 = 1_000;
+const SHORT_BYTES: u64 = 2 << 20;
+/// The largest answer to a read.
+const ANSWER_BYTES: u64 = 1 << 30;
+
+impl Etcd {
+    /// Answers a read from a store: at once if it is short, else on a thread for blocking work.
+    async fn look_up<A: Message>(
+        &self,
+        store: Kv,
+        answer: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + 'static,
+    ) -> Result<Bytes, Error> {
+        let (mut store, etcd) = (store, self);
+        match answer(&mut store, Budget::within(SHORT_KEYS, SHORT_BYTES)) {
+            Err(error) if error == TOO_MUCH => {}
+            short => return Ok(etcd.reply(store.revision(), &short?)),
+        }
+        let etcd = etcd.clone();
+        let long = self.host.blocking(move |_| {
+            let long = answer(&mut store, Budget::within(u64::MAX, ANSWER_BYTES))?;
+            Ok(etcd.reply(store.revision(), &long))
+        });
+        long.await
+    }
+
+    /// The store for a request that only reads, after its checks.
+    async fn store_for(&self, caller: &Caller, op: Op<'_>, bug: EtcdMutant) -> Result<Kv, Error> {
+        let is_local = op.all(&mut |step| matches!(step, Op::Range(range) if range.serializable));
+        // Comparisons alone are linearizable, too.
+        let has_range = !op.all(&mut |_| false);
+        let consistency = match is_local && has_range || self.plants(bug) {
+            true => Consistency::Stale,
+            false => Consistency::Linearizable,
+        };
+        let store = self.read(consistency).await?;
+        caller.check_all(&store, op)?;
+        Ok(store)
+    }
+
+    pub(super) async fn range(
+        &self,
+        caller: &Caller,
+        request: RangeRequest,
+    ) -> Result<Bytes, Error> {
+        let op = Op::Range(&request);
+        op.check(0)?;
+        let store = self.store_for(caller, op, EtcdMutant::StaleRead).await?;
+        let answer = move |store: &mut Kv, mut budget| store.answer_range(&request, &mut budget);
+        self.look_up(store, answer).await
+    }
+
+    /// Answers a put or a deletion.
+    pub(super) async fn change(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        let applied = match method {
+            Method::Put => self.write(caller, Op::Put(&read(request)?), request).await,
+            _ => {
+                self.write(caller, Op::Delete(&read(request)?), request)
+                    .await
+            }
+        };
+        Ok(self.reply_applied(&applied?))
+    }
+
+    pub(super) async fn txn(&self, caller: &Caller, request: &Bytes) -> Result<Bytes, Error> {
+        let txn: TxnRequest = read(request)?;
+        let op = Op::Txn(&txn);
+        if !op.all(&mut |step| matches!(step, Op::Range(_))) {
+            return Ok(self.reply_applied(&self.write(caller, op, request).await?));
+        }
+        op.check(self.parts.config.max_txn_ops)?;
+        let store = self.store_for(caller, op, EtcdMutant::StaleTxn).await?;
+        let answer = move |store: &mut Kv, budget| store.answer_txn(&txn, budget);
+        self.look_up(store, answer).await
+    }
+
+    /// Carries out a transaction that the node has made for a client. Returns the revision, too.
+    pub(super) async fn transact(
+        &self,
+        caller: &Caller,
+        txn: TxnRequest,
+    ) -> Result<(u64, TxnResponse), Error> {
+        let applied = self
+            .write(caller, Op::Txn(&txn), &txn.encode_to_vec())
+            .await?;
+        Ok((applied.revision, read(&applied.answer)?))
+    }
+
+    /// Checks and replicates a change. `request` is `op` in protobuf.
+    async fn write(&self, caller: &Caller, op: Op<'_>, request: &[u8]) -> Result<Applied, Error> {
+        op.check(self.parts.config.max_txn_ops)?;
+        if request.len() as u64 > self.parts.config.request_bytes {
+            return Err(Error::REQUEST_TOO_LARGE);
+        }
+        if caller.identity.is_some() || self.parts.keeper.is_near_quota() {
+            Box::pin(self.admit(caller, op)).await?;
+        }
+        // A stranger must not fill the log with requests that the store will refuse.
+        if caller.who == Who::Anonymous && self.parts.pulse.is_locked() {
+            Box::pin(self.current()).await?.allow_all(&caller.who, op)?;
+        }
+        let action = match op {
+            Op::Put(_) => Action::Put,
+            Op::Delete(_) => Action::Delete,
+            Op::Txn(_) | Op::Range(_) => Action::Txn,
+        };
+        self.order(&caller.who, action, request).await
+    }
+
+    /// Checks a change against the scopes of an API key, and against the quota.
+    pub(crate) async fn admit(&self, caller: &Caller, op: Op<'_>) -> Result<(), Error> {
+        let (mut puts, mut has_lease) = (Vec::new(), false);
+        op.all(&mut |step| {
+            if let Op::Put(put) = step {
+                puts.push((&put.key, put.value.len()));
+                has_lease |= put.lease != 0;
+            }
+            true
+        });
+        if caller.identity.is_some() {
+            // Only the keys of a lease depend on the store.
+            let store = if has_lease {
+                self.current().await?
+            } else {
+                Kv::new()
+            };
+            caller.check_all(&store, op)?;
+        }
+        if !self.parts.keeper.is_near_quota() {
+            return Ok(());
+        }
+        let admitted = self.parts.keeper.admit_puts(&puts).await;
+        admitted.map_err(|problem| match problem.kind {
+            ProblemKind::QuotaReached => Error::NO_SPACE,
+            _ => Error::TIMED_OUT,
+        })
+    }
+
+    pub(super) async fn compact(&self, caller: &Caller, request: &Bytes) -> Result<Bytes, Error> {
+        let CompactionRequest { revision, physical } = read(request)?;
+        caller.check_scope(
+            &Kv::new(),
+            Need::Write(&Bytes::new(), &Bytes::from_static(&[0])),
+        )?;
+        let applied = self
+            .order(&caller.who, Action::Compact { revision }, &[])
+            .await?;
+        while physical && self.local().await?.swept_revision() < revision as u64 {
+            self.sweep(0).await?;
+        }
+        Ok(self.reply_applied(&applied))
+    }
+}

@@ -1,0 +1,180 @@
+//! The service Lease. Grants, renewals and revocations are commands of the log.
+
+use super::{Answers, Caller, Etcd, Reply, grpc::Requests, locked, watch::send};
+use crate::{
+    EtcdMutant, Kv,
+    etcd::{
+        check::{Need, SINGLE},
+        order::{Action, read},
+    },
+};
+use bytes::{Buf, Bytes};
+use holdfast_api::Scope;
+use holdfast_etcd::{Error, Method, messages::*};
+use rand_chacha::rand_core::RngCore;
+use std::time::Duration;
+
+/// The longest lease, in seconds, as in etcd.
+const MAX_TTL: i64 = 9_000_000_000;
+/// The most renewals of one stream in one command.
+const RENEWALS: usize = 1024;
+
+impl Etcd {
+    pub(super) async fn lease(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        Ok(match method {
+            Method::LeaseGrant => {
+                let (revision, granted) = self.grant(caller, read(request)?).await?;
+                self.reply(revision, &granted)
+            }
+            Method::LeaseRevoke => {
+                let LeaseId { id } = read(request)?;
+                self.reply(self.revoke(caller, id).await?, &Empty {})
+            }
+            Method::LeaseTimeToLive => {
+                let (revision, answer) = self.time_to_live(caller, read(request)?).await?;
+                self.reply(revision, &answer)
+            }
+            _ => {
+                let store = self.leases_for(caller).await?;
+                let ids = store.annex.leases.ids(i64::MIN);
+                let leases = ids.map(|id| LeaseId { id }).collect();
+                let header = None;
+                self.reply(store.revision(), &LeaseLeasesResponse { header, leases })
+            }
+        })
+    }
+
+    /// Grants a lease. Returns the store's revision, too.
+    pub(crate) async fn grant(
+        &self,
+        caller: &Caller,
+        request: LeaseGrantRequest,
+    ) -> Result<(u64, LeaseResponse), Error> {
+        caller.check_some(Scope::KV_WRITE)?;
+        if request.ttl > MAX_TTL {
+            return Err(Error::LEASE_TTL_TOO_LARGE);
+        }
+        // A shorter one would not outlive an election.
+        let least = (self.parts.election_timeout * 3 / 2)
+            .as_millis()
+            .div_ceil(1000);
+        let ttl = request.ttl.max(least as i64);
+        let id = match request.id {
+            0 => (locked(&self.rng).next_u64() >> 1).max(1) as i64,
+            chosen => chosen,
+        };
+        let action = Action::Grant {
+            id,
+            ttl: ttl as u64,
+        };
+        let applied = self.order(&caller.who, action, &[]).await?;
+        let header = None;
+        Ok((applied.revision, LeaseResponse { header, id, ttl }))
+    }
+
+    /// Revokes a lease. Returns the store's revision.
+    pub(crate) async fn revoke(&self, caller: &Caller, id: i64) -> Result<u64, Error> {
+        if caller.identity.is_some() {
+            caller.check_some(Scope::KV_WRITE)?;
+            caller.check_scope(&self.current().await?, Need::Lease(id))?;
+        }
+        let applied = self.order(&caller.who, Action::Revoke { id }, &[]).await?;
+        Ok(applied.revision)
+    }
+
+    /// Renews leases. Returns the store's revision, and the time of each; 0 for one that is gone.
+    pub(crate) async fn renew(
+        &self,
+        caller: &Caller,
+        ids: Vec<i64>,
+    ) -> Result<(u64, Vec<i64>), Error> {
+        caller.check_some(Scope::KV_WRITE)?;
+        let mut applied = self.order(&caller.who, Action::Renew(ids), &[]).await?;
+        let times = std::iter::from_fn(|| applied.answer.try_get_i64_le().ok()).collect();
+        Ok((applied.revision, times))
+    }
+
+    /// The current store, for a client that may know its leases.
+    pub(crate) async fn leases_for(&self, caller: &Caller) -> Result<Kv, Error> {
+        (caller.check_some(Scope::KV_READ)).or_else(|_| caller.check_some(Scope::KV_WRITE))?;
+        let store = self.current().await?;
+        store.annex.users.check_known(&caller.who)?;
+        Ok(store)
+    }
+
+    pub(crate) async fn time_to_live(
+        &self,
+        caller: &Caller,
+        request: LeaseTimeToLiveRequest,
+    ) -> Result<(u64, LeaseTimeToLiveResponse), Error> {
+        let store = self.leases_for(caller).await?;
+        let mut answer = LeaseTimeToLiveResponse {
+            id: request.id,
+            ttl: -1,
+            ..LeaseTimeToLiveResponse::default()
+        };
+        if let Some(lease) = store.annex.leases.get(request.id) {
+            let now = self.note_leases(&store);
+            let left = locked(&self.lessor).left(request.id, now);
+            let left = left.map_or(0, |left| left.as_secs());
+            // Some time has passed since the renewal, whatever margin the deadline has.
+            answer.ttl = left.min(lease.ttl.saturating_sub(1)) as i64;
+            answer.granted_ttl = lease.ttl as i64;
+            for key in lease.keys.iter().filter(|_| request.keys) {
+                store.allow(&caller.who, Need::Read(key, &SINGLE))?;
+                caller.check_scope(&store, Need::Read(key, &SINGLE))?;
+                answer.keys.push(key.clone());
+            }
+        }
+        Ok((store.revision(), answer))
+    }
+
+    /// Starts the clocks of the grants and renewals that are new in `store`. Returns the time.
+    pub(super) fn note_leases(&self, store: &Kv) -> Duration {
+        let now = Duration::from_nanos(match self.plants(EtcdMutant::LeaseOnWallClock) {
+            true => self.host.unix_time().as_nanos(),
+            false => self.host.now().as_nanos(),
+        });
+        let (mut lessor, leases) = (locked(&self.lessor), &store.annex.leases);
+        let leads = self.parts.pulse.leader() == Some(self.parts.node);
+        match self.plants(EtcdMutant::NewLeaderForgetsLeases) && !leads {
+            true => lessor.overlook(leases),
+            false => lessor.look(leases, now, self.parts.drift_ppm),
+        }
+        now
+    }
+
+    pub(super) fn keep_alive(&self, caller: Caller, requests: Requests) -> Result<Reply, Error> {
+        self.stream("etcd-keep-alive", caller, async |etcd, caller, out| {
+            etcd.keep_renewing(&caller, requests, &out).await
+        })
+    }
+
+    async fn keep_renewing(
+        &self,
+        caller: &Caller,
+        mut requests: Requests,
+        out: &Answers,
+    ) -> Result<(), Error> {
+        while let Some(request) = requests.next().await? {
+            let mut ids = vec![read::<LeaseId>(&request)?.id];
+            while ids.len() < RENEWALS
+                && let Some(request) = requests.waiting().await?
+            {
+                ids.push(read::<LeaseId>(&request)?.id);
+            }
+            let (revision, times) = self.renew(caller, ids.clone()).await?;
+            let answers = ids.into_iter().zip(times).map(|(id, ttl)| {
+                let header = None;
+                self.reply(revision, &LeaseResponse { header, id, ttl })
+            });
+            send(out, [answers.collect::<Vec<_>>().concat().into()]).await?;
+        }
+        Ok(())
+    }
+}

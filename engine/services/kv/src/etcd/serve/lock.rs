@@ -1,0 +1,370 @@
+//! The services Lock and Election.
+//!
+//! Each candidate has the key `<name>/<its lease in hexadecimal>`. The oldest key holds the lock, and each other candidate waits for
+//! the one before it. etcd's client libraries do the same by themselves, so both kinds can share a lock.
+
+use super::{
+    Answers, Caller, Etcd, Reply,
+    watch::{Stream, send},
+};
+use crate::{
+    EtcdMutant, KeyRange, Kv,
+    budget::Budget,
+    etcd::{check::Op, order::read, users::Who},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Code, Error, Message, Method, messages::*};
+use holdfast_host::race::{First, first};
+use holdfast_http::grpc::Deframer;
+use std::time::Duration;
+
+/// The seconds of the lease that a candidate gets if it brings none.
+const DEFAULT_TTL: i64 = 60;
+
+/// The place of a candidate in its queue. If it is dropped before its turn, it leaves the queue.
+struct Place {
+    etcd: Etcd,
+    key: Bytes,
+    /// The revision that created the key, if this request did that and still waits.
+    own: Option<i64>,
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let Some(revision) = self.own else {
+            return;
+        };
+        // If the client has asked again meanwhile, the key has changed, and belongs to that request.
+        let unchanged = Compare {
+            target: CompareTarget::MOD,
+            key: self.key.clone(),
+            mod_revision: Some(revision),
+            ..Compare::default()
+        };
+        let (etcd, txn) = (self.etcd.clone(), when(unchanged, delete(&self.key)));
+        self.etcd.host.spawn("etcd-unlock", async move {
+            // If this fails, the key goes with its lease.
+            let _ = etcd.transact(&Caller::of(Who::Node), txn).await;
+        });
+    }
+}
+
+fn when(compare: Compare, step: RequestOp) -> TxnRequest {
+    TxnRequest {
+        compare: vec![compare],
+        success: vec![step],
+        failure: Vec::new(),
+    }
+}
+
+fn delete(key: &Bytes) -> RequestOp {
+    let request = DeleteRangeRequest {
+        key: key.clone(),
+        ..DeleteRangeRequest::default()
+    };
+    request.into()
+}
+
+fn put(key: &Bytes, value: Bytes, lease: i64) -> RequestOp {
+    let request = PutRequest {
+        key: key.clone(),
+        value,
+        lease,
+        ..PutRequest::default()
+    };
+    request.into()
+}
+
+fn still_leads(leader: &LeaderKey) -> Compare {
+    Compare {
+        target: CompareTarget::CREATE,
+        key: leader.key.clone(),
+        create_revision: Some(leader.rev),
+        ..Compare::default()
+    }
+}
+
+/// Asks for the oldest candidate.
+fn queue(name: &[u8]) -> RangeRequest {
+    RangeRequest {
+        key: [name, b"/"].concat().into(),
+        range_end: [name, b"0"].concat().into(),
+        sort_order: SortOrder::ASCEND,
+        sort_target: SortTarget::CREATE,
+        limit: 1,
+        ..RangeRequest::default()
+    }
+}
+
+fn first_of(store: &Kv, request: &RangeRequest) -> Result<Option<KeyValue>, Error> {
+    Ok(store
+        .answer_range(request, &mut Budget::of_order())?
+        .kvs
+        .pop())
+}
+
+fn after(revision: u64, filters: Vec<FilterType>) -> WatchCreateRequest {
+    WatchCreateRequest {
+        start_revision: revision as i64 + 1,
+        filters,
+        ..WatchCreateRequest::default()
+    }
+}
+
+/// Waits until a stream has events, or has lost some to a compaction. Returns the events.
+async fn news(stream: &Stream) -> Result<Vec<Event>, Error> {
+    let (mut frames, mut events) = (Deframer::new(usize::MAX), Vec::new());
+    while events.is_empty() {
+        stream
+            .answers()
+            .await?
+            .into_iter()
+            .for_each(|piece| frames.push(piece));
+        while let Ok(Some(answer)) = frames.message() {
+            match WatchResponse::decode(answer).expect("this node has encoded it") {
+                answer if answer.created && answer.canceled => {
+                    return Err(Error::TOO_MANY_REQUESTS);
+                }
+                answer if answer.canceled => return Ok(events),
+                answer => events.extend(answer.events),
+            }
+        }
+    }
+    Ok(events)
+}
+
+impl Etcd {
+    pub(super) async fn coordinate(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        let (header, named) = (None, |leader: Option<_>| {
+            leader.ok_or(Error::LEADER_KEY_MISSING)
+        });
+        Ok(match method {
+            Method::Lock => {
+                let LockRequest { name, lease } = read(request)?;
+                let value = Bytes::new();
+                let (revision, won) = self
+                    .win(caller, CampaignRequest { name, lease, value }, None)
+                    .await?;
+                self.reply(
+                    revision,
+                    &LockResponse {
+                        header,
+                        key: won.key,
+                    },
+                )
+            }
+            Method::Campaign => {
+                let (revision, won) = self.win(caller, read(request)?, None).await?;
+                self.reply(
+                    revision,
+                    &CampaignResponse {
+                        header,
+                        leader: Some(won),
+                    },
+                )
+            }
+            Method::Unlock => {
+                let UnlockRequest { key } = read(request)?;
+                self.reply(self.unlock(caller, &key).await?, &Empty {})
+            }
+            Method::Resign => {
+                let leader: LeaderKey = named(read::<ResignRequest>(request)?.leader)?;
+                let txn = when(still_leads(&leader), delete(&leader.key));
+                self.reply(self.transact(caller, txn).await?.0, &Empty {})
+            }
+            Method::Proclaim => {
+                let ProclaimRequest { leader, value } = read(request)?;
+                let leader = named(leader)?;
+                let txn = when(still_leads(&leader), put(&leader.key, value, leader.lease));
+                match self.transact(caller, txn).await? {
+                    (revision, answer) if answer.succeeded => self.reply(revision, &Empty {}),
+                    _ => return Err(Error::ELECTION_NOT_LEADER),
+                }
+            }
+            _ => {
+                let (revision, kv) = self.leader(caller, &read(request)?).await?;
+                let kv = Some(kv.ok_or(Error::ELECTION_NO_LEADER)?);
+                self.reply(revision, &LeaderResponse { header, kv })
+            }
+        })
+    }
+
+    /// Deletes the key of a lock. Returns the store's revision.
+    pub(crate) async fn unlock(&self, caller: &Caller, key: &Bytes) -> Result<u64, Error> {
+        let txn = TxnRequest {
+            success: vec![delete(key)],
+            ..TxnRequest::default()
+        };
+        Ok(self.transact(caller, txn).await?.0)
+    }
+
+    /// Joins a queue, and waits to be its first. Returns the revision at which that was so.
+    pub(crate) async fn win(
+        &self,
+        caller: &Caller,
+        request: CampaignRequest,
+        patience: Option<Duration>,
+    ) -> Result<(u64, LeaderKey), Error> {
+        let CampaignRequest {
+            name,
+            mut lease,
+            value,
+        } = request;
+        if lease == 0 {
+            let request = LeaseGrantRequest {
+                ttl: DEFAULT_TTL,
+                id: 0,
+            };
+            lease = self.grant(caller, request).await?.1.id;
+        }
+        let sign = if lease < 0 { "-" } else { "" };
+        let suffix = format!("/{sign}{:x}", lease.unsigned_abs());
+        let key = Bytes::from([&name, suffix.as_bytes()].concat());
+        let own = RangeRequest {
+            key: key.clone(),
+            ..RangeRequest::default()
+        };
+        let count = RangeRequest {
+            count_only: true,
+            ..queue(&name)
+        };
+        let txn = TxnRequest {
+            success: vec![put(&key, value, lease), own.into(), count.into()],
+            ..TxnRequest::default()
+        };
+        let (mut revision, mut answer) = self.transact(caller, txn).await?;
+        let mut last = || answer.responses.pop().and_then(|step| step.response_range);
+        let candidates = last().map_or(0, |range| range.count);
+        let rev = last().expect("it was asked for").kvs[0].create_revision;
+        let won = LeaderKey {
+            name,
+            key,
+            rev,
+            lease,
+        };
+        if candidates > 1 {
+            let mut place = Place {
+                etcd: self.clone(),
+                key: won.key.clone(),
+                own: Some(rev).filter(|created| *created as u64 == revision),
+            };
+            revision = self
+                .while_allowed(caller, self.wait_for_turn(&won, patience))
+                .await?;
+            place.own = None;
+        }
+        Ok((revision, won))
+    }
+
+    async fn wait_for_turn(
+        &self,
+        own: &LeaderKey,
+        patience: Option<Duration>,
+    ) -> Result<u64, Error> {
+        let mut end = patience.map(|time| self.host.sleep(time));
+        let before = RangeRequest {
+            sort_order: SortOrder::DESCEND,
+            max_create_revision: own.rev - 1,
+            ..queue(&own.name)
+        };
+        let mut has_waited = false;
+        loop {
+            // It has the candidate's own key, and so all older ones. Those only ever go.
+            let store = self.local().await?;
+            let is_own = |pair: crate::KeyValue| pair.create_revision == own.rev as u64;
+            if !store.get(&own.key).is_some_and(is_own) {
+                return Err(Error::SESSION_EXPIRED);
+            }
+            let is_hasty = has_waited && self.plants(EtcdMutant::LockWaitsOnce);
+            let revision = store.revision();
+            let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
+                // This node may be behind, and the lease may have ended meanwhile.
+                let store = self.current().await?;
+                let is_held = store.get(&own.key).is_some_and(is_own);
+                return is_held
+                    .then(|| store.revision())
+                    .ok_or(Error::SESSION_EXPIRED);
+            };
+            drop(store);
+            let stream = Stream::open(self, Who::Node);
+            for key in [other.key, own.key.clone()] {
+                stream.follow(KeyRange::key(key), after(revision, vec![FilterType::NOPUT]));
+            }
+            let woken = match &mut end {
+                Some(end) => first(news(&stream), end).await,
+                None => First::One(news(&stream).await),
+            };
+            match woken {
+                First::One(events) => drop(events?),
+                First::Other(()) => {
+                    return Err(Error::new(Code::DeadlineExceeded, "the lock is held"));
+                }
+            }
+            has_waited = true;
+        }
+    }
+
+    /// The store's revision, and the leader of an election then.
+    async fn leader(
+        &self,
+        caller: &Caller,
+        request: &LeaderRequest,
+    ) -> Result<(u64, Option<KeyValue>), Error> {
+        let (store, oldest) = (self.current().await?, queue(&request.name));
+        caller.check_all(&store, Op::Range(&oldest))?;
+        Ok((store.revision(), first_of(&store, &oldest)?))
+    }
+
+    pub(super) async fn observe(
+        &self,
+        caller: Caller,
+        request: LeaderRequest,
+    ) -> Result<Reply, Error> {
+        let present = self.leader(&caller, &request).await?;
+        self.stream("etcd-observe", caller, async move |etcd, caller, out| {
+            etcd.keep_observing(&caller, &request, present, &out).await
+        })
+    }
+
+    /// Tells each leader, and each value that it proclaims.
+    async fn keep_observing(
+        &self,
+        caller: &Caller,
+        request: &LeaderRequest,
+        (mut revision, mut leader): (u64, Option<KeyValue>),
+        out: &Answers,
+    ) -> Result<(), Error> {
+        let mut told = 0;
+        loop {
+            let stream = Stream::open(self, caller.who.clone());
+            let keys = match &leader {
+                Some(leader) => KeyRange::key(leader.key.clone()),
+                None => KeyRange::prefix(queue(&request.name).key),
+            };
+            stream.follow(keys, after(revision, Vec::new()));
+            let mut values: Vec<KeyValue> = leader.iter().cloned().collect();
+            let mut stays = true;
+            loop {
+                for pair in values.drain(..) {
+                    if pair.mod_revision != std::mem::replace(&mut told, pair.mod_revision) {
+                        let (at, kv) = (revision.max(pair.mod_revision as u64), Some(pair));
+                        send(out, [self.reply(at, &LeaderResponse { header: None, kv })]).await?;
+                    }
+                }
+                if !stays {
+                    break;
+                }
+                let events = news(&stream).await?;
+                let is_put = |event: &&Event| leader.is_some() && event.kind == EventType::PUT;
+                values.extend(events.iter().take_while(is_put).flat_map(|e| e.kv.clone()));
+                stays = !events.is_empty() && values.len() == events.len();
+            }
+            (revision, leader) = self.leader(caller, request).await?;
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! The service Maintenance.
+
+use super::{Answers, Caller, Etcd, RETRY, Reply, unanswered, watch::send};
+use crate::{
+    Kv,
+    etcd::{
+        VERSION,
+        order::{Action, read},
+    },
+};
+use bytes::Bytes;
+use holdfast_api::{BrokenOff, Problem};
+use holdfast_etcd::{Code, Error, Message, Method, messages::*};
+use holdfast_host::BoxFuture;
+use holdfast_http::grpc::framed;
+use holdfast_replica::MemberRole;
+use ring::digest;
+use tokio::sync::mpsc;
+
+/// The pieces of a backup.
+type Pieces = mpsc::Receiver<Result<Bytes, BrokenOff>>;
+
+/// Begins a backup of the node.
+pub type Backups = Box<dyn Fn() -> BoxFuture<'static, Result<Pieces, Problem>> + Send + Sync>;
+
+/// etcd's clients take a snapshot only if it is a multiple of this, and a hash.
+const BLOCK_BYTES: usize = 512;
+/// The most bytes of a snapshot in one message.
+const BLOB_BYTES: usize = 256 << 10;
+
+impl Etcd {
+    pub(super) async fn maintain(
+        &self,
+        method: Method,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Error> {
+        match method {
+            Method::Status => return self.status().await,
+            Method::Alarm => return self.alarm(caller, read(request)?).await,
+            _ => {}
+        }
+        let store = self.local().await?;
+        caller.check_admin(&store.annex.users)?;
+        let revision = store.revision();
+        match method {
+            Method::Defragment => {
+                tracing::info!(
+                    "there is nothing to defragment: a compaction frees its space by itself"
+                );
+            }
+            Method::MoveLeader => self.move_leader(read(request)?).await?,
+            _ => {
+                let HashKvRequest { revision: asked } = read(request)?;
+                let compact_revision = store.compacted_at();
+                let _one_at_a_time = self.hashing.acquire().await;
+                let hash = self.host.blocking(move |_| store.hash_up_to(asked)).await?;
+                let answer = HashResponse {
+                    header: None,
+                    hash,
+                    compact_revision,
+                };
+                return Ok(self.reply(revision, &answer));
+            }
+        }
+        Ok(self.reply(revision, &Empty {}))
+    }
+
+    async fn status(&self) -> Result<Bytes, Error> {
+        let status = self.parts.replica.status().await.map_err(unanswered)?;
+        let store = self.local().await?;
+        let alarms = self.alarms(&store).into_iter().map(|one| {
+            let kind = if one.alarm == AlarmType::NOSPACE {
+                "NOSPACE"
+            } else {
+                "CORRUPT"
+            };
+            format!("memberID:{} alarm:{kind} ", one.member_id)
+        });
+        let leaderless = status
+            .leader
+            .is_none()
+            .then(|| Error::NO_LEADER.to_string());
+        let own = status.members.iter().find(|member| member.id == status.id);
+        let answer = StatusResponse {
+            header: None,
+            version: VERSION.to_owned(),
+            db_size: weight(&store) as i64,
+            db_size_in_use: weight(&store) as i64,
+            leader: status.leader.unwrap_or(0),
+            raft_index: status.commit,
+            raft_term: status.term,
+            raft_applied_index: status.applied,
+            errors: leaderless.into_iter().chain(alarms).collect(),
+            is_learner: own.is_some_and(|own| own.role == MemberRole::Learner),
+        };
+        Ok(self.reply(store.revision(), &answer))
+    }
+
+    /// The alarms that clients have raised, and that of the quota. The latter ends with its cause.
+    pub(super) fn alarms(&self, store: &Kv) -> Vec<AlarmMember> {
+        let mut all = (*store.annex.alarms).clone();
+        if (1..=store.size().bytes).contains(&self.parts.keeper.bounds().quota_bytes) {
+            all.insert((self.parts.node, AlarmType::NOSPACE.0));
+        }
+        let told = all.into_iter().map(|(member_id, kind)| AlarmMember {
+            member_id,
+            alarm: AlarmType(kind),
+        });
+        told.collect()
+    }
+
+    async fn alarm(&self, caller: &Caller, request: AlarmRequest) -> Result<Bytes, Error> {
+        let store = self.current().await?;
+        let mut answer = AlarmResponse::default();
+        if request.action == AlarmAction::GET {
+            answer.alarms = self.alarms(&store);
+            let kinds = [AlarmType::NONE, request.alarm];
+            answer
+                .alarms
+                .retain(|one| kinds[0] == kinds[1] || one.alarm == kinds[1]);
+        } else if [AlarmType::NOSPACE, AlarmType::CORRUPT].contains(&request.alarm) {
+            caller.check_admin(&store.annex.users)?;
+            let action = Action::Alarm {
+                node: request.member_id,
+                kind: request.alarm.0,
+                is_raised: request.action == AlarmAction::ACTIVATE,
+            };
+            return Ok(self.reply_applied(&self.order(&caller.who, action, &[]).await?));
+        }
+        Ok(self.reply(store.revision(), &answer))
+    }
+
+    async fn move_leader(
+        &self,
+        MoveLeaderRequest { target_id }: MoveLeaderRequest,
+    ) -> Result<(), Error> {
+        let (pulse, since) = (&self.parts.pulse, self.host.now());
+        if pulse.leader() != Some(self.parts.node) {
+            return Err(Error::NOT_LEADER);
+        }
+        let members = self.members().await?;
+        if !members
+            .iter()
+            .any(|one| one.id == target_id && one.role == MemberRole::Voter)
+        {
+            return Err(Error::BAD_TRANSFEREE);
+        }
+        self.parts
+            .replica
+            .transfer_leader(target_id)
+            .map_err(unanswered)?;
+        while pulse.leader() != Some(target_id) {
+            if self.host.now().since(since) >= self.parts.request_timeout {
+                return Err(Error::TIMED_OUT);
+            }
+            self.host.sleep(RETRY).await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn snapshot(&self, caller: &Caller) -> Result<Reply, Error> {
+        caller.check_admin(&self.current().await?.annex.users)?;
+        let pieces = (self.parts.backups)().await;
+        let pieces = pieces.map_err(|problem| Error::new(Code::Unavailable, problem.detail))?;
+        self.stream("etcd-snapshot", caller.clone(), async |_, _, out| {
+            send_snapshot(pieces, &out).await
+        })
+    }
+}
+
+/// The size of a store as etcd's clients are told it: all versions that it keeps.
+pub(super) fn weight(store: &Kv) -> u64 {
+    store.size().bytes + store.size().old_bytes
+}
+
+/// Sends a backup, zeros up to a whole block, and the SHA-256 of both.
+async fn send_snapshot(mut pieces: Pieces, out: &Answers) -> Result<(), Error> {
+    let (mut hash, mut sent) = (digest::Context::new(&digest::SHA256), 0_usize);
+    // The size is not known before the end. Clients read on while anything remains.
+    let message = |blob: &[u8], remaining_bytes| {
+        let blob = Bytes::copy_from_slice(blob);
+        framed(
+            &SnapshotResponse {
+                header: None,
+                remaining_bytes,
+                blob,
+            }
+            .encode_to_vec(),
+        )
+    };
+    while let Some(piece) = pieces.recv().await {
+        let piece = piece.map_err(|_| {
+            Error::new(
+                Code::Internal,
+                "the backup broke off; the node's log says why",
+            )
+        })?;
+        hash.update(&piece);
+        sent += piece.len();
+        let blobs: Vec<Bytes> = piece
+            .chunks(BLOB_BYTES)
+            .map(|blob| message(blob, 1))
+            .collect();
+        send(out, blobs).await?;
+    }
+    let mut end = vec![0; sent.next_multiple_of(BLOCK_BYTES) - sent];
+    hash.update(&end);
+    end.extend_from_slice(hash.finish().as_ref());
+    send(out, [message(&end, 0)]).await
+}

@@ -1,0 +1,209 @@
+//! Counts and audits calls, and writes the metrics that etcd's dashboards and alerts ask for.
+
+use super::{Caller, Etcd, locked, maintenance::weight};
+use crate::{Kv, etcd::users::Who};
+use holdfast_api::{
+    audit::{Audit, Record},
+    auth::Actor,
+    metrics::{Kind, Page},
+};
+use holdfast_etcd::{Code, Error, Flow, Method};
+use holdfast_host::Moment;
+use holdfast_replica::Status;
+use std::{
+    net::SocketAddr,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+/// The number of gRPC's codes.
+const CODES: usize = 17;
+
+pub(super) struct Calls {
+    /// By method and code.
+    ended: Vec<[AtomicU64; CODES]>,
+    failed_proposals: AtomicU64,
+}
+
+impl Default for Calls {
+    fn default() -> Calls {
+        Calls {
+            ended: Method::ALL.iter().map(|_| Default::default()).collect(),
+            failed_proposals: AtomicU64::new(0),
+        }
+    }
+}
+
+impl Calls {
+    pub fn count_failed_proposal(&self) {
+        self.failed_proposals.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn write(&self, page: &mut Page) {
+        let help = "Calls of etcd's interface that were answered. A stream counts when it begins.";
+        page.family("grpc_server_handled_total", Kind::Counter, help);
+        for (method, ended) in Method::ALL.iter().zip(&self.ended) {
+            let (service, name) = method.path()[1..].split_once('/').expect("a path");
+            let flow = match method.flow() {
+                Flow::Unary => "unary",
+                Flow::Answers => "server_stream",
+                Flow::Duplex => "bidi_stream",
+            };
+            let counts = ended.iter().map(|count| count.load(Ordering::Relaxed));
+            for (code, count) in counts.enumerate().filter(|(_, count)| *count > 0) {
+                let code = match Code::of(code as u16) {
+                    _ if code == 0 => "OK".to_owned(),
+                    Code::Cancelled => "Canceled".to_owned(),
+                    other => format!("{other:?}"),
+                };
+                let labels = [
+                    ("grpc_code", &code[..]),
+                    ("grpc_method", name),
+                    ("grpc_service", service),
+                    ("grpc_type", flow),
+                ];
+                page.sample(&labels, count as f64);
+            }
+        }
+    }
+
+    fn succeeded(&self, method: Method) -> u64 {
+        self.ended[method as usize][0].load(Ordering::Relaxed)
+    }
+}
+
+fn asks_for_change(method: Method) -> bool {
+    use Method::*;
+    let reads = [
+        Range,
+        Watch,
+        LeaseTimeToLive,
+        LeaseLeases,
+        MemberList,
+        Status,
+        Hash,
+        HashKV,
+        Leader,
+        Observe,
+    ];
+    let others = [
+        LeaseKeepAlive,
+        AuthStatus,
+        UserGet,
+        UserList,
+        RoleGet,
+        RoleList,
+    ];
+    !reads.contains(&method) && !others.contains(&method)
+}
+
+/// A call in progress. It is counted and audited when this is dropped, so also when its client has gone.
+pub(super) struct Witness<'a> {
+    etcd: &'a Etcd,
+    method: Method,
+    remote: SocketAddr,
+    began: Moment,
+    actor: Actor,
+    user: String,
+    end: Option<Result<(), Code>>,
+}
+
+impl Witness<'_> {
+    pub fn knows(&mut self, caller: &Caller) {
+        self.actor = caller.identity.as_ref().map_or(self.actor, |own| own.actor);
+        if let Who::User(name, _) = &caller.who {
+            self.user = format!("by etcd's user {name}");
+        }
+    }
+
+    pub fn ends(&mut self, error: Option<&Error>) {
+        self.end = Some(error.map_or(Ok(()), |error| Err(error.code)));
+    }
+}
+
+impl Drop for Witness<'_> {
+    fn drop(&mut self) {
+        let code = self.end.unwrap_or(Err(Code::Cancelled)).err();
+        let ended = &self.etcd.calls.ended[self.method as usize];
+        ended[code.map_or(0, |code| code as usize)].fetch_add(1, Ordering::Relaxed);
+        if asks_for_change(self.method) {
+            let host = &self.etcd.host;
+            self.etcd.parts.backend.audit_log.record(&Record {
+                time: host.unix_time(),
+                request: "",
+                actor: self.actor,
+                remote: self.remote,
+                operation: self.method.path(),
+                resource: &self.user,
+                status: self.end.map(|_| code.map_or(200, Code::http_status)),
+                took: host.now().since(self.began),
+            });
+        }
+    }
+}
+
+impl Etcd {
+    pub(super) fn witness(&self, method: Method, remote: SocketAddr) -> Witness<'_> {
+        Witness {
+            etcd: self,
+            method,
+            remote,
+            began: self.host.now(),
+            actor: Actor::Anonymous,
+            user: String::new(),
+            end: None,
+        }
+    }
+
+    /// Writes the metrics that have etcd's names.
+    pub fn write_metrics(&self, page: &mut Page, status: &Status, store: &Kv) {
+        let (counts, told) = {
+            let watchers = locked(&self.watchers);
+            (watchers.counts(), watchers.told)
+        };
+        let ([streams, watchers, behind], calls) = (counts.map(|count| count as u64), &self.calls);
+        #[rustfmt::skip]
+        let gauges = [
+            ("etcd_server_has_leader", "1 while a leader is known.", status.leader.is_some().into()),
+            ("etcd_server_is_leader", "1 while this member leads.", (status.leader == Some(status.id)).into()),
+            ("etcd_server_proposals_committed_total", "The commit index.", status.commit),
+            ("etcd_server_proposals_applied_total", "The applied index.", status.applied),
+            ("etcd_server_proposals_pending", "Requests that wait for their outcome.", status.pending as u64),
+            ("etcd_server_quota_backend_bytes", "The quota of the present keys.", self.parts.keeper.bounds().quota_bytes),
+            ("etcd_mvcc_db_total_size_in_bytes", "The weight of all versions.", weight(store)),
+            ("etcd_mvcc_db_total_size_in_use_in_bytes", "The same: nothing is fragmented.", weight(store)),
+            ("etcd_debugging_mvcc_keys_total", "Present keys.", store.key_count()),
+            ("etcd_debugging_mvcc_current_revision", "The store's revision.", store.revision()),
+            ("etcd_debugging_mvcc_compact_revision", "The oldest readable revision.", store.compact_revision()),
+            ("etcd_debugging_mvcc_watch_stream_total", "Open streams of watchers.", streams),
+            ("etcd_debugging_mvcc_watcher_total", "Watchers.", watchers),
+            ("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are behind.", behind),
+            ("holdfast_kv_leases", "Leases.", store.annex.leases.len() as u64),
+        ];
+        for (name, help, value) in gauges {
+            page.gauge(name, help, value as f64);
+        }
+        let changes = status.counters.get("leader_changes").copied().unwrap_or(0);
+        let failed = calls.failed_proposals.load(Ordering::Relaxed);
+        #[rustfmt::skip]
+        let counters = [
+            ("etcd_server_leader_changes_seen_total", "New leaders that this member has seen.", changes),
+            ("etcd_server_proposals_failed_total", "Commands of etcd's interface that got no outcome.", failed),
+            ("etcd_mvcc_put_total", "Calls of Put that this member has carried out.", calls.succeeded(Method::Put)),
+            ("etcd_mvcc_range_total", "The same of Range.", calls.succeeded(Method::Range)),
+            ("etcd_mvcc_delete_total", "The same of DeleteRange.", calls.succeeded(Method::DeleteRange)),
+            ("etcd_mvcc_txn_total", "The same of Txn.", calls.succeeded(Method::Txn)),
+            ("etcd_debugging_mvcc_events_total", "Events that were given to watchers.", told),
+        ];
+        for (name, help, value) in counters {
+            page.counter(name, help, value as f64);
+        }
+        let help = "The time of one write and sync of the log.";
+        page.family(
+            "etcd_disk_wal_fsync_duration_seconds",
+            Kind::Histogram,
+            help,
+        );
+        page.histogram_with(&[], &status.timings.sync);
+        calls.write(page);
+    }
+}

@@ -1,0 +1,128 @@
+//! A few facts about a replica's state that every request needs, without a message to the replica's task.
+
+use super::locked;
+use crate::{Kv, etcd::users::Users};
+use holdfast_replica::{Observer, Output, Replica};
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, AtomicU64, Ordering},
+};
+use tokio::sync::watch;
+
+/// Follows the replica of a store as its [`Observer`]. It is never behind an answer of that replica.
+pub struct Pulse {
+    applied: AtomicU64,
+    revision: AtomicU64,
+    term: AtomicU64,
+    /// 0 is none.
+    leader: AtomicU64,
+    is_extended: AtomicBool,
+    is_locked: Arc<AtomicBool>,
+    users: Mutex<Arc<Users>>,
+    /// Changes when there may be work in the background.
+    chores: watch::Sender<Chores>,
+    /// Another observer, which is told everything, too.
+    next: Option<Arc<dyn Observer<Kv>>>,
+}
+
+/// Whether the annex is used, the last stamp of a lease, and the last compaction.
+type Chores = (bool, u64, Option<u64>);
+
+impl Pulse {
+    /// A pulse that passes everything on to `next`.
+    pub fn new(next: Option<Arc<dyn Observer<Kv>>>) -> Arc<Pulse> {
+        Arc::new(Pulse {
+            applied: AtomicU64::new(u64::MAX),
+            revision: AtomicU64::new(1),
+            term: AtomicU64::new(0),
+            leader: AtomicU64::new(0),
+            is_extended: AtomicBool::new(false),
+            is_locked: Arc::default(),
+            users: Mutex::default(),
+            chores: watch::Sender::default(),
+            next,
+        })
+    }
+
+    /// The flag that is set while etcd's authentication is on.
+    pub fn lock(&self) -> Arc<AtomicBool> {
+        self.is_locked.clone()
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::Acquire)
+    }
+
+    pub(super) fn term(&self) -> u64 {
+        self.term.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn leader(&self) -> Option<u64> {
+        Some(self.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0)
+    }
+
+    pub(super) fn is_extended(&self) -> bool {
+        self.is_extended.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_locked(&self) -> bool {
+        self.is_locked.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn users(&self) -> Arc<Users> {
+        locked(&self.users).clone()
+    }
+
+    pub(super) fn chores(&self) -> watch::Receiver<Chores> {
+        self.chores.subscribe()
+    }
+
+    fn note(&self, replica: &Replica<Kv>) {
+        let (raft, state) = (replica.raft(), replica.state());
+        for (known, now) in [
+            (&self.term, raft.term()),
+            (&self.leader, raft.leader().unwrap_or(0)),
+        ] {
+            // Other threads read them all the time.
+            if known.load(Ordering::Relaxed) != now {
+                known.store(now, Ordering::Relaxed);
+            }
+        }
+        if self.applied.load(Ordering::Relaxed) == state.applied() {
+            return;
+        }
+        self.applied.store(state.applied(), Ordering::Relaxed);
+        let (store, annex) = (state.machine(), &state.machine().annex);
+        if annex.is_used {
+            *locked(&self.users) = annex.users.clone();
+            self.is_locked.store(annex.users.is_on, Ordering::Relaxed);
+            self.is_extended.store(true, Ordering::Relaxed);
+            let chores = (true, annex.leases.last_stamp(), annex.floor);
+            (self.chores).send_if_modified(|known| std::mem::replace(known, chores) != chores);
+        }
+        self.revision.store(store.revision(), Ordering::Release);
+    }
+}
+
+impl Observer<Kv> for Pulse {
+    fn started(&self, replica: &Replica<Kv>, repaired: bool) {
+        self.note(replica);
+        if let Some(next) = &self.next {
+            next.started(replica, repaired);
+        }
+    }
+
+    fn output(&self, replica: &Replica<Kv>, output: &Output<Kv>) {
+        self.note(replica);
+        if let Some(next) = &self.next {
+            next.output(replica, output);
+        }
+    }
+
+    fn settled(&self, replica: &Replica<Kv>) {
+        self.note(replica);
+        if let Some(next) = &self.next {
+            next.settled(replica);
+        }
+    }
+}

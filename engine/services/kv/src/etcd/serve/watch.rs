@@ -1,0 +1,227 @@
+//! The service Watch: a task for each stream, and one that feeds all watchers of the node.
+
+use super::{Answers, Caller, Etcd, RETRY, Reply, grpc::Requests, locked};
+use crate::{
+    KeyRange,
+    etcd::{
+        check::span,
+        order::read,
+        users::Who,
+        watchers::{Watchers, checked_keys, reason},
+    },
+};
+use bytes::Bytes;
+use holdfast_etcd::{Error, messages::*};
+use holdfast_host::race::{First, first};
+use std::sync::{Arc, MutexGuard};
+use tokio::sync::{Notify, mpsc};
+
+/// The most requests of one stream that are taken before it answers.
+const REQUESTS: usize = 256;
+
+/// A stream of watchers. Dropping it ends them.
+pub(super) struct Stream {
+    etcd: Etcd,
+    number: u64,
+    wake: Arc<Notify>,
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        locked(&self.etcd.watchers).close(self.number);
+    }
+}
+
+impl Stream {
+    pub fn open(etcd: &Etcd, who: Who) -> Stream {
+        let wake = Arc::new(Notify::new());
+        Stream {
+            number: locked(&etcd.watchers).open(who, wake.clone()),
+            etcd: etcd.clone(),
+            wake,
+        }
+    }
+
+    fn watchers(&self) -> MutexGuard<'_, Watchers> {
+        locked(&self.etcd.watchers)
+    }
+
+    /// Begins a watcher for the node itself.
+    pub fn follow(&self, keys: KeyRange, request: WatchCreateRequest) {
+        let mut watchers = self.watchers();
+        watchers.create(self.number, keys, request, self.etcd.parts.pulse.revision());
+        self.etcd.feed();
+    }
+
+    /// Waits for answers, and returns them as the bytes of a gRPC stream. Dropping the future loses nothing.
+    pub async fn answers(&self) -> Result<Vec<Bytes>, Error> {
+        loop {
+            let (outbox, is_behind) = self.watchers().take(self.number);
+            if outbox.bytes() > 0 {
+                return Ok(outbox.into_pieces(self.etcd.header(0)));
+            }
+            if !is_behind {
+                self.wake.notified().await;
+                continue;
+            }
+            match self.etcd.local().await {
+                Ok(store) => self.watchers().catch_up(self.number, &store),
+                Err(error) if error == Error::TOO_MANY_REQUESTS => {
+                    self.etcd.host.sleep(RETRY).await
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    fn handle(&self, caller: &Caller, request: WatchRequest) {
+        let mut watchers = self.watchers();
+        // Under the lock, it is not behind what the watchers were fed.
+        let now = self.etcd.parts.pulse.revision();
+        if let Some(mut create) = request.create_request {
+            // They must not keep the bytes of the connection.
+            let key = match &std::mem::take(&mut create.key)[..] {
+                [] => Bytes::from_static(&[0]),
+                key => Bytes::copy_from_slice(key),
+            };
+            let end = Bytes::copy_from_slice(&std::mem::take(&mut create.range_end));
+            let (keys, users) = (span(&key, &end), self.etcd.parts.pulse.users());
+            watchers.check_rights(&users);
+            let checked = checked_keys(&keys, self.etcd.parts.mutant);
+            let is_allowed = users.rights(&caller.who).map(|rights| {
+                rights.is_none_or(|own| own.cover(PermissionType::READ, &checked))
+                    && caller.has_scope(PermissionType::READ, &keys)
+            });
+            match is_allowed {
+                Ok(true) => watchers.create(self.number, keys, create, now),
+                Err(error) if error == Error::INVALID_TOKEN => {
+                    watchers.refuse(self.number, reason(&error), now);
+                }
+                _ => watchers.refuse(self.number, reason(&Error::PERMISSION_DENIED), now),
+            }
+        } else if let Some(WatchCancelRequest { watch_id }) = request.cancel_request {
+            let answer = WatchResponse {
+                watch_id,
+                ..WatchResponse::default()
+            };
+            watchers.cancel(self.number, answer, now);
+        } else if request.progress_request.is_some() {
+            watchers.request_progress(self.number, now);
+        }
+    }
+
+    /// Takes requests and sends answers in turns. While the client takes no answers, its requests wait.
+    async fn serve(
+        &self,
+        caller: &Caller,
+        mut requests: Requests,
+        out: &Answers,
+    ) -> Result<(), Error> {
+        let (host, interval) = (&self.etcd.host, self.etcd.parts.config.progress_interval);
+        let (mut is_open, mut tick) = (true, host.sleep(interval));
+        loop {
+            let asked = async {
+                match is_open {
+                    true => requests.next().await,
+                    false => std::future::pending().await,
+                }
+            };
+            match first(first(asked, &mut tick), self.answers()).await {
+                First::One(First::One(request)) => {
+                    // A client that has closed its half still gets its events.
+                    let mut request = request?;
+                    is_open = request.is_some();
+                    for taken in 1..=REQUESTS {
+                        let Some(bytes) = request.take() else { break };
+                        self.handle(caller, read(&bytes)?);
+                        if taken < REQUESTS {
+                            request = requests.waiting().await?;
+                        }
+                    }
+                    self.etcd.feed();
+                    let (outbox, _) = self.watchers().take(self.number);
+                    send(out, outbox.into_pieces(self.etcd.header(0))).await?;
+                }
+                First::One(First::Other(())) => {
+                    self.watchers().notify(self.number);
+                    tick = host.sleep(interval);
+                }
+                First::Other(pieces) => send(out, pieces?).await?,
+            }
+        }
+    }
+}
+
+/// Sends pieces of an answer as fast as the client takes them.
+pub(super) async fn send(
+    out: &Answers,
+    pieces: impl IntoIterator<Item = Bytes>,
+) -> Result<(), Error> {
+    for piece in pieces {
+        out.send(Ok(piece)).await.map_err(|_| Error::STOPPED)?;
+    }
+    Ok(())
+}
+
+impl Etcd {
+    /// Runs a stream in a task of its own, until its work ends, its client goes, or it is not allowed any more.
+    pub(super) fn stream<F: Future<Output = Result<(), Error>> + Send + 'static>(
+        &self,
+        name: &'static str,
+        caller: Caller,
+        work: impl FnOnce(Etcd, Caller, Answers) -> F,
+    ) -> Result<Reply, Error> {
+        if self.parts.backend.listeners.are_closing() {
+            return Err(Error::STOPPED);
+        }
+        let (out, pieces) = mpsc::channel(1);
+        let work = Box::pin(work(self.clone(), caller.clone(), out.clone()));
+        let etcd = self.clone();
+        self.host.spawn(name, async move {
+            let work = etcd.while_allowed(&caller, work);
+            if let First::One(Err(error)) = first(work, out.closed()).await {
+                // The client may have gone meanwhile.
+                let _ = out.send(Err(error)).await;
+            }
+        });
+        Ok(Reply::Many(pieces))
+    }
+
+    pub(super) fn watch(&self, caller: Caller, requests: Requests) -> Result<Reply, Error> {
+        self.stream("etcd-watch", caller, async |etcd, caller, out| {
+            let stream = Stream::open(&etcd, caller.who.clone());
+            stream.serve(&caller, requests, &out).await
+        })
+    }
+
+    /// Has the watchers fed now, and from now on.
+    fn feed(&self) {
+        let wake = self.feeder.get_or_init(|| {
+            let wake = Arc::new(Notify::new());
+            self.host
+                .spawn("etcd-feed", self.clone().keep_feeding(wake.clone()));
+            wake
+        });
+        wake.notify_one();
+    }
+
+    /// Gives each applied state to the watchers, with one read for all. Ends with the replica.
+    async fn keep_feeding(self, wake: Arc<Notify>) {
+        let (pulse, mut applied) = (&self.parts.pulse, self.parts.replica.applied());
+        while !matches!(
+            first(applied.changed(), wake.notified()).await,
+            First::One(Err(_))
+        ) {
+            if !locked(&self.watchers).lag(pulse.revision(), &pulse.users()) {
+                continue;
+            }
+            match self.local().await {
+                Ok(store) => locked(&self.watchers).advance(&store),
+                Err(_) => {
+                    self.host.sleep(RETRY).await;
+                    wake.notify_one();
+                }
+            }
+        }
+    }
+}

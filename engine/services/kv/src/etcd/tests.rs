@@ -1,0 +1,221 @@
+//! Orders on a store, and the deadlines of leases.
+
+use super::{
+    lessor::Lessor,
+    order::{Action, Applied, Order},
+    users::{Grant, UserChange, Users, Who},
+};
+use crate::{KeyRange, Kv, KvCommand, budget::Budget};
+use bytes::Bytes;
+use holdfast_etcd::{Error, Message, messages::*};
+use holdfast_replica::{Command, StateMachine};
+use proptest::prelude::*;
+use std::time::Duration;
+
+fn apply(store: &mut Kv, payload: &Bytes) -> Bytes {
+    let (index, time) = (0, 0);
+    store.apply(Command {
+        index,
+        time,
+        payload,
+    })
+}
+
+fn obey(store: &mut Kv, action: Action, request: &impl Message) -> Result<Applied, Error> {
+    let order = Order::encode(&Who::Node, &action, &request.encode_to_vec());
+    Applied::decode(apply(store, &order))
+}
+
+fn put(key: u8, lease: i64) -> PutRequest {
+    PutRequest {
+        key: vec![b'a' + key].into(),
+        value: vec![key; 3].into(),
+        lease,
+        ..PutRequest::default()
+    }
+}
+
+fn snapshot(store: &Kv) -> Vec<u8> {
+    store.snapshot_pieces().flatten().collect()
+}
+
+fn everything(store: &Kv, revision: i64) -> Result<RangeResponse, Error> {
+    let request = RangeRequest {
+        key: "\0".into(),
+        range_end: "\0".into(),
+        revision,
+        ..RangeRequest::default()
+    };
+    store.answer_range(&request, &mut Budget::unlimited())
+}
+
+/// Carries out the order that three numbers stand for.
+fn play(store: &mut Kv, (kind, key, lease): (u8, u8, i64)) -> Result<(u64, Bytes), Error> {
+    let delete = DeleteRangeRequest {
+        key: put(key, 0).key,
+        range_end: put(key + 2, 0).key,
+        prev_kv: true,
+    };
+    let revision = store.revision() as i64 - i64::from(key);
+    let both = TxnRequest {
+        success: vec![put(key + 2, lease).into(), delete.clone().into()],
+        ..TxnRequest::default()
+    };
+    let applied = match kind {
+        0..3 => obey(store, Action::Put, &put(key, lease)),
+        3 => obey(store, Action::Delete, &delete),
+        4 => obey(store, Action::Txn, &both),
+        5 => obey(
+            store,
+            Action::Grant {
+                id: lease + 1,
+                ttl: 5,
+            },
+            &Empty {},
+        ),
+        6 => obey(store, Action::Revoke { id: lease }, &Empty {}),
+        _ => obey(store, Action::Compact { revision }, &Empty {}),
+    };
+    applied.map(|applied| (applied.revision, applied.answer))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn sweeps_and_snapshots_change_nothing_that_a_client_sees(
+        orders in prop::collection::vec((0..8_u8, 0..5_u8, 0..3_i64), 1..60),
+    ) {
+        let (mut plain, mut stirred) = (Kv::new(), Kv::new());
+        for order in orders {
+            prop_assert_eq!(play(&mut plain, order), play(&mut stirred, order));
+            stirred.sweep(order.1.into());
+            stirred = stirred.read_snapshot(&mut &snapshot(&stirred)[..]).expect("it was written");
+            for revision in 0..=plain.revision() as i64 {
+                prop_assert_eq!(everything(&plain, revision), everything(&stirred, revision));
+                prop_assert_eq!(plain.hash_up_to(revision), stirred.hash_up_to(revision));
+            }
+        }
+        for store in [&mut plain, &mut stirred] {
+            store.sweep(usize::MAX);
+        }
+        prop_assert_eq!(snapshot(&plain), snapshot(&stirred));
+    }
+
+    #[test]
+    fn no_bytes_in_the_log_stop_a_replica(kind in 0..14_u8, rest in prop::collection::vec(0..40_u8, 0..24)) {
+        let mut store = Kv::new();
+        apply(&mut store, &[&[0x40, 1, kind], &rest[..]].concat().into());
+        prop_assert!(store.read_snapshot(&mut &snapshot(&store)[..]).is_ok());
+    }
+}
+
+#[test]
+fn the_snapshot_stays_that_of_version_one_until_the_first_order() {
+    let mut store = Kv::new();
+    let command = KvCommand::Put(crate::Put {
+        key: "a".into(),
+        value: "1".into(),
+        return_previous: false,
+    });
+    apply(&mut store, &command.encode());
+    assert_eq!(snapshot(&store)[0], 1);
+    obey(&mut store, Action::Grant { id: 7, ttl: 5 }, &Empty {}).expect("granted");
+    obey(&mut store, Action::Put, &put(0, 7)).expect("put");
+    assert_eq!((snapshot(&store)[0], store.lease_of(b"a")), (2, Some(7)));
+    // A put without a lease takes the key from its lease, through either interface.
+    apply(&mut store, &command.encode());
+    store.revoke(7).expect("it lives");
+    assert!(store.get(b"a").is_some());
+}
+
+#[test]
+fn a_transaction_over_its_budget_leaves_nothing() {
+    let mut store = Kv::new();
+    for key in 0..4 {
+        store.answer_put(&put(key, 0)).expect("put");
+    }
+    let all = RangeRequest {
+        key: "a".into(),
+        range_end: "z".into(),
+        ..RangeRequest::default()
+    };
+    let txn = TxnRequest {
+        success: vec![put(9, 0).into(), all.into()],
+        ..TxnRequest::default()
+    };
+    let before = snapshot(&store);
+    assert!(store.answer_txn(&txn, Budget::within(3, 1000)).is_err());
+    assert_eq!((snapshot(&store), store.key_count()), (before, 4));
+}
+
+#[test]
+fn a_late_expiry_spares_a_lease_that_was_renewed() {
+    let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
+    store.annex.leases.grant(1, 10).expect("granted");
+    lessor.look(&store.annex.leases, at(100), 1_000);
+    assert_eq!(
+        lessor.due(&store.annex.leases, at(110), 9),
+        [],
+        "its clock may be fast"
+    );
+    let due = lessor.due(&store.annex.leases, at(111), 9);
+    store.annex.leases.renew(1);
+    store.expire(due[0].0, due[0].1);
+    lessor.look(&store.annex.leases, at(112), 0);
+    assert_eq!(lessor.due(&store.annex.leases, at(121), 9), []);
+    let due = lessor.due(&store.annex.leases, at(122), 9);
+    store.expire(due[0].0, due[0].1);
+    assert_eq!(store.annex.leases.len(), 0);
+}
+
+#[test]
+fn a_restart_goes_on_from_the_last_checkpoint() {
+    let (mut store, mut lessor, at) = (Kv::new(), Lessor::default(), Duration::from_secs);
+    let leases = &mut store.annex.leases;
+    leases.grant(1, 3_600).expect("granted");
+    lessor.look(leases, at(0), 0);
+    for (id, stamp, left) in lessor.long_lived(at(3_000), at(300)) {
+        leases.checkpoint(id, stamp, left);
+    }
+    let mut restarted = Lessor::default();
+    restarted.look(leases, at(0), 0);
+    assert_eq!(restarted.left(1, at(0)), Some(at(601)));
+}
+
+#[test]
+fn ranges_of_several_roles_cover_what_they_leave_no_gap_in() {
+    let mut users = Users::default();
+    let mut change = |change| users.apply(change).expect("it is valid");
+    for (user, role) in [("root", "root"), ("u", "r")] {
+        change(UserChange::AddUser(user.into(), None));
+        change(UserChange::AddRole(role.into()));
+        change(UserChange::GrantRole {
+            user: user.into(),
+            role: role.into(),
+        });
+    }
+    for (kind, key, end) in [(2, "c", "e"), (0, "a", "c"), (0, "f", ""), (0, "x", "\0")] {
+        let (key, end) = (key.into(), end.into());
+        change(UserChange::Permit("r".into(), Grant { kind, key, end }));
+    }
+    change(UserChange::Enable);
+    let who = Who::User("u".into(), users.users["u"].epoch);
+    let rights = users.rights(&who).expect("known").expect("not root");
+    for (keys, reads, writes) in [
+        (KeyRange::between("b", "e"), true, false),
+        (KeyRange::prefix("d"), true, true),
+        (KeyRange::between("d", "g"), false, false),
+        (KeyRange::key("f"), true, false),
+        (KeyRange::prefix("f"), false, false),
+        (KeyRange::from("y"), true, false),
+        (KeyRange::all(), false, false),
+    ] {
+        let kinds = [PermissionType::READ, PermissionType::WRITE];
+        assert_eq!(
+            kinds.map(|kind| rights.cover(kind, &keys)),
+            [reads, writes],
+            "{keys:?}"
+        );
+    }
+}

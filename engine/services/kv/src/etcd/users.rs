@@ -1,0 +1,279 @@
+//! etcd's users, their roles, and the roles' ranges of keys, as replicated state.
+
+use super::check::span;
+use crate::KeyRange;
+use bytes::Bytes;
+use holdfast_etcd::{
+    Error,
+    messages::{Permission, PermissionType},
+};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The user and the role that may do everything.
+const ROOT: &str = "root";
+
+/// The author of a request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Who {
+    /// A client without a token.
+    Anonymous,
+    /// The node itself, or a client whose API key the node has checked.
+    Node,
+    /// A user, and the [epoch](User::epoch) of its token.
+    User(String, u64),
+}
+
+/// A password after PBKDF2 with HMAC-SHA-256.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Password {
+    pub rounds: u32,
+    pub salt: [u8; 16],
+    pub hash: [u8; 32],
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct User {
+    pub password: Option<Password>,
+    pub roles: BTreeSet<String>,
+    /// Rises when the user's tokens become void.
+    pub epoch: u64,
+}
+
+/// One permission of a role.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Grant {
+    pub kind: i32,
+    pub key: Bytes,
+    pub end: Bytes,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum UserChange {
+    Enable,
+    Disable,
+    AddUser(String, Option<Password>),
+    DeleteUser(String),
+    SetPassword(String, Password),
+    GrantRole {
+        user: String,
+        role: String,
+    },
+    RevokeRole {
+        user: String,
+        role: String,
+    },
+    AddRole(String),
+    DeleteRole(String),
+    Permit(String, Grant),
+    Forbid {
+        role: String,
+        key: Bytes,
+        end: Bytes,
+    },
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Users {
+    pub is_on: bool,
+    /// The number of changes so far.
+    changes: u64,
+    /// The number of attempts, which tells the newer of two states.
+    pub generation: u64,
+    pub users: BTreeMap<String, User>,
+    /// The permissions of each role, in the order of their first keys.
+    pub roles: BTreeMap<String, Vec<Grant>>,
+}
+
+/// The permissions of a user who is not root.
+pub struct Rights<'a>(&'a Users, &'a User);
+
+impl Rights<'_> {
+    /// Whether its ranges together leave no gap in `keys`.
+    pub fn cover(&self, kind: PermissionType, keys: &KeyRange) -> bool {
+        let roles = self
+            .1
+            .roles
+            .iter()
+            .filter_map(|role| self.0.roles.get(role));
+        let kinds = [kind.0, PermissionType::READWRITE.0];
+        let grants = roles.flatten().filter(|grant| kinds.contains(&grant.kind));
+        let mut ranges: Vec<KeyRange> = grants.map(|grant| span(&grant.key, &grant.end)).collect();
+        ranges.sort_by(|a, b| a.start().cmp(b.start()));
+        let mut reached = keys.start();
+        // No key is empty, so a range that begins before the least key begins with it.
+        let least = Bytes::from_static(&[0]);
+        reached = reached.max(&least);
+        for range in ranges.iter() {
+            if range.contains(reached) {
+                match range.end() {
+                    Some(end) if keys.end().is_none_or(|wanted| end < wanted) => reached = end,
+                    _ => return true,
+                }
+            }
+        }
+        false
+    }
+}
+
+impl Users {
+    /// etcd's revision of the users.
+    pub fn revision(&self) -> u64 {
+        self.changes + 1
+    }
+
+    /// The permissions of a request's author; `None` if it may do everything.
+    pub fn rights(&self, who: &Who) -> Result<Option<Rights<'_>>, Error> {
+        match who {
+            Who::Node => Ok(None),
+            Who::Anonymous if !self.is_on => Ok(None),
+            Who::Anonymous => Err(Error::USER_EMPTY),
+            Who::User(name, epoch) => {
+                let user = self.users.get(name).filter(|user| user.epoch == *epoch);
+                let user = user.ok_or(Error::INVALID_TOKEN)?;
+                Ok((self.is_on && !user.roles.contains(ROOT)).then_some(Rights(self, user)))
+            }
+        }
+    }
+
+    pub fn check_known(&self, who: &Who) -> Result<(), Error> {
+        self.rights(who).map(drop)
+    }
+
+    pub fn check_root(&self, who: &Who) -> Result<(), Error> {
+        let rights = self.rights(who)?;
+        rights.map_or(Ok(()), |_| Err(Error::PERMISSION_DENIED))
+    }
+
+    /// Whether a watcher that has begun may go on. A new password does not end it.
+    pub fn may_watch(&self, who: &Who, keys: &KeyRange) -> bool {
+        let renewed = match who {
+            Who::User(name, _) => self
+                .users
+                .get(name)
+                .map(|u| Who::User(name.clone(), u.epoch)),
+            _ => None,
+        };
+        let rights = self.rights(renewed.as_ref().unwrap_or(who));
+        rights.is_ok_and(|rights| rights.is_none_or(|own| own.cover(PermissionType::READ, keys)))
+    }
+
+    pub fn permissions(&self, role: &str) -> Result<Vec<Permission>, Error> {
+        let grants = self.roles.get(role).ok_or(Error::ROLE_NOT_FOUND)?;
+        let all = grants.iter().map(|grant| Permission {
+            perm_type: PermissionType(grant.kind),
+            key: grant.key.clone(),
+            range_end: grant.end.clone(),
+        });
+        Ok(all.collect())
+    }
+
+    fn user(&mut self, name: &str) -> Result<&mut User, Error> {
+        self.users.get_mut(name).ok_or(Error::USER_NOT_FOUND)
+    }
+
+    fn role(&mut self, name: &str) -> Result<&mut Vec<Grant>, Error> {
+        self.roles.get_mut(name).ok_or(Error::ROLE_NOT_FOUND)
+    }
+
+    /// Refuses to take away what root needs while authentication is on.
+    fn keep_root(&self, names: &[&String]) -> Result<(), Error> {
+        match self.is_on && names.iter().all(|name| *name == ROOT) {
+            true => Err(Error::INVALID_AUTH_MANAGEMENT),
+            false => Ok(()),
+        }
+    }
+
+    pub fn apply(&mut self, change: UserChange) -> Result<(), Error> {
+        let epoch = self.changes + 1;
+        self.generation += 1;
+        match change {
+            UserChange::Enable => {
+                let root = self.users.get(ROOT).ok_or(Error::ROOT_USER_MISSING)?;
+                if !root.roles.contains(ROOT) {
+                    return Err(Error::ROOT_ROLE_MISSING);
+                }
+                self.is_on = true;
+                return Ok(());
+            }
+            UserChange::Disable if !self.is_on => return Ok(()),
+            UserChange::Disable => {
+                self.is_on = false;
+                self.users.values_mut().for_each(|user| user.epoch = epoch);
+            }
+            UserChange::AddUser(name, _) if name.is_empty() => return Err(Error::USER_EMPTY),
+            UserChange::AddUser(name, password) => {
+                if self.users.contains_key(&name) {
+                    return Err(Error::USER_EXISTS);
+                }
+                let user = User {
+                    password,
+                    roles: BTreeSet::new(),
+                    epoch,
+                };
+                self.users.insert(name, user);
+            }
+            UserChange::DeleteUser(name) => {
+                self.keep_root(&[&name])?;
+                self.users.remove(&name).ok_or(Error::USER_NOT_FOUND)?;
+            }
+            UserChange::SetPassword(name, password) => {
+                let user = self.user(&name)?;
+                // A user that was made without a password never gets one.
+                user.password = user.password.as_ref().map(|_| password);
+                user.epoch = epoch;
+            }
+            UserChange::GrantRole { user, role } => {
+                let exists = role == ROOT || self.roles.contains_key(&role);
+                let user = self.user(&user)?;
+                if !exists {
+                    return Err(Error::ROLE_NOT_FOUND);
+                }
+                if !user.roles.insert(role) {
+                    return Ok(());
+                }
+            }
+            UserChange::RevokeRole { user, role } => {
+                self.keep_root(&[&user, &role])?;
+                if !self.user(&user)?.roles.remove(&role) {
+                    return Err(Error::ROLE_NOT_GRANTED);
+                }
+            }
+            other => self.apply_to_roles(other)?,
+        }
+        self.changes += 1;
+        Ok(())
+    }
+
+    fn apply_to_roles(&mut self, change: UserChange) -> Result<(), Error> {
+        match change {
+            UserChange::AddRole(name) if name.is_empty() => return Err(Error::ROLE_EMPTY),
+            UserChange::AddRole(name) if self.roles.contains_key(&name) => {
+                return Err(Error::ROLE_EXISTS);
+            }
+            UserChange::AddRole(name) => drop(self.roles.insert(name, Vec::new())),
+            UserChange::DeleteRole(name) => {
+                self.keep_root(&[&name])?;
+                self.roles.remove(&name).ok_or(Error::ROLE_NOT_FOUND)?;
+                for user in self.users.values_mut() {
+                    user.roles.remove(&name);
+                }
+            }
+            UserChange::Permit(role, grant) => {
+                let grants = self.role(&role)?;
+                let is_same = |old: &&mut Grant| old.key == grant.key && old.end == grant.end;
+                match grants.iter_mut().find(is_same) {
+                    Some(old) => old.kind = grant.kind,
+                    None => grants.insert(grants.partition_point(|g| g.key <= grant.key), grant),
+                }
+            }
+            UserChange::Forbid { role, key, end } => {
+                let grants = self.role(&role)?;
+                let at = grants.iter().position(|g| g.key == key && g.end == end);
+                grants.remove(at.ok_or(Error::PERMISSION_NOT_GRANTED)?);
+            }
+            other => unreachable!("{other:?} is no change of a role"),
+        }
+        Ok(())
+    }
+}

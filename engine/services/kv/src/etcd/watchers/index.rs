@@ -1,0 +1,87 @@
+//! Finds the watchers of a key without looking at the others.
+
+use crate::KeyRange;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A stream, and a watcher's id in it.
+pub type Place = (u64, i64);
+
+#[derive(Debug, Default)]
+pub struct Index {
+    keys: BTreeMap<Bytes, BTreeSet<Place>>,
+    /// By their length: a key has one prefix of each.
+    prefixes: BTreeMap<usize, BTreeMap<Bytes, BTreeSet<Place>>>,
+    /// The other ranges by their start, with their ends. They are rare, and are searched one by one.
+    ranges: BTreeMap<(Bytes, Option<Bytes>), BTreeSet<Place>>,
+}
+
+enum Shape {
+    Key,
+    Prefix,
+    Other,
+}
+
+fn shape(keys: &KeyRange) -> Shape {
+    match keys.start().clone() {
+        start if *keys == KeyRange::key(start.clone()) => Shape::Key,
+        start if *keys == KeyRange::prefix(start.clone()) => Shape::Prefix,
+        _ => Shape::Other,
+    }
+}
+
+fn take_out<K: Ord>(map: &mut BTreeMap<K, BTreeSet<Place>>, key: &K, place: Place) {
+    let places = map.get_mut(key).expect("it was inserted");
+    places.remove(&place);
+    if places.is_empty() {
+        map.remove(key);
+    }
+}
+
+impl Index {
+    pub fn insert(&mut self, keys: &KeyRange, place: Place) {
+        let start = keys.start().clone();
+        let places = match shape(keys) {
+            Shape::Key => self.keys.entry(start).or_default(),
+            Shape::Prefix => {
+                let of_length = self.prefixes.entry(start.len()).or_default();
+                of_length.entry(start).or_default()
+            }
+            Shape::Other => self.ranges.entry((start, keys.end().cloned())).or_default(),
+        };
+        places.insert(place);
+    }
+
+    pub fn remove(&mut self, keys: &KeyRange, place: Place) {
+        let start = keys.start();
+        match shape(keys) {
+            Shape::Key => take_out(&mut self.keys, start, place),
+            Shape::Prefix => {
+                let of_length = self.prefixes.entry(start.len()).or_default();
+                take_out(of_length, start, place);
+                if of_length.is_empty() {
+                    self.prefixes.remove(&start.len());
+                }
+            }
+            Shape::Other => take_out(
+                &mut self.ranges,
+                &(start.clone(), keys.end().cloned()),
+                place,
+            ),
+        }
+    }
+
+    pub fn find<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = Place> {
+        let lengths = self.prefixes.range(..=key.len());
+        let prefixes = lengths.filter_map(|(length, all)| all.get(&key[..*length]));
+        let begun = self
+            .ranges
+            .iter()
+            .take_while(move |((start, _), _)| start <= key);
+        let ranges = begun.filter(move |((_, end), _)| end.as_ref().is_none_or(|end| key < end));
+        let sets = self.keys.get(key).into_iter().chain(prefixes);
+        sets.chain(ranges.map(|(_, places)| places))
+            .flatten()
+            .copied()
+    }
+}

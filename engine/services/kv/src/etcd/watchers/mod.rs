@@ -1,0 +1,456 @@
+//! All watchers of a node.
+//!
+//! A watcher is either *current* or *behind*. Current ones get each new revision from [`Watchers::advance`], which looks at a change
+//! once. One is behind if it begins in the past, or if its stream was full; it then reads the store at its client's pace. If the
+//! revisions that it needs are compacted, it is cancelled. So memory is bounded, and no event is skipped in silence.
+
+mod index;
+#[cfg(test)]
+mod tests;
+
+use super::{
+    outbox::{Outbox, encoded},
+    users::{Users, Who},
+};
+use crate::{EtcdMutant, KeyRange, Kv, store::Change};
+use bytes::Bytes;
+use holdfast_etcd::{Error, messages::*};
+use index::{Index, Place};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+use tokio::sync::Notify;
+
+/// The id in answers that concern no single watcher.
+const NOBODY: i64 = -1;
+/// The most changes that one turn of catching up looks at.
+const TURN_CHANGES: usize = 4096;
+
+/// Bounds on the watchers of a node.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    pub watchers: usize,
+    pub stream_bytes: usize,
+    pub fragment_bytes: usize,
+}
+
+#[derive(Debug)]
+struct Watcher {
+    keys: KeyRange,
+    request: WatchCreateRequest,
+    /// It is told nothing before this revision. A watcher that is behind goes on here.
+    next: u64,
+    is_behind: bool,
+    /// It has had events since the last regular notification.
+    is_active: bool,
+}
+
+impl Watcher {
+    fn wants(&self, change: &Change) -> bool {
+        let filter = match change.stored {
+            Some(_) => FilterType::NOPUT,
+            None => FilterType::NODELETE,
+        };
+        !self.request.filters.contains(&filter)
+    }
+
+    fn fragment(&self, bounds: Bounds) -> usize {
+        match self.request.fragment {
+            true => bounds.fragment_bytes,
+            false => usize::MAX,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Stream {
+    who: Who,
+    watchers: BTreeMap<i64, Watcher>,
+    /// The watchers that are behind, in their turns.
+    behind: VecDeque<i64>,
+    outbox: Outbox,
+    next_id: i64,
+    /// The least revision that a requested notification of progress must tell.
+    progress: Option<u64>,
+    wake: Arc<Notify>,
+}
+
+impl Stream {
+    fn fall_behind(&mut self, id: i64, next: u64) {
+        let watcher = self.watchers.get_mut(&id).expect("it is of this stream");
+        if !watcher.is_behind && watcher.next <= next {
+            (watcher.is_behind, watcher.next) = (true, next);
+            self.behind.push_back(id);
+            self.wake.notify_one();
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Watchers {
+    /// All current watchers have been given everything up to this revision.
+    revision: u64,
+    streams: BTreeMap<u64, Stream>,
+    next_stream: u64,
+    index: Index,
+    count: usize,
+    /// The users whose rights the watchers were last checked against.
+    users: Arc<Users>,
+    bounds: Bounds,
+    mutant: Option<EtcdMutant>,
+    /// The number of events that were given to watchers.
+    pub told: u64,
+}
+
+/// The reason of a cancellation, as etcd's clients compare it.
+pub fn reason(error: &Error) -> String {
+    format!("rpc error: code = {:?} desc = {error}", error.code)
+}
+
+impl Watchers {
+    pub fn new(bounds: Bounds, mutant: Option<EtcdMutant>) -> Watchers {
+        Watchers {
+            revision: 0,
+            streams: BTreeMap::new(),
+            next_stream: 0,
+            index: Index::default(),
+            count: 0,
+            users: Arc::default(),
+            bounds,
+            mutant,
+            told: 0,
+        }
+    }
+
+    /// The numbers of streams, of watchers, and of those that are behind.
+    pub fn counts(&self) -> [usize; 3] {
+        let behind = self.streams.values().map(|stream| stream.behind.len());
+        [self.streams.len(), self.count, behind.sum()]
+    }
+
+    /// Whether [`advance`](Watchers::advance) has work in a store with this revision and these users.
+    pub fn lag(&self, revision: u64, users: &Users) -> bool {
+        self.count > 0 && (self.revision < revision || self.users.generation < users.generation)
+    }
+
+    /// Begins a stream. `wake` is notified when it has answers, or watchers that are behind.
+    pub fn open(&mut self, who: Who, wake: Arc<Notify>) -> u64 {
+        self.next_stream += 1;
+        let stream = Stream {
+            who,
+            watchers: BTreeMap::new(),
+            behind: VecDeque::new(),
+            outbox: Outbox::default(),
+            next_id: 0,
+            progress: None,
+            wake,
+        };
+        self.streams.insert(self.next_stream, stream);
+        self.next_stream
+    }
+
+    pub fn close(&mut self, stream: u64) {
+        let closed = self.streams.remove(&stream).expect("it is open");
+        for (id, watcher) in closed.watchers {
+            self.index.remove(&watcher.keys, (stream, id));
+            self.count -= 1;
+        }
+    }
+
+    fn stream(&mut self, stream: u64) -> &mut Stream {
+        self.streams.get_mut(&stream).expect("it is open")
+    }
+
+    /// Tells a client that a watcher does not begin. `now` is the store's revision.
+    pub fn refuse(&mut self, stream: u64, cancel_reason: String, now: u64) {
+        let answer = WatchResponse {
+            watch_id: NOBODY,
+            created: true,
+            canceled: true,
+            cancel_reason,
+            ..WatchResponse::default()
+        };
+        self.stream(stream).outbox.tell(answer, now);
+    }
+
+    /// Begins a watcher of `keys`. `now` is the store's revision.
+    pub fn create(&mut self, number: u64, keys: KeyRange, request: WatchCreateRequest, now: u64) {
+        let is_taken = self.stream(number).watchers.contains_key(&request.watch_id);
+        let refusal = match request.start_revision {
+            ..0 => Some(reason(&Error::COMPACTED)),
+            _ if keys.is_empty() => Some("mvcc: watcher range is empty".to_owned()),
+            _ if request.watch_id != 0 && is_taken => {
+                Some("mvcc: duplicate watch ID provided on the WatchStream".to_owned())
+            }
+            _ if self.count >= self.bounds.watchers => Some(format!(
+                "this node has {} watchers, the most allowed (etcd.watchers)",
+                self.count
+            )),
+            _ => None,
+        };
+        if let Some(refusal) = refusal {
+            return self.refuse(number, refusal, now);
+        }
+        if self.count == 0 {
+            self.revision = now;
+        }
+        let next = match request.start_revision as u64 {
+            0 => now + 1,
+            start if EtcdMutant::FutureWatchGetsPast.is_in(self.mutant) => start.min(now + 1),
+            start => start,
+        };
+        let stream = self.streams.get_mut(&number).expect("it is open");
+        let mut watch_id = request.watch_id;
+        if watch_id == 0 {
+            let mut free = (stream.next_id..).filter(|id| !stream.watchers.contains_key(id));
+            watch_id = free.next().expect("there are fewer watchers than numbers");
+            stream.next_id = watch_id + 1;
+        }
+        self.index.insert(&keys, (number, watch_id));
+        self.count += 1;
+        let watcher = Watcher {
+            keys,
+            request,
+            next,
+            is_behind: false,
+            is_active: false,
+        };
+        stream.watchers.insert(watch_id, watcher);
+        let answer = WatchResponse {
+            watch_id,
+            created: true,
+            ..WatchResponse::default()
+        };
+        stream.outbox.tell(answer, now);
+        if next <= self.revision.max(now) {
+            stream.fall_behind(watch_id, next);
+        }
+    }
+
+    /// Ends a watcher, if there is one of the answer's id, and tells its client so.
+    pub fn cancel(&mut self, number: u64, answer: WatchResponse, revision: u64) {
+        let (stream, id) = (self.stream(number), answer.watch_id);
+        let Some(watcher) = stream.watchers.remove(&id) else {
+            return;
+        };
+        if watcher.is_behind {
+            stream.behind.retain(|other| *other != id);
+        }
+        let canceled = true;
+        (stream.outbox).tell(WatchResponse { canceled, ..answer }, revision);
+        stream.wake.notify_one();
+        self.index.remove(&watcher.keys, (number, id));
+        self.count -= 1;
+    }
+
+    /// Notes that a client wants to be told when all its watchers have everything up to `now`.
+    pub fn request_progress(&mut self, stream: u64, now: u64) {
+        if self.count == 0 {
+            self.revision = now;
+        }
+        let is_hasty = EtcdMutant::ProgressAheadOfEvents.is_in(self.mutant);
+        let stream = self.stream(stream);
+        match is_hasty || stream.watchers.is_empty() {
+            true => stream.outbox.tell(progress_of(NOBODY), now),
+            false => stream.progress = Some(now),
+        }
+    }
+
+    /// Tells the progress to the quiet watchers of a stream that have asked for regular notifications.
+    pub fn notify(&mut self, stream: u64) {
+        let revision = self.revision;
+        let stream = self.stream(stream);
+        for (id, watcher) in &mut stream.watchers {
+            let is_quiet = !std::mem::take(&mut watcher.is_active);
+            let is_level = !watcher.is_behind && watcher.next <= revision + 1;
+            if watcher.request.progress_notify && is_quiet && is_level {
+                stream.outbox.tell(progress_of(*id), revision);
+            }
+        }
+    }
+
+    /// Takes the answers that wait. Also tells whether a watcher is behind.
+    pub fn take(&mut self, stream: u64) -> (Outbox, bool) {
+        let revision = self.revision;
+        let stream = self.stream(stream);
+        if stream.progress.is_some_and(|least| least <= revision)
+            && stream.behind.is_empty()
+            && stream.watchers.values().all(|one| one.next <= revision + 1)
+        {
+            stream.progress = None;
+            stream.outbox.tell(progress_of(NOBODY), revision);
+        }
+        let outbox = std::mem::take(&mut stream.outbox);
+        (outbox, !stream.behind.is_empty())
+    }
+
+    /// Gives the current watchers the revisions that are new in `store`.
+    pub fn advance(&mut self, store: &Kv) {
+        self.check_rights(&store.annex.users);
+        if store.revision() < self.revision {
+            return;
+        }
+        let first = self.revision + 1;
+        if first < store.swept_revision() {
+            for stream in self.streams.values_mut() {
+                let starts = stream.watchers.iter().map(|(id, one)| (*id, one.next));
+                for (id, start) in starts.collect::<Vec<_>>() {
+                    stream.fall_behind(id, start.max(first));
+                }
+            }
+        } else {
+            for (revision, changes) in store.changes_from(first) {
+                self.spread(store, revision, changes);
+            }
+        }
+        self.revision = store.revision();
+        for stream in self.streams.values().filter(|one| one.progress.is_some()) {
+            stream.wake.notify_one();
+        }
+    }
+
+    /// Cancels the watchers whose users have lost their rights.
+    pub fn check_rights(&mut self, users: &Arc<Users>) {
+        if users.generation <= self.users.generation {
+            return;
+        }
+        self.users = users.clone();
+        let mut denied = Vec::new();
+        for (number, stream) in &self.streams {
+            for (id, watcher) in &stream.watchers {
+                let keys = checked_keys(&watcher.keys, self.mutant);
+                if !self.users.may_watch(&stream.who, &keys) {
+                    denied.push((*number, *id));
+                }
+            }
+        }
+        for (stream, watch_id) in denied {
+            let answer = WatchResponse {
+                cancel_reason: reason(&Error::PERMISSION_DENIED),
+                ..progress_of(watch_id)
+            };
+            self.cancel(stream, answer, 0);
+        }
+    }
+
+    fn spread(&mut self, store: &Kv, revision: u64, changes: &[Change]) {
+        let mut hits: Vec<(Place, usize)> = Vec::new();
+        for (at, change) in changes.iter().enumerate() {
+            hits.extend(self.index.find(&change.key).map(|place| (place, at)));
+        }
+        if hits.is_empty() {
+            return;
+        }
+        hits.sort_unstable();
+        // Each event without and with what was before.
+        let mut events: Vec<[Option<Bytes>; 2]> = vec![[None, None]; changes.len()];
+        for own in hits.chunk_by(|a, b| a.0 == b.0) {
+            let (number, id) = own[0].0;
+            let stream = self.streams.get_mut(&number).expect("it is indexed");
+            let watcher = stream.watchers.get_mut(&id).expect("it is indexed");
+            let is_wanted = |at: &usize| watcher.wants(&changes[*at]);
+            let mut wanted = own.iter().map(|hit| hit.1).filter(is_wanted).peekable();
+            if watcher.is_behind || revision < watcher.next || wanted.peek().is_none() {
+                continue;
+            }
+            if stream.outbox.bytes() >= self.bounds.stream_bytes {
+                stream.fall_behind(id, revision);
+                continue;
+            }
+            let told = wanted.map(|at| {
+                self.told += 1;
+                let event = &mut events[at][usize::from(watcher.request.prev_kv)];
+                let encode = || describe(store, watcher, &changes[at], revision, 0);
+                event.get_or_insert_with(encode).clone()
+            });
+            if stream.outbox.bytes() == 0 {
+                stream.wake.notify_one();
+            }
+            (stream.outbox).add((id, revision), told, watcher.fragment(self.bounds));
+            watcher.is_active = true;
+        }
+    }
+
+    /// Reads on for the watchers of a stream that are behind, for one turn.
+    pub fn catch_up(&mut self, number: u64, store: &Kv) {
+        // Then a watcher that reaches the end of this store is current, however fast others write.
+        self.advance(store);
+        let mut left = TURN_CHANGES;
+        for _ in 0..self.stream(number).behind.len() {
+            let bound = self.bounds.stream_bytes;
+            if left == 0 || self.stream(number).outbox.bytes() >= bound {
+                return;
+            }
+            let id = self.stream(number).behind.pop_front();
+            self.read_on((number, id.expect("it was counted")), store, &mut left);
+        }
+    }
+
+    fn read_on(&mut self, (number, id): Place, store: &Kv, left: &mut usize) {
+        let planted = |mutant: EtcdMutant| mutant.is_in(self.mutant);
+        let stream = self.streams.get_mut(&number).expect("it is open");
+        let watcher = stream.watchers.get_mut(&id).expect("it is behind");
+        let floor = store.compact_revision();
+        if watcher.next < floor && !planted(EtcdMutant::SlowWatcherSkips) {
+            let answer = WatchResponse {
+                compact_revision: floor as i64,
+                ..progress_of(id)
+            };
+            return self.cancel(number, answer, 0);
+        }
+        let mut next = watcher.next.max(store.revision() + 1);
+        for (revision, changes) in store.changes_from(watcher.next.max(floor)) {
+            if *left == 0 || stream.outbox.bytes() >= self.bounds.stream_bytes {
+                next = revision;
+                break;
+            }
+            *left = left.saturating_sub(changes.len());
+            let is_wanted = |c: &&Change| watcher.keys.contains(&c.key) && watcher.wants(c);
+            let wanted = changes.iter().filter(is_wanted);
+            let told = wanted.map(|change| describe(store, watcher, change, revision, floor));
+            let (mut told, fragment) = (told.collect::<Vec<_>>(), watcher.fragment(self.bounds));
+            self.told += told.len() as u64;
+            if told.len() > 1 && planted(EtcdMutant::RevisionSplit) {
+                stream.outbox.add((id, revision), told.drain(..1), fragment);
+                stream.outbox.seal();
+            }
+            if !told.is_empty() {
+                stream
+                    .outbox
+                    .add((id, revision), told.into_iter(), fragment);
+                watcher.is_active = true;
+            }
+        }
+        let is_repeated = planted(EtcdMutant::CatchUpRepeats) && next > watcher.next + 1;
+        watcher.next = next - u64::from(is_repeated);
+        watcher.is_behind = watcher.next <= self.revision;
+        if watcher.is_behind {
+            stream.behind.push_back(id);
+        }
+    }
+}
+
+fn progress_of(watch_id: i64) -> WatchResponse {
+    WatchResponse {
+        watch_id,
+        ..WatchResponse::default()
+    }
+}
+
+/// Encodes a change for a watcher. The version before it is left out if that is compacted at `floor`.
+fn describe(store: &Kv, watcher: &Watcher, change: &Change, revision: u64, floor: u64) -> Bytes {
+    let mut event = Kv::event(change, revision);
+    if watcher.request.prev_kv && revision > floor {
+        event.prev_kv = store.before(&change.key, revision);
+    }
+    encoded(event)
+}
+
+/// The keys of a watcher that its user must be allowed to read.
+pub fn checked_keys(keys: &KeyRange, mutant: Option<EtcdMutant>) -> KeyRange {
+    match EtcdMutant::WatchChecksFirstKey.is_in(mutant) {
+        true => KeyRange::key(keys.start().clone()),
+        false => keys.clone(),
+    }
+}

@@ -1,0 +1,96 @@
+use super::*;
+use crate::{KvCommand, Put};
+use holdfast_etcd::Message;
+use holdfast_http::grpc::Deframer;
+
+const BOUNDS: Bounds = Bounds {
+    watchers: 8,
+    stream_bytes: 200,
+    fragment_bytes: 1 << 20,
+};
+
+fn put(store: &mut Kv, key: &'static str) {
+    store.execute(&KvCommand::Put(Put {
+        key: key.into(),
+        value: vec![0; 50].into(),
+        return_previous: false,
+    }));
+}
+
+/// Plays the task of a stream until it has nothing to do.
+fn drain(watchers: &mut Watchers, stream: u64, store: &Kv) -> Vec<WatchResponse> {
+    let mut frames = Deframer::new(usize::MAX);
+    loop {
+        let (outbox, is_behind) = watchers.take(stream);
+        let pieces = outbox.into_pieces(ResponseHeader::default());
+        pieces.into_iter().for_each(|piece| frames.push(piece));
+        if !is_behind {
+            let messages = std::iter::from_fn(|| frames.message().expect("a frame"));
+            return messages
+                .map(|one| Message::decode(one).expect("an answer"))
+                .collect();
+        }
+        watchers.catch_up(stream, store);
+    }
+}
+
+fn revisions(answers: &[WatchResponse], id: i64) -> Vec<i64> {
+    let own = answers.iter().filter(|answer| answer.watch_id == id);
+    let pairs = own
+        .flat_map(|answer| &answer.events)
+        .flat_map(|event| &event.kv);
+    pairs.map(|pair| pair.mod_revision).collect()
+}
+
+fn watching(ranges: &[KeyRange]) -> (Watchers, u64) {
+    let mut watchers = Watchers::new(BOUNDS, None);
+    let stream = watchers.open(Who::Anonymous, Arc::default());
+    for keys in ranges {
+        watchers.create(stream, keys.clone(), WatchCreateRequest::default(), 1);
+    }
+    (watchers, stream)
+}
+
+#[test]
+fn a_full_stream_holds_little_and_misses_nothing() {
+    let ranges = [
+        KeyRange::key("ab"),
+        KeyRange::prefix("a"),
+        KeyRange::between("ac", "c"),
+    ];
+    let ((mut watchers, stream), mut store) = (watching(&ranges), Kv::new());
+    for key in ["ab", "ac", "b", "c"].repeat(25) {
+        put(&mut store, key);
+        watchers.advance(&store);
+    }
+    assert!(watchers.stream(stream).outbox.bytes() < 2 * BOUNDS.stream_bytes);
+    watchers.request_progress(stream, store.revision());
+    let answers = drain(&mut watchers, stream, &store);
+    for (id, places) in [(0, &[0][..]), (1, &[0, 1]), (2, &[1, 2])] {
+        let expected = (2..102).filter(|revision| places.contains(&((revision - 2) % 4)));
+        assert_eq!(revisions(&answers, id), expected.collect::<Vec<_>>());
+    }
+    let last = answers.last().expect("answers");
+    assert_eq!(last.watch_id, NOBODY, "the progress comes after all events");
+    assert_eq!(
+        last.header.as_ref().map(|header| header.revision),
+        Some(101)
+    );
+}
+
+#[test]
+fn a_compaction_cancels_only_the_watchers_that_are_behind() {
+    let (mut watchers, slow) = watching(&[KeyRange::key("a")]);
+    let (quick, mut store) = (watchers.open(Who::Anonymous, Arc::default()), Kv::new());
+    watchers.create(quick, KeyRange::key("b"), WatchCreateRequest::default(), 1);
+    for key in ["a", "a", "a", "b", "a"] {
+        put(&mut store, key);
+    }
+    store.raise_floor(6).expect("a revision");
+    watchers.advance(&store);
+    assert_eq!(revisions(&drain(&mut watchers, quick, &store), 0), [5]);
+    let answers = drain(&mut watchers, slow, &store);
+    let last = answers.last().expect("answers");
+    assert_eq!((last.canceled, last.compact_revision), (true, 6));
+    assert_eq!(watchers.counts(), [2, 1, 0]);
+}

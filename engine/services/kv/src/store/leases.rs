@@ -1,0 +1,130 @@
+//! Leases as replicated state. It has no time: the [`Lessor`](crate::etcd::lessor::Lessor) of each node counts that.
+
+use super::{Batch, Kv};
+use crate::EtcdMutant;
+use bytes::Bytes;
+use holdfast_etcd::Error;
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Lease {
+    /// The granted time, in seconds.
+    pub ttl: u64,
+    /// The seconds that were left at the last checkpoint, for a node that has just started.
+    pub left: u64,
+    /// The number of its grant or last renewal among those of all leases.
+    pub stamp: u64,
+    /// Reading the changes of a snapshot finds them again.
+    #[serde(skip)]
+    pub keys: OrdSet<Bytes>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Leases {
+    all: OrdMap<i64, Lease>,
+    by_stamp: OrdMap<u64, i64>,
+    last_stamp: u64,
+}
+
+impl Leases {
+    pub fn get(&self, id: i64) -> Option<&Lease> {
+        self.all.get(&id)
+    }
+
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// The ids from `first` on, ascending.
+    pub fn ids(&self, first: i64) -> impl Iterator<Item = i64> {
+        self.all.range(first..).map(|(id, _)| *id)
+    }
+
+    pub fn last_stamp(&self) -> u64 {
+        self.last_stamp
+    }
+
+    /// The leases that were granted or renewed after a stamp.
+    pub fn stamped_after(&self, stamp: u64) -> impl Iterator<Item = (i64, &Lease)> {
+        let ids = self.by_stamp.range(stamp + 1..);
+        ids.map(|(_, id)| (*id, &self.all[id]))
+    }
+
+    pub fn grant(&mut self, id: i64, ttl: u64) -> Result<(), Error> {
+        if self.all.contains_key(&id) {
+            return Err(Error::LEASE_EXISTS);
+        }
+        let lease = Lease {
+            ttl,
+            left: ttl,
+            stamp: 0,
+            keys: OrdSet::new(),
+        };
+        self.all.insert(id, lease);
+        self.renew(id);
+        Ok(())
+    }
+
+    /// Returns the granted time, or 0 if there is no such lease.
+    pub fn renew(&mut self, id: i64) -> u64 {
+        let Some(lease) = self.all.get_mut(&id) else {
+            return 0;
+        };
+        self.last_stamp += 1;
+        self.by_stamp.remove(&lease.stamp);
+        self.by_stamp.insert(self.last_stamp, id);
+        (lease.stamp, lease.left) = (self.last_stamp, lease.ttl);
+        lease.ttl
+    }
+
+    /// Notes the time that a lease has left, unless it was renewed since that was measured.
+    pub fn checkpoint(&mut self, id: i64, stamp: u64, left: u64) {
+        if let Some(lease) = self.all.get_mut(&id).filter(|lease| lease.stamp == stamp) {
+            lease.left = lease.left.min(left);
+        }
+    }
+
+    /// Moves a key from one lease to another. 0 is none.
+    pub(super) fn move_key(&mut self, key: &Bytes, from: i64, to: i64) {
+        if from == to {
+            return;
+        }
+        if let Some(lease) = self.all.get_mut(&from) {
+            lease.keys.remove(key);
+        }
+        if let Some(lease) = self.all.get_mut(&to) {
+            lease.keys.insert(key.clone());
+        }
+    }
+}
+
+impl Kv {
+    /// The lease of a key, if it has one.
+    pub fn lease_of(&self, key: &[u8]) -> Option<i64> {
+        let lease = self.keys.get(key)?.stored.as_ref()?.lease;
+        (lease != 0).then_some(lease)
+    }
+
+    /// Ends a lease, and deletes its keys at one revision.
+    pub(crate) fn revoke(&mut self, id: i64) -> Result<(), Error> {
+        let leases = &mut self.annex.leases;
+        let lease = leases.all.remove(&id).ok_or(Error::LEASE_NOT_FOUND)?;
+        leases.by_stamp.remove(&lease.stamp);
+        let mut batch = Batch::new(self.revision + 1);
+        for key in &lease.keys {
+            self.remove(key, &mut batch);
+        }
+        self.commit(batch);
+        Ok(())
+    }
+
+    /// Revokes a lease unless it was renewed after `stamp`. So an expiry is safe whoever proposes it, and however late it comes.
+    pub(crate) fn expire(&mut self, id: i64, stamp: u64) {
+        let is_due =
+            |lease: &Lease| lease.stamp == stamp || self.plants(EtcdMutant::ExpiryIgnoresRenewal);
+        if self.annex.leases.get(id).is_some_and(is_due) {
+            self.revoke(id).expect("it was just there");
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Puts, deletions and nested transactions, as etcd carries them out.
+
+use super::{
+    Batch, Kv,
+    reads::{TOO_MUCH, header},
+};
+use crate::{
+    EtcdMutant,
+    budget::Budget,
+    command::SHARED_BYTES,
+    etcd::check::{Op, op},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Error, messages::*};
+
+/// So many steps on single keys stay within every budget of a command.
+const CHEAP_STEPS: usize = 8;
+
+/// The branches that a transaction takes, and their steps. All comparisons are made before the first step.
+#[derive(Default)]
+struct Course<'a> {
+    verdicts: Vec<bool>,
+    steps: Vec<Op<'a>>,
+}
+
+impl Batch {
+    /// The revision that a step is told.
+    fn reached(&self) -> u64 {
+        self.revision - u64::from(self.changes.is_empty())
+    }
+}
+
+impl Kv {
+    /// Runs `work` as one revision.
+    fn at_once<T>(
+        &mut self,
+        budget: Budget,
+        work: impl FnOnce(&mut Kv, &mut Batch) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let mut batch = Batch::new(self.revision + 1);
+        batch.budget = budget;
+        let answer = work(self, &mut batch)?;
+        self.commit(batch);
+        Ok(answer)
+    }
+
+    /// Carries out a put by itself. A large value stays a part of its entry of the log.
+    pub(crate) fn answer_put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
+        self.check_lease(request)?;
+        self.check_present(request)?;
+        let value = match request.value.len() >= SHARED_BYTES.max(8 * request.key.len()) {
+            true => request.value.clone(),
+            false => Bytes::copy_from_slice(&request.value),
+        };
+        self.at_once(Budget::of_order(), |store, batch| {
+            store.put_step(request, value, batch)
+        })
+    }
+
+    pub(crate) fn answer_delete(
+        &mut self,
+        request: &DeleteRangeRequest,
+    ) -> Result<DeleteRangeResponse, Error> {
+        self.at_once(Budget::of_order(), |store, batch| {
+            store.delete_step(request, batch)
+        })
+    }
+
+    /// Carries out all of a transaction, or nothing.
+    pub(crate) fn answer_txn(
+        &mut self,
+        request: &TxnRequest,
+        mut budget: Budget,
+    ) -> Result<TxnResponse, Error> {
+        let mut course = Course::default();
+        self.plot(request, &mut budget, &mut course)?;
+        for step in &course.steps {
+            if let Op::Put(put) = step {
+                self.check_present(put)?;
+                self.check_lease(put)?;
+            }
+        }
+        let fails_late = self.plants(EtcdMutant::TxnFailsLate);
+        for step in course.steps.iter().filter(|_| !fails_late) {
+            if let Op::Range(range) = step {
+                self.check_readable(range.revision)?;
+            }
+        }
+        let is_cheap = course.steps.len() <= CHEAP_STEPS && course.steps.iter().all(Op::is_single);
+        // If the budget runs out, the steps before must not stay.
+        let before = (!is_cheap).then(|| self.clone());
+        let mut batch = Batch::new(self.revision + 1);
+        batch.budget = budget;
+        let answer = self.follow(request, &mut course.verdicts.into_iter(), &mut batch);
+        match before {
+            Some(before) if answer.is_err() && !fails_late => *self = before,
+            _ => drop(self.commit(batch)),
+        }
+        answer
+    }
+
+    fn plot<'a>(
+        &self,
+        txn: &'a TxnRequest,
+        budget: &mut Budget,
+        course: &mut Course<'a>,
+    ) -> Result<(), Error> {
+        let mut holds = true;
+        for compare in &txn.compare {
+            holds = holds && self.is_true(compare, budget)?;
+        }
+        course.verdicts.push(holds);
+        for step in if holds { &txn.success } else { &txn.failure } {
+            match op(step)? {
+                Op::Txn(nested) => self.plot(nested, budget, course)?,
+                other => course.steps.push(other),
+            }
+        }
+        Ok(())
+    }
+
+    fn follow(
+        &mut self,
+        txn: &TxnRequest,
+        verdicts: &mut impl Iterator<Item = bool>,
+        batch: &mut Batch,
+    ) -> Result<TxnResponse, Error> {
+        let succeeded = verdicts.next().expect("one for each transaction");
+        let mut responses = Vec::new();
+        for step in if succeeded {
+            &txn.success
+        } else {
+            &txn.failure
+        } {
+            let mut response = ResponseOp::default();
+            match op(step)? {
+                Op::Range(range) => {
+                    let answer = self.answer_range(range, &mut batch.budget)?;
+                    let header = header(batch.reached());
+                    response.response_range = Some(RangeResponse { header, ..answer }.into());
+                }
+                Op::Put(put) => {
+                    let answer = self.put_step(put, Bytes::copy_from_slice(&put.value), batch)?;
+                    let header = header(batch.reached());
+                    response.response_put = Some(PutResponse { header, ..answer }.into());
+                }
+                Op::Delete(delete) => {
+                    let answer = self.delete_step(delete, batch)?;
+                    let header = header(batch.reached());
+                    let answer = DeleteRangeResponse { header, ..answer };
+                    response.response_delete_range = Some(answer.into());
+                }
+                Op::Txn(nested) => {
+                    let answer = self.follow(nested, verdicts, batch)?;
+                    let header = header(0);
+                    response.response_txn = Some(TxnResponse { header, ..answer }.into());
+                }
+            }
+            responses.push(response);
+        }
+        Ok(TxnResponse {
+            header: None,
+            succeeded,
+            responses,
+        })
+    }
+
+    fn check_lease(&self, put: &PutRequest) -> Result<(), Error> {
+        match put.lease == 0 || self.annex.leases.get(put.lease).is_some() {
+            true => Ok(()),
+            false => Err(Error::LEASE_NOT_FOUND),
+        }
+    }
+
+    fn check_present(&self, put: &PutRequest) -> Result<(), Error> {
+        match (put.ignore_value || put.ignore_lease) && self.get(&put.key).is_none() {
+            true => Err(Error::KEY_NOT_FOUND),
+            false => Ok(()),
+        }
+    }
+
+    fn put_step(
+        &mut self,
+        put: &PutRequest,
+        mut value: Bytes,
+        batch: &mut Batch,
+    ) -> Result<PutResponse, Error> {
+        let (mut lease, mut answer) = (put.lease, PutResponse::default());
+        let looks_back = put.prev_kv || put.ignore_value || put.ignore_lease;
+        if looks_back && let Some(old) = self.before(&put.key, u64::MAX) {
+            if put.ignore_value {
+                value = old.value.clone();
+            }
+            if put.ignore_lease {
+                lease = old.lease;
+            }
+            if put.prev_kv {
+                batch.budget.tell_message(&old).map_err(|_| TOO_MUCH)?;
+                answer.prev_kv = Some(old);
+            }
+        }
+        self.set(&put.key, value, lease, batch);
+        Ok(answer)
+    }
+
+    fn delete_step(
+        &mut self,
+        delete: &DeleteRangeRequest,
+        batch: &mut Batch,
+    ) -> Result<DeleteRangeResponse, Error> {
+        let (mut doomed, mut answer) = (Vec::new(), DeleteRangeResponse::default());
+        let keys = (&delete.key, &delete.range_end);
+        self.each(
+            keys,
+            u64::MAX,
+            &mut batch.budget,
+            |key, stored, modified| {
+                doomed.push(key.clone());
+                if delete.prev_kv {
+                    answer.prev_kvs.push(stored.message(key, modified));
+                }
+            },
+        )?;
+        for pair in &answer.prev_kvs {
+            batch.budget.tell_message(pair).map_err(|_| TOO_MUCH)?;
+        }
+        for key in &doomed {
+            self.remove(key, batch);
+        }
+        answer.deleted = doomed.len() as i64;
+        Ok(answer)
+    }
+}
