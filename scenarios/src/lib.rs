@@ -10,6 +10,7 @@ pub mod columns;
 pub mod crawler;
 pub mod discovery;
 pub mod documents;
+pub mod etcd;
 #[cfg(feature = "columns")]
 pub mod experiments;
 pub mod flags;
@@ -71,6 +72,8 @@ pub const BLACK_BOX: &[&str] = &[
     "intention",
     "item-found",
     "item-told",
+    "lease-keys",
+    "lease-time",
     "linearizability",
     "list-found",
     "list-goes-back",
@@ -89,8 +92,10 @@ pub const BLACK_BOX: &[&str] = &[
     "no-panic",
     "numbering",
     "one-cas-wins",
+    "one-holder",
     "own-id",
     "peers-told",
+    "permissions",
     "polite-gap",
     "put-stores",
     "quota-honest",
@@ -210,6 +215,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &kademlia::Kademlia,
     &discovery::Discovery,
     &gnutella::Gnutella,
+    &etcd::Etcd,
 ];
 
 /// The scenario of that name.

@@ -1,0 +1,287 @@
+//! A client with a gRPC connection to each node.
+
+use super::book::{Answered, Asked, Shared};
+use crate::cluster::CLIENT_PORT;
+use bytes::Bytes;
+use holdfast_etcd::{Call, Code, Error, Message, messages::*};
+use holdfast_host::Host;
+use holdfast_http::grpc::{Channel, Status};
+use holdfast_sim::{draw::Draws, full::World};
+use std::{net::SocketAddr, time::Duration};
+
+/// The longest time that a call may take during the faults, and after them.
+const ATTEMPT: Duration = Duration::from_millis(800);
+const LATE_ATTEMPT: Duration = Duration::from_secs(5);
+/// The time after the last fault within which all must be well.
+const SETTLING: Duration = Duration::from_secs(60);
+pub const ROOT: &str = "root";
+
+/// A function that returns `None` has got no answer, or has failed the run.
+pub struct Client {
+    pub world: World,
+    pub host: Host,
+    pub book: Shared,
+    pub draws: Draws,
+    /// The name with which it logs in, which is also its password.
+    user: Option<&'static str>,
+    channels: Vec<Option<Channel>>,
+}
+
+fn error_of(status: Status) -> Error {
+    Error::new(Code::of(status.code), status.message)
+}
+
+/// Whether a request that ends so may have been carried out.
+pub fn is_open(error: &Error) -> bool {
+    matches!(error.code, Code::Unavailable | Code::DeadlineExceeded)
+}
+
+/// Whether a client has to log in again.
+fn wants_login(error: &Error) -> bool {
+    [Error::USER_EMPTY, Error::INVALID_TOKEN].contains(error)
+}
+
+pub fn revision_of(header: &Option<ResponseHeader>) -> i64 {
+    header.as_ref().map_or(0, |header| header.revision)
+}
+
+/// A transaction of one step.
+pub fn only(step: impl Into<RequestOp>) -> TxnRequest {
+    TxnRequest {
+        success: vec![step.into()],
+        ..TxnRequest::default()
+    }
+}
+
+pub async fn exchange<Q: Message, A: Message + Default>(
+    channel: &Channel,
+    call: Call<Q, A>,
+    request: &Q,
+) -> Result<A, Error> {
+    let request = request.encode_to_vec();
+    let answer = channel.call(call.method.path(), &request).await;
+    Ok(A::decode(answer.map_err(error_of)?).expect("a node's answer decodes"))
+}
+
+impl Client {
+    pub fn new(world: World, host: Host, book: Shared, draws: Draws) -> Client {
+        Client {
+            channels: vec![None; world.plan().nodes as usize],
+            user: Some(ROOT),
+            world,
+            host,
+            book,
+            draws,
+        }
+    }
+
+    /// Goes on as another user, or as none.
+    pub fn become_user(&mut self, user: Option<&'static str>) {
+        self.user = user;
+        self.channels.fill(None);
+    }
+
+    pub fn hang_up(&mut self, node: u32) {
+        self.channels[node as usize] = None;
+    }
+
+    pub fn any_node(&mut self) -> u32 {
+        self.draws.range(0, self.channels.len() as u64) as u32
+    }
+
+    /// A number from `low` up to and including `high`.
+    pub fn between(&mut self, low: i64, high: i64) -> i64 {
+        low + self.draws.range(0, (high - low).max(0) as u64 + 1) as i64
+    }
+
+    pub async fn pause(&mut self, most_ms: u64) {
+        let time = Duration::from_millis(self.draws.range(1, most_ms));
+        self.world.sleep(time).await;
+    }
+
+    /// Whether clients still begin something new.
+    pub fn is_busy(&self) -> bool {
+        self.world.now() < self.world.horizon() + Duration::from_secs(1) && !self.has_failed()
+    }
+
+    pub fn has_failed(&self) -> bool {
+        !self.world.failures().is_empty()
+    }
+
+    pub fn check(
+        &self,
+        holds: bool,
+        property: &'static str,
+        message: impl FnOnce() -> String,
+    ) -> Option<()> {
+        if !holds {
+            self.world.fail(property, message(), None);
+        }
+        holds.then_some(())
+    }
+
+    /// Fails the run if the cluster has had time enough to recover.
+    pub fn may_wait(&self, property: &'static str, message: impl FnOnce() -> String) -> Option<()> {
+        let is_early = self.world.now() < self.world.horizon() + SETTLING;
+        (!self.has_failed()).then_some(())?;
+        self.check(is_early, property, || {
+            format!("long after the last fault: {}", message())
+        })
+    }
+
+    /// Fails the run unless an error comes from a fault or is among the `expected` ones.
+    pub fn tolerate(&self, error: &Error, expected: &[Error]) {
+        let is_fine = is_open(error) || wants_login(error) || expected.contains(error);
+        self.check(is_fine, "refusal", || format!("{error:?}"));
+    }
+
+    /// Notes that a revision exists.
+    pub fn saw(&self, revision: i64) {
+        let mut book = self.book.open();
+        book.newest = book.newest.max(revision);
+    }
+
+    /// A value that nobody else writes.
+    pub fn value(&mut self) -> Bytes {
+        let width = self.draws.magnitude(1, 200) as usize;
+        let mut book = self.book.open();
+        book.values += 1;
+        format!("{:.<width$}", book.values).into()
+    }
+
+    pub fn attempt(&self) -> Duration {
+        match self.world.now() < self.world.horizon() {
+            true => ATTEMPT,
+            false => LATE_ATTEMPT,
+        }
+    }
+
+    /// The connection to a node. A new one logs in if there are users.
+    pub async fn channel(&mut self, node: u32) -> Result<Channel, Error> {
+        if let Some(channel) = &self.channels[node as usize] {
+            return Ok(channel.clone());
+        }
+        let (host, has_users) = (&self.host, self.book.open().has_users);
+        let user = self.user.filter(|_| has_users);
+        let connect = async {
+            let address = SocketAddr::new(World::ip(node), CLIENT_PORT);
+            let channel = Channel::connect(host, address).await.map_err(error_of)?;
+            let Some(user) = user else {
+                return Ok(channel);
+            };
+            let (name, password) = (user.to_owned(), user.to_owned());
+            match exchange(
+                &channel,
+                Call::AUTHENTICATE,
+                &Credentials { name, password },
+            )
+            .await
+            {
+                Ok(answer) => Ok(channel.with("token", &answer.token)),
+                Err(error) if error == Error::AUTH_NOT_ENABLED => Ok(channel),
+                Err(error) => Err(error),
+            }
+        };
+        let channel = host.timeout(2 * self.attempt(), Box::pin(connect)).await;
+        let channel = channel.unwrap_or(Err(Error::TIMED_OUT))?;
+        self.channels[node as usize] = Some(channel.clone());
+        Ok(channel)
+    }
+
+    /// Makes one call at a node.
+    pub async fn call<Q: Message, A: Message + Default>(
+        &mut self,
+        node: u32,
+        call: Call<Q, A>,
+        request: &Q,
+    ) -> Result<A, Error> {
+        self.call_within(self.attempt(), node, call, request).await
+    }
+
+    pub async fn call_within<Q: Message, A: Message + Default>(
+        &mut self,
+        time: Duration,
+        node: u32,
+        call: Call<Q, A>,
+        request: &Q,
+    ) -> Result<A, Error> {
+        let channel = self.channel(node).await?;
+        let answer = self.host.timeout(time, exchange(&channel, call, request));
+        let answer = answer.await.unwrap_or(Err(Error::TIMED_OUT));
+        if (answer.as_ref()).is_err_and(|error| is_open(error) || wants_login(error)) {
+            self.hang_up(node);
+        }
+        answer
+    }
+
+    /// Makes one call at any node. An error must be among the `expected` ones, or come from a fault.
+    pub async fn try_any<Q: Message, A: Message + Default>(
+        &mut self,
+        call: Call<Q, A>,
+        request: &Q,
+        expected: &[Error],
+    ) -> Result<A, Error> {
+        let node = self.any_node();
+        let answer = self.call(node, call, request).await;
+        answer.inspect_err(|error| self.tolerate(error, expected))
+    }
+
+    /// Sends a transaction. One that has a single step and no comparison goes as that step.
+    pub async fn send(&mut self, node: u32, txn: &TxnRequest) -> Result<TxnResponse, Error> {
+        let ([], [step]) = (&txn.compare[..], &txn.success[..]) else {
+            return self.call(node, Call::TXN, txn).await;
+        };
+        let mut response = ResponseOp::default();
+        let header = if let Some(range) = &step.request_range {
+            let answer = self.call(node, Call::RANGE, range).await?;
+            response.response_range.insert(answer.into()).header.take()
+        } else if let Some(put) = &step.request_put {
+            let answer = self.call(node, Call::PUT, put).await?;
+            response.response_put.insert(answer.into()).header.take()
+        } else if let Some(delete) = &step.request_delete_range {
+            let answer = self.call(node, Call::DELETE_RANGE, delete).await?;
+            let answer = response.response_delete_range.insert(answer.into());
+            answer.header.take()
+        } else {
+            return self.call(node, Call::TXN, txn).await;
+        };
+        Ok(TxnResponse {
+            header,
+            succeeded: true,
+            responses: vec![response],
+        })
+    }
+
+    /// Sends a transaction and writes it into the book. Returns the revision of its answer.
+    pub async fn transact(&mut self, node: u32, txn: TxnRequest) -> Result<i64, Error> {
+        self.channel(node).await?;
+        let asked = {
+            let book = self.book.open();
+            let (after, compacted) = (book.newest, book.compacted);
+            Asked {
+                txn,
+                after,
+                compacted,
+            }
+        };
+        match self.send(node, &asked.txn).await {
+            Ok(answer) => {
+                let revision = revision_of(&answer.header);
+                self.saw(revision);
+                self.book.open().answered.push(Answered {
+                    asked,
+                    node,
+                    revision,
+                    answer,
+                });
+                Ok(revision)
+            }
+            Err(error) => {
+                if is_open(&error) {
+                    self.book.open().unanswered.push(asked);
+                }
+                Err(error)
+            }
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! Holds the book against the history of revisions.
+//!
+//! The revisions are the order in which requests took effect. So they are linearizable if each revision has one cause, each answer is
+//! that of the [model](super::model) at its revision, and none lies before a revision that was known when its request was sent.
+
+use super::{
+    book::{Answered, Book, EMPTY, Told, Watch},
+    leases::{ELECTION, LOCK},
+    model::{Keys, States, covers, deletion, pair_of, strip, successor},
+    writers::PREFIX,
+};
+use holdfast_etcd::messages::*;
+use holdfast_sim::full::World;
+use std::{collections::BTreeSet, time::Duration};
+
+/// A broken property, and how it broke.
+type Verdict = Result<(), (&'static str, String)>;
+
+fn ensure(holds: bool, property: &'static str, message: impl FnOnce() -> String) -> Verdict {
+    holds.then_some(()).ok_or_else(|| (property, message()))
+}
+
+/// Events in a few words.
+fn words(events: &[Event]) -> String {
+    let word = |event: &Event| {
+        let (pair, is_put) = (pair_of(event), event.kind == EventType::PUT);
+        let (verb, key) = (
+            if is_put { "put" } else { "delete" },
+            pair.key.escape_ascii(),
+        );
+        format!("{verb} {key} at {}", pair.mod_revision)
+    };
+    format!("[{}]", Vec::from_iter(events.iter().map(word)).join(", "))
+}
+
+/// The key that has waited longest for a lock or in an election.
+fn first_in<'a>(keys: &'a Keys, queue: &str) -> Option<&'a KeyValue> {
+    let waiting = keys
+        .values()
+        .filter(|pair| pair.key.starts_with(queue.as_bytes()));
+    waiting.min_by_key(|pair| pair.create_revision)
+}
+
+struct History<'a> {
+    world: &'a World,
+    book: &'a Book,
+    states: States,
+    /// The events of each revision after [`EMPTY`], with the pairs that they replace.
+    events: Vec<Vec<Event>>,
+}
+
+pub fn judge(world: &World, book: &Book) -> Verdict {
+    let told = || book.revisions.iter().map(|revision| &revision.events[..]);
+    let states = States::of(told());
+    let completed = |(events, base): (&[Event], i64)| {
+        let before = states.at(base).expect("it was played");
+        let complete = |event: &Event| Event {
+            prev_kv: before.get(&pair_of(event).key).cloned(),
+            ..event.clone()
+        };
+        events.iter().map(complete).collect()
+    };
+    let events = told().zip(EMPTY..).map(completed).collect();
+    let history = History {
+        world,
+        book,
+        states,
+        events,
+    };
+    history.check_causes()?;
+    (book.watches.iter()).try_for_each(|watch| history.check_watch(watch))?;
+    history.check_turns()?;
+    let mut missed = book.leases.iter();
+    missed.try_for_each(|(id, lease)| {
+        lease
+            .missed_at
+            .map_or(Ok(()), |at| history.check_end(*id, at))
+    })
+}
+
+impl History<'_> {
+    fn events_at(&self, revision: i64) -> &[Event] {
+        let place = usize::try_from(revision - EMPTY - 1).ok();
+        place
+            .and_then(|at| self.events.get(at))
+            .map_or(&[], |all| all)
+    }
+
+    /// Every answer is right, and every revision has exactly one cause.
+    fn check_causes(&self) -> Verdict {
+        let mut claimed = BTreeSet::new();
+        for answered in &self.book.answered {
+            self.check_answer(answered, &mut claimed)?;
+        }
+        let mut spent = BTreeSet::new();
+        for revision in (EMPTY + 1..=self.book.recorded()).filter(|at| !claimed.contains(at)) {
+            let events = self.events_at(revision);
+            match events
+                .iter()
+                .all(|event| pair_of(event).key.starts_with(PREFIX.as_bytes()))
+            {
+                true => self.check_unanswered(revision, &mut spent)?,
+                false if events[0].kind == EventType::DELETE => self.check_revocation(revision)?,
+                false if self.is_queueing(revision) => {}
+                false => self.check_unanswered(revision, &mut spent)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn check_answer(&self, answered: &Answered, claimed: &mut BTreeSet<i64>) -> Verdict {
+        let (asked, revision, node) = (&answered.asked, answered.revision, answered.node + 1);
+        let mut answer = answered.answer.clone();
+        let has_changed = strip(&mut answer);
+        let base = revision - i64::from(has_changed);
+        let mut ranges = asked
+            .txn
+            .success
+            .iter()
+            .flat_map(|step| &step.request_range);
+        let may_be_stale = ranges.any(|range| range.serializable);
+        ensure(
+            may_be_stale || base >= asked.after,
+            "linearizability",
+            || {
+                let known = asked.after;
+                format!(
+                    "node {node} answered from revision {base} after {known} was known: {:?}",
+                    asked.txn
+                )
+            },
+        )?;
+        let (right, events) = self.states.play(asked, base).unzip();
+        ensure(right.as_ref() == Some(&answer), "model", || {
+            format!(
+                "node {node} answered {answer:?} at revision {revision}, not {right:?}, to {:?}",
+                asked.txn
+            )
+        })?;
+        let (events, told) = (events.unwrap_or_default(), self.events_at(revision));
+        let is_its_own = !has_changed || (events == told && claimed.insert(revision));
+        ensure(is_its_own, "linearizability", || {
+            format!(
+                "node {node} acknowledged {}; watchers got {}",
+                words(&events),
+                words(told)
+            )
+        })
+    }
+
+    /// A revision comes from a request that got no answer. Values are unique, so each request has put its own at most once.
+    fn check_unanswered(&self, revision: i64, spent: &mut BTreeSet<usize>) -> Verdict {
+        let told = self.events_at(revision);
+        let cause = self.book.unanswered.iter().position(|asked| {
+            let played = || self.states.play(asked, revision - 1);
+            asked.after < revision && played().is_some_and(|(_, events)| events == told)
+        });
+        let only_deletes = told.iter().all(|event| event.kind == EventType::DELETE);
+        let has_cause = cause.is_some_and(|cause| only_deletes || spent.insert(cause));
+        self.world.mark("unanswered-write-happened");
+        ensure(has_cause, "never-put", || {
+            format!("no request that may have succeeded makes {}", words(told))
+        })
+    }
+
+    /// Whether a revision is one put of a contender for the lock or the election.
+    fn is_queueing(&self, revision: i64) -> bool {
+        let [event] = self.events_at(revision) else {
+            return false;
+        };
+        let pair = pair_of(event);
+        let put = PutRequest {
+            key: pair.key.clone(),
+            value: pair.value.clone(),
+            lease: pair.lease,
+            ..PutRequest::default()
+        };
+        let is_own = |queue: &&str| pair.key == format!("{queue}/{:x}", pair.lease);
+        [LOCK, ELECTION].iter().any(is_own)
+            && *pair == successor(event.prev_kv.as_ref(), &put, revision)
+    }
+
+    /// A revision deletes all keys of one lease, and not before its time.
+    fn check_revocation(&self, revision: i64) -> Verdict {
+        let told = self.events_at(revision);
+        let id = told[0].prev_kv.as_ref().map_or(0, |old| old.lease);
+        let before = self.states.at(revision - 1).expect("it was played");
+        let own = before.values().filter(|pair| pair.lease == id);
+        let right = Vec::from_iter(own.map(|pair| deletion(pair, revision)));
+        ensure(id != 0 && told == right, "lease-keys", || {
+            format!(
+                "the end of lease {id} makes {}, not {}",
+                words(told),
+                words(&right)
+            )
+        })?;
+        self.check_end(
+            id,
+            self.book.revisions[(revision - EMPTY - 1) as usize].seen_at,
+        )
+    }
+
+    /// A lease that was gone at `at` had run out or was released.
+    fn check_end(&self, id: i64, at: Duration) -> Verdict {
+        let lease = &self.book.leases[&id];
+        if lease.released_at.is_some_and(|released| released <= at) {
+            return Ok(());
+        }
+        self.world.mark("lease-expired");
+        ensure(at >= lease.promised, "lease-time", || {
+            format!(
+                "lease {id} was gone at {at:?}, and was promised until {:?}",
+                lease.promised
+            )
+        })
+    }
+
+    /// The events of these revisions that a watcher has asked for.
+    fn due(&self, request: &WatchCreateRequest, first: i64, last: i64) -> Vec<Event> {
+        let is_wanted = |event: &&Event| {
+            let filter = match event.kind {
+                EventType::PUT => FilterType::NOPUT,
+                _ => FilterType::NODELETE,
+            };
+            covers(&request.key, &request.range_end, &pair_of(event).key)
+                && !request.filters.contains(&filter)
+        };
+        let shown = |event: &Event| Event {
+            prev_kv: event.prev_kv.clone().filter(|_| request.prev_kv),
+            ..event.clone()
+        };
+        let all = (first..=last).flat_map(|revision| self.events_at(revision));
+        all.filter(is_wanted).map(shown).collect()
+    }
+
+    /// Each answer has exactly the events from the answer before it up to the end of a revision.
+    fn check_watch(&self, watch: &Watch) -> Verdict {
+        let (request, node) = (&watch.request, watch.node + 1);
+        let mut next = request.start_revision;
+        for told in &watch.told {
+            let (events, last, compacting) = match told {
+                Told::Events(events, compacting) => {
+                    let last = events.last().expect("it has events");
+                    (&events[..], pair_of(last).mod_revision, *compacting)
+                }
+                Told::Progress(revision) => (&[][..], *revision, 0),
+            };
+            let mut due = self.due(request, next, last);
+            for (due, event) in due.iter_mut().zip(events) {
+                // The pair before a compacted revision may be gone.
+                if event.prev_kv.is_none() && pair_of(event).mod_revision <= compacting {
+                    due.prev_kv = None;
+                }
+            }
+            ensure(events == due, "watch", || {
+                let (got, due) = (words(events), words(&due));
+                format!(
+                    "from revision {next} to {last} node {node} told {got}, not {due}, to {request:?}"
+                )
+            })?;
+            next = next.max(last + 1);
+        }
+        Ok(())
+    }
+
+    /// Only the oldest key of a queue gets its turn, and nodes name it as the leader.
+    fn check_turns(&self) -> Verdict {
+        for turn in &self.book.turns {
+            let first = (self.states.at(turn.revision)).and_then(|keys| first_in(keys, turn.queue));
+            ensure(
+                first.is_some_and(|first| first.key == turn.key),
+                "one-holder",
+                || {
+                    let (key, revision) = (&turn.key, turn.revision);
+                    format!("{key:?} got its turn at revision {revision}, when {first:?} was first")
+                },
+            )?;
+            let before = first.and_then(|own| self.states.at(own.create_revision - 1));
+            if before.is_some_and(|keys| first_in(keys, turn.queue).is_some()) {
+                self.world.mark("lock-waited-for");
+            }
+        }
+        for (revision, told) in &self.book.leaders {
+            let first = self
+                .states
+                .at(*revision)
+                .and_then(|keys| first_in(keys, ELECTION));
+            ensure(first == Some(told), "one-holder", || {
+                format!("{told:?} was named the leader at revision {revision}, not {first:?}")
+            })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,127 @@
+//! Clients that look after the cluster: they compact, compare hashes, and see that it comes to rest.
+
+use super::{
+    book::EMPTY,
+    client::{Client, only, revision_of},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Call, Error, messages::*};
+
+/// Compacts revisions that the scribes have, most often at a deletion.
+pub async fn compact(mut client: Client) {
+    while client.is_busy() {
+        client.pause(3_000).await;
+        let (back, wants_deletion) = (client.between(0, 20), client.draws.chance(0.8));
+        let revision = {
+            let mut book = client.book.open();
+            let fits = |revision: &i64| {
+                let events = &book.revisions[(revision - EMPTY - 1) as usize].events;
+                !wants_deletion || events.iter().any(|event| event.kind == EventType::DELETE)
+            };
+            let first = book.compacting.max(EMPTY) + 1;
+            let Some(revision) = (first..=book.recorded() - back).rfind(fits) else {
+                continue;
+            };
+            book.compacting = revision;
+            revision
+        };
+        let physical = client.draws.chance(0.3);
+        let request = CompactionRequest { revision, physical };
+        if client.try_any(Call::COMPACT, &request, &[]).await.is_ok() {
+            client.book.open().compacted = revision;
+        }
+    }
+}
+
+/// Asks a node for its hash up to a revision, and compares it with those of others. Returns the revision of its compaction.
+async fn compare_hash(client: &mut Client, node: u32, revision: i64) -> Option<i64> {
+    let expected = [Error::COMPACTED, Error::FUTURE_REVISION];
+    let told = (client.call(node, Call::HASH_KV, &HashKvRequest { revision })).await;
+    let told = told
+        .inspect_err(|error| client.tolerate(error, &expected))
+        .ok()?;
+    let place = (revision, told.compact_revision);
+    let (hash, other) = *client
+        .book
+        .open()
+        .hashes
+        .entry(place)
+        .or_insert((told.hash, node));
+    if other != node {
+        client.world.mark("hashes-compared");
+    }
+    client.check(hash == told.hash, "equal-state", || {
+        let (node, other) = (node + 1, other + 1);
+        format!(
+            "nodes {node} and {other} have different hashes at revision and compaction {place:?}"
+        )
+    })?;
+    Some(told.compact_revision)
+}
+
+/// Compares the hashes of all nodes now and then.
+pub async fn inspect(mut client: Client) {
+    while client.is_busy() {
+        client.pause(1_500).await;
+        let revision = client.book.open().newest.max(EMPTY);
+        for node in 0..client.world.plan().nodes {
+            compare_hash(&mut client, node, revision).await;
+        }
+    }
+}
+
+fn everything() -> RangeRequest {
+    RangeRequest {
+        key: Bytes::from_static(&[0]),
+        range_end: Bytes::from_static(&[0]),
+        ..RangeRequest::default()
+    }
+}
+
+/// The revision of a node, if it has no lease. Then it must have no key of one.
+async fn at_rest(client: &mut Client, node: u32) -> Result<i64, String> {
+    let failed = |error: Error| format!("node {}: {error}", node + 1);
+    let leases = client.call(node, Call::LEASE_LEASES, &Empty {}).await;
+    let leases = leases.map_err(failed)?.leases;
+    let keys = client.call(node, Call::RANGE, &everything()).await;
+    let keys = keys.map_err(failed)?;
+    match keys.kvs.iter().find(|pair| pair.lease != 0) {
+        None if leases.is_empty() => Ok(revision_of(&keys.header)),
+        None => Err(format!("node {} still has {leases:?}", node + 1)),
+        Some(pair) => Err(format!("node {} still has {pair:?}", node + 1)),
+    }
+}
+
+/// The revision at which all nodes rest with the same keys and hashes.
+async fn agreed(client: &mut Client) -> Result<i64, String> {
+    let mut all = Vec::new();
+    for node in 0..client.world.plan().nodes {
+        let revision = at_rest(client, node).await?;
+        let read = client.transact(node, only(everything())).await;
+        let compacted = compare_hash(client, node, revision).await;
+        all.push((revision, read.ok(), compacted));
+    }
+    let (revision, _, compacted) = all[0];
+    let is_same =
+        |one: &(i64, Option<i64>, Option<i64>)| *one == (revision, Some(revision), compacted);
+    match compacted.is_some() && all.iter().all(is_same) {
+        true => Ok(revision),
+        false => Err(format!("the nodes' revisions and compactions are {all:?}")),
+    }
+}
+
+/// Waits until all leases have run out and all nodes agree, and tells the watchers the last revision.
+pub async fn conclude(mut client: Client) -> Option<()> {
+    let mut before = None;
+    loop {
+        let now = agreed(&mut client).await;
+        // Requests that nobody waits for may still be under way.
+        if now.is_ok() && now.as_ref().ok() == before.as_ref() {
+            client.book.open().last = before;
+            return Some(());
+        }
+        client.may_wait("liveness", || format!("{now:?}"))?;
+        before = now.ok();
+        client.pause(1_500).await;
+    }
+}

@@ -1,0 +1,222 @@
+//! Tenants keep keys alive with leases. Contenders queue for a lock and in an election.
+
+use super::{
+    book::{Lease, Turn},
+    client::{Client, revision_of},
+    writers::{KEYS, key, put},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Call, Error, messages::*};
+use std::time::Duration;
+
+pub const LOCK: &str = "lock";
+pub const ELECTION: &str = "election";
+
+/// Notes that a lease lasts `ttl` seconds from `sent`. Returns the end of that time.
+fn promise(client: &Client, id: i64, sent: Duration, ttl: i64) -> Duration {
+    let mut book = client.book.open();
+    let lease = book.leases.get_mut(&id).expect("it was asked for");
+    lease.promised = (lease.promised).max(sent + Duration::from_secs(ttl as u64));
+    lease.promised
+}
+
+fn note(client: &Client, id: i64, field: fn(&mut Lease) -> &mut Option<Duration>) {
+    let (now, mut book) = (client.world.now(), client.book.open());
+    field(book.leases.get_mut(&id).expect("it was asked for")).get_or_insert(now);
+}
+
+fn miss(client: &Client, id: i64) {
+    note(client, id, |lease| &mut lease.missed_at);
+}
+
+fn release(client: &Client, id: i64) {
+    note(client, id, |lease| &mut lease.released_at);
+}
+
+/// Gets a new lease. Returns its id and the end of its time.
+async fn grant(client: &mut Client) -> Option<(i64, Duration)> {
+    let id = {
+        let mut book = client.book.open();
+        let id = book.leases.len() as i64 + 1;
+        book.leases.insert(id, Lease::default());
+        id
+    };
+    let (ttl, sent) = (client.between(1, 2), client.world.now());
+    let request = LeaseGrantRequest { ttl, id };
+    let granted = client
+        .try_any(Call::LEASE_GRANT, &request, &[])
+        .await
+        .ok()?;
+    client.check(granted.ttl >= ttl, "lease-time", || {
+        format!("{request:?} was answered with {granted:?}")
+    })?;
+    Some((id, promise(client, id, sent, granted.ttl)))
+}
+
+async fn revoke(client: &mut Client, id: i64) {
+    release(client, id);
+    let (request, gone) = (LeaseId { id }, [Error::LEASE_NOT_FOUND]);
+    // If this fails, the lease runs out.
+    let _ = client.try_any(Call::LEASE_REVOKE, &request, &gone).await;
+}
+
+/// Renews a lease, with a few attempts. Returns the end of its time.
+async fn renew(client: &mut Client, id: i64) -> Option<Duration> {
+    for _ in 0..3 {
+        let (request, sent) = (LeaseId { id }, client.world.now());
+        match client.try_any(Call::LEASE_KEEP_ALIVE, &request, &[]).await {
+            Ok(renewed) if renewed.ttl > 0 => return Some(promise(client, id, sent, renewed.ttl)),
+            Ok(_) => {
+                miss(client, id);
+                break;
+            }
+            Err(_) => client.pause(100).await,
+        }
+    }
+    None
+}
+
+/// Gives a lease two keys: its own, and one that writers may take from it.
+async fn attach(client: &mut Client, lease: i64) {
+    let keys = [
+        key(client.between(0, KEYS - 1)),
+        format!("tenant/{lease}").into(),
+    ];
+    let puts = keys.map(|key| PutRequest {
+        lease,
+        ..put(client, key)
+    });
+    let txn = TxnRequest {
+        success: puts.map(RequestOp::from).into(),
+        ..TxnRequest::default()
+    };
+    let node = client.any_node();
+    match client.transact(node, txn).await {
+        Err(error) if error == Error::LEASE_NOT_FOUND => miss(client, lease),
+        Err(error) => client.tolerate(&error, &[]),
+        Ok(_) => {}
+    }
+}
+
+/// Takes one lease after the other, and renews each a few times: early, or just when it runs out.
+pub async fn rent(mut client: Client) {
+    while client.is_busy() {
+        client.pause(300).await;
+        let Some((id, mut end)) = grant(&mut client).await else {
+            continue;
+        };
+        attach(&mut client, id).await;
+        for _ in 0..client.between(0, 4) {
+            let is_late = client.draws.chance(0.6);
+            if is_late {
+                client.world.sleep_until(end).await;
+            }
+            let most_ms = client.draws.magnitude(2, if is_late { 200 } else { 900 });
+            client.pause(most_ms).await;
+            let Some(later) = renew(&mut client, id).await.filter(|_| client.is_busy()) else {
+                break;
+            };
+            end = later;
+            if is_late {
+                client.world.mark("lease-renewed-late");
+            }
+        }
+        if client.draws.chance(0.2) {
+            revoke(&mut client, id).await;
+        }
+    }
+}
+
+/// Waits for a turn, for a while. A node takes the key of a waiter away when its call ends.
+async fn queue<Q: holdfast_etcd::Message, A: holdfast_etcd::Message + Default>(
+    client: &mut Client,
+    lease: i64,
+    call: Call<Q, A>,
+    request: &Q,
+) -> Option<A> {
+    let patience = Duration::from_millis(client.draws.magnitude(100, 1_500));
+    let node = client.any_node();
+    release(client, lease);
+    match client.call_within(patience, node, call, request).await {
+        Ok(answer) => {
+            let mut book = client.book.open();
+            book.leases.get_mut(&lease)?.released_at = None;
+            Some(answer)
+        }
+        Err(error) => {
+            let gone = [Error::LEASE_NOT_FOUND, Error::SESSION_EXPIRED];
+            client.tolerate(&error, &gone);
+            if gone.contains(&error) {
+                client.book.open().leases.get_mut(&lease)?.released_at = None;
+                miss(client, lease);
+            } else {
+                client.world.mark("waiter-gave-up");
+            }
+            None
+        }
+    }
+}
+
+fn take_turn(client: &Client, queue: &'static str, key: Bytes, revision: i64) {
+    client.saw(revision);
+    client.book.open().turns.push(Turn {
+        queue,
+        key,
+        revision,
+    });
+}
+
+async fn lock(client: &mut Client, lease: i64) -> Option<()> {
+    let name = Bytes::from(LOCK);
+    let held = queue(client, lease, Call::LOCK, &LockRequest { name, lease }).await?;
+    take_turn(client, LOCK, held.key.clone(), revision_of(&held.header));
+    client.pause(700).await;
+    release(client, lease);
+    let request = UnlockRequest { key: held.key };
+    client.try_any(Call::UNLOCK, &request, &[]).await.ok()?;
+    Some(())
+}
+
+async fn campaign(client: &mut Client, lease: i64) -> Option<()> {
+    let (name, value) = (Bytes::from(ELECTION), client.value());
+    let request = CampaignRequest { name, lease, value };
+    let won = queue(client, lease, Call::CAMPAIGN, &request).await?;
+    let key = won.leader.clone().unwrap_or_default().key;
+    take_turn(client, ELECTION, key, revision_of(&won.header));
+    let (leader, value) = (won.leader.clone(), client.value());
+    let (request, gone) = (
+        ProclaimRequest { leader, value },
+        [Error::ELECTION_NOT_LEADER],
+    );
+    let proclaimed = client.try_any(Call::PROCLAIM, &request, &gone).await;
+    if proclaimed == Err(Error::ELECTION_NOT_LEADER) {
+        miss(client, lease);
+    }
+    client.pause(700).await;
+    let (name, nobody) = (Bytes::from(ELECTION), [Error::ELECTION_NO_LEADER]);
+    if let Ok(told) = (client.try_any(Call::LEADER, &LeaderRequest { name }, &nobody)).await {
+        let revision = revision_of(&told.header);
+        (client.book.open().leaders).push((revision, told.kv.unwrap_or_default()));
+    }
+    release(client, lease);
+    let request = ResignRequest { leader: won.leader };
+    client.try_any(Call::RESIGN, &request, &[]).await.ok()?;
+    Some(())
+}
+
+/// Queues again and again. All contenders change between the lock and the election at the same times, so that the queues are long.
+pub async fn contend(mut client: Client) {
+    while client.is_busy() {
+        client.pause(500).await;
+        let Some((lease, _)) = grant(&mut client).await else {
+            continue;
+        };
+        let ended = match client.world.now().as_secs() % 8 {
+            0..5 => lock(&mut client, lease).await,
+            _ => campaign(&mut client, lease).await,
+        };
+        if ended.is_none() && client.draws.chance(0.8) {
+            revoke(&mut client, lease).await;
+        }
+    }
+}

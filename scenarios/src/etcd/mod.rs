@@ -1,0 +1,319 @@
+//! `etcd`: clients of etcd's interface speak gRPC with all nodes.
+//!
+//! Every answer names a revision. Scribes watch all keys and write down each revision, and nothing is compacted before they have it.
+//! In the end the [history] must follow from the requests, and every answer and every event must follow from the history.
+
+mod book;
+mod client;
+mod guests;
+mod history;
+mod keepers;
+mod leases;
+mod model;
+mod watchers;
+mod writers;
+
+use crate::{
+    Outcome, Planted, Run, Scenario,
+    Switch::OfScenario,
+    cluster::{self, Life},
+    info::lane,
+    raft_kv::settings::choose,
+    record::{full_plan, in_full_lane, own_bug},
+    zoo::zoo,
+};
+use book::Shared;
+use client::Client;
+use holdfast_host::Host;
+use holdfast_kv::EtcdMutant as E;
+use holdfast_node::{
+    Node, Rig,
+    config::NodeConfig,
+    race::{First, first},
+};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_replica::Event;
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{Returned, Settings, World},
+    harness::{Onlooker, observer},
+    plan::{Fault, FaultKind, FaultPlan, Target},
+};
+use std::time::Duration;
+use tokio::sync::Notify;
+
+/// The scenario.
+pub struct Etcd;
+
+const NAME: &str = "etcd";
+const MS: u64 = 1_000_000;
+const HORIZON_NS: u64 = 15_000 * MS;
+const WRITERS: u32 = 3;
+const TENANTS: u32 = 3;
+const CONTENDERS: u32 = 4;
+const WATCHERS: u32 = 2;
+/// The entities of [`Domain::Workload`] that draw further faults, the nodes' settings, and what clients do.
+const FAULTS: u64 = 1 << 35;
+const SETTINGS: u64 = FAULTS + 1;
+const SOMEBODY: u64 = 1 << 36;
+
+/// The last three are the world's own.
+const MARKS: &[&str] = &[
+    "compacted-read-refused",
+    "guest-refused",
+    "hashes-compared",
+    "lease-expired",
+    "lease-renewed-late",
+    "lock-waited-for",
+    "snapshot-received",
+    "unanswered-write-happened",
+    "waiter-gave-up",
+    "watch-ahead-of-its-node",
+    "watch-cancelled-by-compaction",
+    "watch-fragmented",
+    "watch-resumed",
+    "watch-told-progress",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+const MUTANTS: [E; 16] = [
+    E::StaleRead,
+    E::StaleTxn,
+    E::ProgressAheadOfEvents,
+    E::FutureWatchGetsPast,
+    E::CatchUpRepeats,
+    E::SlowWatcherSkips,
+    E::TombstoneSwept,
+    E::TxnFailsLate,
+    E::ExpiryIgnoresRenewal,
+    E::LeaseOnWallClock,
+    E::LeaseKeysLostInSnapshot,
+    E::NewLeaderForgetsLeases,
+    E::AuthLostInSnapshot,
+    E::WatchChecksFirstKey,
+    E::LockWaitsOnce,
+    E::RevisionSplit,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "etcd" Full {
+        "E1" "stale-range" "holdfast-kv" OfScenario(E::StaleRead as u8),
+            "etcd-io/etcd#741",
+            "a range is read without the check by a quorum";
+        "E2" "stale-txn" "holdfast-kv" OfScenario(E::StaleTxn as u8),
+            "etcd-io/etcd#741, for transactions",
+            "a transaction that only reads skips the check by a quorum";
+        "E3" "progress-ahead-of-events" "holdfast-kv" OfScenario(E::ProgressAheadOfEvents as u8),
+            "etcd-io/etcd#15220",
+            "a requested notification of progress tells the store's revision while a watcher of the stream is behind";
+        "E4" "future-watch-gets-past" "holdfast-kv" OfScenario(E::FutureWatchGetsPast as u8),
+            "etcd-io/etcd#15271, #20221",
+            "a watcher from a revision that the node has not reached gets earlier events";
+        "E5" "catch-up-repeats" "holdfast-kv" OfScenario(E::CatchUpRepeats as u8),
+            "etcd-io/etcd#17247",
+            "a watcher that catches up gets a revision twice";
+        "E6" "slow-watcher-skips" "holdfast-kv" OfScenario(E::SlowWatcherSkips as u8),
+            "etcd-io/etcd#17529",
+            "a watcher behind a compaction goes on without a cancellation";
+        "E7" "tombstone-swept" "holdfast-kv" OfScenario(E::TombstoneSwept as u8),
+            "etcd-io/etcd#18089",
+            "a deletion at the revision of a compaction is lost";
+        "E8" "txn-fails-late" "holdfast-kv" OfScenario(E::TxnFailsLate as u8),
+            "etcd-io/etcd#18667",
+            "a transaction that reads a compacted revision fails after its earlier writes";
+        "E9" "expiry-ignores-renewal" "holdfast-kv" OfScenario(E::ExpiryIgnoresRenewal as u8),
+            "etcd-io/etcd#15247",
+            "a former leader proposes expiries, and they revoke leases that were renewed meanwhile";
+        "E10" "lease-on-wall-clock" "holdfast-kv" OfScenario(E::LeaseOnWallClock as u8),
+            "a classic: durations taken from a clock that is set",
+            "leases run on the wall clock";
+        "E11" "lease-keys-lost-in-snapshot" "holdfast-kv" OfScenario(E::LeaseKeysLostInSnapshot as u8),
+            "a classic of snapshots: an index that is not built again",
+            "a node that reads a snapshot forgets which keys belong to a lease";
+        "E12" "new-leader-forgets-leases" "holdfast-kv" OfScenario(E::NewLeaderForgetsLeases as u8),
+            "a classic of failover: timers that only the old leader had",
+            "a node tracks only the leases that are granted or renewed while it leads";
+        "E13" "auth-lost-in-snapshot" "holdfast-kv" OfScenario(E::AuthLostInSnapshot as u8),
+            "etcd-io/etcd#14571",
+            "a node that reads a snapshot forgets that authentication is on";
+        "E14" "watch-checks-first-key" "holdfast-kv" OfScenario(E::WatchChecksFirstKey as u8),
+            "a classic of permissions on ranges: the end is not looked at",
+            "only the first key of a watcher is checked against permissions";
+        "E15" "lock-waits-once" "holdfast-kv" OfScenario(E::LockWaitsOnce as u8),
+            "ZooKeeper's recipe for locks, without its step back to the list of waiters",
+            "a waiter takes a lock when the one before it goes, without looking for earlier ones";
+        "E16" "revision-split" "holdfast-kv" OfScenario(E::RevisionSplit as u8),
+            "etcd's guarantees of watches: the events of a revision come in one answer",
+            "catching up cuts a revision into two answers";
+    }
+};
+
+impl Scenario for Etcd {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "etcd's interface: transactions, watches, leases, locks and permissions hold on every node".to_owned(),
+            finds: ["watches that miss events", "leases that end early", "two holders of a lock"]
+                .map(str::to_owned)
+                .to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let plan = full_plan(run, draw_plan);
+        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
+        // Beside them a scribe for each node, the compactor, the inspector, the guest and the judge.
+        let clients = WRITERS + TENANTS + CONTENDERS + WATCHERS + plan.nodes + 4;
+        let settings = Settings::new(plan, clients);
+        in_full_lane(NAME, run, settings, MARKS, move |world| {
+            simulate(world, mutant)
+        })
+    }
+}
+
+/// The usual faults, and more often two that matter to leases: the leader is cut off, and its wall clock jumps.
+fn draw_plan(seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, HORIZON_NS, 30_000 * MS));
+    let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
+    let mut add = |at_ns, until_ns, kind| {
+        let ids = plan.faults.iter().map(|fault| fault.id + 1);
+        plan.faults.push(Fault {
+            id: ids.max().unwrap_or(0),
+            at_ns,
+            until_ns,
+            kind,
+        });
+    };
+    if draws.chance(0.5) {
+        let (targets, delta_ns) = (
+            vec![Target::Leader],
+            draws.range(1, 60) as i64 * 1_000_000_000,
+        );
+        let at = draws.range(2_000 * MS, HORIZON_NS);
+        add(at, None, FaultKind::ClockStep { targets, delta_ns });
+    }
+    if draws.chance(0.5) && plan.nodes > 1 {
+        let (side, at) = (vec![Target::Leader], draws.range(2_000 * MS, 10_000 * MS));
+        let until = at + draws.range(1_000 * MS, 4_000 * MS);
+        add(at, Some(until), FaultKind::Partition { side });
+    }
+    plan.faults.sort_by_key(|fault| fault.at_ns);
+    plan
+}
+
+/// Marks the snapshots that nodes are sent.
+struct Snapshots(World);
+
+impl Onlooker for Snapshots {
+    fn event(&self, _node: u32, event: &Event) {
+        if matches!(event, Event::SnapshotInstalled { .. }) {
+            self.0.mark("snapshot-received");
+        }
+    }
+}
+
+fn start_nodes(world: &World, mutant: Option<E>, draws: &mut Draws) {
+    let plan = world.plan();
+    let chosen = choose(&plan, None);
+    for node in 0..plan.nodes {
+        let mut config = cluster::config(node, plan.nodes, &chosen);
+        config.raft.snapshot_entries = draws.magnitude(30, 200);
+        config.raft.keep_entries = draws.magnitude(2, 40);
+        config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
+        config.etcd.request_bytes = 2 << 10;
+        config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
+        config.etcd.password_rounds = 1;
+        config.etcd.publish = draws.chance(0.5);
+        let outside = world.clone();
+        world.machine(&cluster::name(node), move |host| {
+            live(outside.clone(), host, node, config.clone(), mutant)
+        });
+    }
+}
+
+/// The process of a node, which is tended until it fails.
+async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: Option<E>) {
+    let life = Life::begin(&world, node);
+    let rig = Rig {
+        planted: holdfast_node::http::Planted::default().with(mutant),
+        observer: Some(observer(&world, node, Snapshots(world.clone()))),
+        ..Rig::default()
+    };
+    match Node::start_with(host, config, rig).await {
+        Ok(running) => {
+            let never = Notify::new();
+            let First::One(told) = first(life.last(&running, &never), running.tend()).await;
+            life.end(running, told, Duration::ZERO).await;
+        }
+        Err(error) => life.cannot_start(&error),
+    }
+}
+
+/// Starts clients, each on its own machine.
+struct Cast {
+    world: World,
+    book: Shared,
+    count: u64,
+}
+
+impl Cast {
+    fn add<F: Future<Output: Send> + Send + 'static>(
+        &mut self,
+        role: &str,
+        play: impl FnOnce(Client) -> F + Send + 'static,
+    ) -> Returned<()> {
+        self.count += 1;
+        let (world, book) = (self.world.clone(), self.book.clone());
+        let draws = Draws::new(world.plan().seed, Domain::Workload, SOMEBODY + self.count);
+        let name = format!("{role}-{}", self.count);
+        self.world.client(&name, move |host| async move {
+            Box::pin(play(Client::new(world, host, book, draws))).await;
+        })
+    }
+}
+
+async fn simulate(world: World, mutant: Option<E>) -> u64 {
+    let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
+    let has_users = draws.chance(0.5);
+    start_nodes(&world, mutant, &mut draws);
+    let book = Shared::default();
+    let mut cast = Cast {
+        world: world.clone(),
+        book: book.clone(),
+        count: 0,
+    };
+    let mut busy = vec![
+        cast.add("compactor", keepers::compact),
+        cast.add("inspector", keepers::inspect),
+    ];
+    busy.extend((0..WRITERS).map(|_| cast.add("writer", writers::write)));
+    busy.extend((0..TENANTS).map(|_| cast.add("tenant", leases::rent)));
+    busy.extend((0..CONTENDERS).map(|_| cast.add("contender", leases::contend)));
+    busy.extend(has_users.then(|| cast.add("guest", guests::visit)));
+    let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
+    for node in 0..world.plan().nodes {
+        watching.push(cast.add("scribe", move |client| watchers::record(client, node)));
+    }
+    for client in busy {
+        client.await;
+    }
+    cast.add("judge", keepers::conclude).await;
+    for client in watching {
+        client.await;
+    }
+    let book = book.open();
+    if world.failures().is_empty()
+        && let Err((property, message)) = history::judge(&world, &book)
+    {
+        world.fail(property, message, None);
+    }
+    (book.answered.len() + book.unanswered.len()) as u64
+}

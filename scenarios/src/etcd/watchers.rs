@@ -1,0 +1,302 @@
+//! Clients that watch: a scribe at each node, and others that take many watchers from node to node.
+
+use super::{
+    book::{EMPTY, Revision, Told, Watch},
+    client::{Client, revision_of},
+    model::pair_of,
+    writers::some_keys,
+};
+use bytes::Bytes;
+use holdfast_etcd::{Message, Method, messages::*};
+use holdfast_http::grpc::{Replies, Requests};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The id in a notification of progress for all watchers of a stream.
+const ALL: i64 = -1;
+/// The time for which a scribe waits before it asks whether its node is still there.
+const QUIET: Duration = Duration::from_millis(700);
+
+/// One stream. It writes all that it is told into the book.
+pub struct Stream {
+    node: u32,
+    requests: Requests,
+    replies: Replies,
+    /// The watchers by their ids, each with the revision from which it would resume.
+    pub wanted: BTreeMap<i64, WatchCreateRequest>,
+    /// The places in the book of those that the node has begun.
+    places: BTreeMap<i64, usize>,
+    fragments: BTreeMap<i64, Vec<Event>>,
+}
+
+impl Stream {
+    pub async fn open(
+        client: &mut Client,
+        node: u32,
+        wanted: &[WatchCreateRequest],
+    ) -> Option<Stream> {
+        let channel = client.channel(node).await.ok()?;
+        // The stream keeps the connection, and the next one logs in anew.
+        client.hang_up(node);
+        let opened = client
+            .host
+            .timeout(client.attempt(), channel.open(Method::Watch.path()));
+        let (requests, replies) = opened.await.ok()?.ok()?;
+        let mut stream = Stream {
+            node,
+            requests,
+            replies,
+            wanted: BTreeMap::new(),
+            places: BTreeMap::new(),
+            fragments: BTreeMap::new(),
+        };
+        for (request, watch_id) in wanted.iter().zip(1..) {
+            let request = WatchCreateRequest {
+                watch_id,
+                ..request.clone()
+            };
+            stream.wanted.insert(watch_id, request.clone());
+            stream.send(&WatchRequest {
+                create_request: Some(request),
+                ..WatchRequest::default()
+            });
+        }
+        Some(stream)
+    }
+
+    fn send(&mut self, request: &WatchRequest) {
+        // The replies tell of a broken stream.
+        let _ = self.requests.send(&request.encode_to_vec());
+    }
+
+    fn ask_progress(&mut self) {
+        self.send(&WatchRequest {
+            progress_request: Some(Empty {}),
+            ..WatchRequest::default()
+        });
+    }
+
+    /// Whether all watchers have everything up to a revision.
+    fn has_reached(&self, revision: i64) -> bool {
+        self.wanted
+            .values()
+            .all(|one| one.start_revision > revision)
+    }
+
+    /// The next answer. The outer `None` is the end of the stream, the inner one silence.
+    pub async fn next(&mut self, client: &Client, time: Duration) -> Option<Option<WatchResponse>> {
+        let Ok(reply) = client.host.timeout(time, self.replies.message()).await else {
+            return Some(None);
+        };
+        let mut answer = WatchResponse::decode(reply.ok()??).expect("a node's answer decodes");
+        let fragments = self.fragments.entry(answer.watch_id).or_default();
+        fragments.append(&mut answer.events);
+        if answer.fragment {
+            client.world.mark("watch-fragmented");
+        } else {
+            answer.events = std::mem::take(fragments);
+            self.note(client, &answer)?;
+        }
+        Some(Some(answer))
+    }
+
+    fn note(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
+        let (id, revision) = (answer.watch_id, revision_of(&answer.header));
+        client.saw(revision);
+        if answer.canceled {
+            return self.note_cancellation(client, answer);
+        }
+        let is_known = id == ALL || self.places.contains_key(&id) != answer.created;
+        client.check(is_known, "watch", || format!("out of turn: {answer:?}"))?;
+        if answer.created {
+            let request = self.wanted.get_mut(&id)?;
+            if request.start_revision == 0 {
+                request.start_revision = revision + 1;
+            } else if request.start_revision > revision + 1 {
+                client.world.mark("watch-ahead-of-its-node");
+            }
+            let mut book = client.book.open();
+            self.places.insert(id, book.watches.len());
+            book.watches.push(Watch {
+                node: self.node,
+                request: request.clone(),
+                told: Vec::new(),
+            });
+            return Some(());
+        }
+        let last = answer.events.last().map(|last| pair_of(last).mod_revision);
+        if last.is_none() {
+            client.world.mark("watch-told-progress");
+        }
+        let mut book = client.book.open();
+        for (id, place) in self.places.iter().filter(|one| id == ALL || *one.0 == id) {
+            let told = match last {
+                Some(_) => Told::Events(answer.events.clone(), book.compacting),
+                None => Told::Progress(revision),
+            };
+            book.watches[*place].told.push(told);
+            let next = &mut self.wanted.get_mut(id)?.start_revision;
+            *next = (*next).max(last.unwrap_or(revision) + 1);
+        }
+        Some(())
+    }
+
+    /// A watcher ends only if a compaction has overtaken it, or if users have come. Then the whole stream is of no more use.
+    fn note_cancellation(&mut self, client: &Client, answer: &WatchResponse) -> Option<()> {
+        let (compacting, has_users) = {
+            let book = client.book.open();
+            (book.compacting, book.has_users)
+        };
+        if answer.compact_revision == 0 {
+            let reason = &answer.cancel_reason;
+            let is_of_users = [
+                "permission denied",
+                "user name is empty",
+                "invalid auth token",
+            ];
+            let is_right = has_users && is_of_users.iter().any(|text| reason.contains(text));
+            client.check(is_right, "watch", || format!("cancelled: {answer:?}"));
+            return None;
+        }
+        self.places.remove(&answer.watch_id);
+        let next = self.wanted.remove(&answer.watch_id)?.start_revision;
+        client.world.mark("watch-cancelled-by-compaction");
+        let is_right = (next + 1..=compacting).contains(&answer.compact_revision);
+        client.check(is_right, "watch", || {
+            format!("a watcher at revision {next} was cancelled, with {compacting} compacted: {answer:?}")
+        })
+    }
+}
+
+/// Whether a client that has everything up to `reached` is done.
+fn is_done(client: &Client, reached: impl Fn(i64) -> bool) -> bool {
+    let last = client.book.open().last;
+    let complaint = || "a watcher has not reached the last revision".to_owned();
+    client.has_failed()
+        || last.is_some_and(|last| reached(last) || client.may_wait("watch", complaint).is_none())
+}
+
+/// Adds the revisions that are new to the book.
+fn write_down(client: &Client, events: &[Event]) -> Option<()> {
+    let seen_at = client.world.now();
+    for events in events.chunk_by(|a, b| pair_of(a).mod_revision == pair_of(b).mod_revision) {
+        let (revision, recorded) = (
+            pair_of(&events[0]).mod_revision,
+            client.book.open().recorded(),
+        );
+        client.check(revision <= recorded + 1, "watch", || {
+            format!("a watcher of all keys got revision {revision} after {recorded}")
+        })?;
+        if revision > recorded {
+            let events = events.to_vec();
+            client
+                .book
+                .open()
+                .revisions
+                .push(Revision { events, seen_at });
+        }
+    }
+    Some(())
+}
+
+/// Watches all keys at one node, until the book has the last revision.
+pub async fn record(mut client: Client, node: u32) {
+    loop {
+        client.pause(200).await;
+        let all = WatchCreateRequest {
+            key: Bytes::from_static(&[0]),
+            range_end: Bytes::from_static(&[0]),
+            start_revision: client.book.open().recorded() + 1,
+            ..WatchCreateRequest::default()
+        };
+        if is_done(&client, |last| all.start_revision > last) {
+            return;
+        }
+        let Some(mut stream) = Stream::open(&mut client, node, &[all]).await else {
+            continue;
+        };
+        let mut silences = 0;
+        while silences < 4
+            && !stream.wanted.is_empty()
+            && !is_done(&client, |last| stream.has_reached(last))
+            && let Some(answer) = stream.next(&client, QUIET).await
+        {
+            silences = if answer.is_some() { 0 } else { silences + 1 };
+            match answer {
+                Some(answer) => drop(write_down(&client, &answer.events)),
+                None => stream.ask_progress(),
+            }
+        }
+    }
+}
+
+/// A watcher from now, from the past, from around the last compaction, or from the future.
+fn some_watcher(client: &mut Client) -> WatchCreateRequest {
+    let (key, range_end) = some_keys(client);
+    let (compacted, newest) = {
+        let book = client.book.open();
+        (book.compacted.max(EMPTY), book.newest.max(EMPTY))
+    };
+    let start_revision = match client.draws.range(0, 8) {
+        0 => 0,
+        1 => newest + client.between(1, 8),
+        2 => client.between(compacted - 10, compacted).max(EMPTY),
+        3..6 => compacted,
+        _ => client.between(compacted, newest),
+    };
+    let filter = FilterType(client.between(0, 1) as i32);
+    WatchCreateRequest {
+        key,
+        range_end,
+        start_revision,
+        progress_notify: client.draws.chance(0.5),
+        filters: Vec::from_iter(client.draws.chance(0.3).then_some(filter)),
+        prev_kv: client.draws.chance(0.5),
+        watch_id: 0,
+        fragment: client.draws.chance(0.5),
+    }
+}
+
+/// Reads a stream for a while, quickly or slowly, and asks for its progress now and then.
+async fn stay(client: &mut Client, stream: &mut Stream) -> Option<()> {
+    let until =
+        client.world.now() + client.attempt() + Duration::from_millis(client.draws.range(0, 1_000));
+    let is_slow = client.draws.chance(0.3) && client.is_busy();
+    if client.draws.chance(0.5) {
+        stream.ask_progress();
+    }
+    while client.world.now() < until && !is_done(client, |last| stream.has_reached(last)) {
+        let answer = stream.next(client, QUIET).await?;
+        if answer.is_none() || client.draws.chance(0.03) {
+            stream.ask_progress();
+        }
+        if is_slow {
+            client.pause(60).await;
+        }
+    }
+    Some(())
+}
+
+/// Resumes its watchers at one node after the other, and replaces some. In the end all must reach the last revision.
+pub async fn roam(mut client: Client) {
+    let mut wanted: Vec<WatchCreateRequest> = Vec::new();
+    while !is_done(&client, |last| {
+        wanted.iter().all(|one| one.start_revision > last)
+    }) {
+        client.pause(300).await;
+        if client.is_busy() {
+            wanted.retain(|_| client.draws.chance(0.6));
+            if !wanted.is_empty() {
+                client.world.mark("watch-resumed");
+            }
+            wanted.resize_with(5, || some_watcher(&mut client));
+        } else if let Some(last) = client.book.open().last {
+            // A watcher from a revision that never comes holds back the progress of its stream.
+            wanted.retain(|one| one.start_revision <= last);
+        }
+        let node = client.any_node();
+        if let Some(mut stream) = Stream::open(&mut client, node, &wanted).await {
+            stay(&mut client, &mut stream).await;
+            wanted = stream.wanted.into_values().collect();
+        }
+    }
+}
