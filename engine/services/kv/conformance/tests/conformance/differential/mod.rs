@@ -121,8 +121,9 @@ impl Pair {
     }
 
     async fn run(&mut self, operations: usize) {
+        self.use_auth(AUTH_OPERATIONS).await;
         let mut watched = 0;
-        while self.goes_on(operations - AUTH_OPERATIONS) {
+        while self.goes_on(operations) {
             if self.operations >= watched + BETWEEN_WATCHES {
                 watched = self.operations;
                 self.watch().await;
@@ -132,7 +133,6 @@ impl Pair {
                 self.use_keys_or_leases().await;
             }
         }
-        self.use_auth(operations).await;
         let everything = RangeRequest {
             range_end: "\0".into(),
             ..get("\0")

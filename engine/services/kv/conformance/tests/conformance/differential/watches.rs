@@ -4,7 +4,7 @@
 use super::{Pair, dice::Dice, normal};
 use crate::server::{Watch, all_of, put};
 use bytes::Bytes;
-use holdfast_etcd::{Call, messages::*};
+use holdfast_etcd::{Call, Error, messages::*};
 use std::collections::{BTreeMap, BTreeSet};
 
 const WATCHERS: usize = 12;
@@ -25,6 +25,7 @@ impl Told {
         let mut response = self.watch.next().await;
         normal::header(&mut response.header);
         if response.created {
+            settle_refusal(&mut response);
             self.created.push(response);
         } else if response.canceled {
             self.ends.insert(response.watch_id, response);
@@ -70,6 +71,21 @@ impl Told {
         let mut events = self.events.remove(&id).unwrap_or_default();
         events.retain(|event| event.kind == EventType::PUT || revision(event) != compacted);
         events
+    }
+}
+
+/// We refuse a watcher as etcd 3.5.13 does. etcd 3.5.1 echoes its id, and calls each fault of a token a denied permission.
+fn settle_refusal(response: &mut WatchResponse) {
+    let reasons = [
+        Error::PERMISSION_DENIED,
+        Error::INVALID_TOKEN,
+        Error::USER_EMPTY,
+    ];
+    if reasons
+        .iter()
+        .any(|reason| response.cancel_reason.ends_with(&*reason.text))
+    {
+        (response.watch_id, response.cancel_reason) = (-1, "not allowed".into());
     }
 }
 
