@@ -8,6 +8,8 @@ use serde::Deserialize;
 /// The bytes with which every backup begins.
 pub const MAGIC: &[u8; 8] = b"HFBACKUP";
 const FORMAT: u32 = 1;
+/// The bytes that a file of bbolt has after the header of its first page.
+const BBOLT: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
 const PREAMBLE_BYTES: usize = 12;
 /// A frame's kind and length.
 const HEADER_BYTES: usize = 5;
@@ -135,6 +137,11 @@ impl Decoder {
         }
     }
 
+    /// The number of bytes in the frames so far.
+    pub(super) fn position(&self) -> u64 {
+        self.at
+    }
+
     /// An error at the frame that is being read.
     pub(super) fn damaged(&self, why: impl ToString) -> BackupError {
         BackupError::Damaged {
@@ -147,6 +154,9 @@ impl Decoder {
     fn begin(&mut self) -> Result<bool, BackupError> {
         let begin = &self.buffer[..self.buffer.len().min(MAGIC.len())];
         if !MAGIC.starts_with(begin) {
+            if self.buffer.get(16..20) == Some(&BBOLT) {
+                return Err(BackupError::Bbolt);
+            }
             return Err(BackupError::NoBackup(match begin {
                 [0x1f, 0x8b, ..]
                 | [0x28, 0xb5, ..]

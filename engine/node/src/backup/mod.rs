@@ -10,6 +10,8 @@
 //! ```
 //! Integers are little-endian. A checksum is the CRC-32C of everything before it but the other checksums, so a frame that is
 //! missing or in another place is noticed, too. The parts are what a replica would be sent in a snapshot.
+//!
+//! In a file that `etcdctl snapshot save` has written, zeros up to a multiple of 512 bytes follow, and then the SHA-256 of all before.
 
 mod format;
 mod restore;
@@ -84,6 +86,12 @@ pub enum BackupError {
     /// The file is something else.
     #[error("this is no backup{0}. `engine backup FILE` takes one")]
     NoBackup(&'static str),
+    /// The file is a database of etcd.
+    #[error(
+        "this is a snapshot of etcd itself (a bbolt file), which Holdfast cannot read. To move its keys, restore it in etcd, run \
+         `etcdctl get \"\" --prefix -w json > keys.json` there, and then `engine kv import keys.json`"
+    )]
+    Bbolt,
     /// A later version wrote it.
     #[error(
         "the backup has {0}, which this program does not know. Restore it with the version that took it, or a later one"

@@ -16,6 +16,7 @@ use holdfast_kv::Kv;
 use holdfast_replica::{DiskMachine, Founding, Restored, SegmentFiles, StateMachine};
 use holdfast_tables::{Tables, TablesOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
     error::Error,
@@ -25,6 +26,8 @@ use std::{
 
 /// The name of a group's data on the disk, until its replica is written.
 const ARRIVED: &str = "restored";
+/// `etcdctl` expects a snapshot's hash behind a multiple of this many bytes.
+const SECTOR: u64 = 512;
 
 /// The node that a backup is restored for.
 #[derive(Clone, Debug)]
@@ -50,11 +53,7 @@ pub struct Target {
 pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
     Reader::with(disk, backup, |reader, head| {
         while reader.frame()? != Frame::End {}
-        // Nothing may follow.
-        while reader.feed()? {
-            reader.decoder.frame()?;
-        }
-        reader.decoder.frame().map(|_| head)
+        reader.check_trailer().map(|()| head)
     })
 }
 
@@ -310,6 +309,37 @@ impl Reader<'_> {
             if !self.feed()? {
                 return self.decoder.finish().map(|_| Frame::End);
             }
+        }
+    }
+
+    /// Checks what follows the last frame: nothing, or the padding and the hash of etcd's snapshots.
+    fn check_trailer(&mut self) -> Result<(), BackupError> {
+        let end = self.decoder.position();
+        let size = self.disk.len(self.file).map_err(BackupError::Read)?;
+        if size == end {
+            return Ok(());
+        }
+        let hashed = size.saturating_sub(Sha256::output_size() as u64);
+        if !hashed.is_multiple_of(SECTOR) || !(end..=end + SECTOR).contains(&hashed) {
+            return Err(self.decoder.damaged("there are bytes behind its end"));
+        }
+        let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
+        while at < size {
+            let read = self.disk.read_at(self.file, at, &mut self.buffer);
+            let read = match read.map_err(BackupError::Read)? {
+                0 => return Err(BackupError::CutShort(at)),
+                read => read,
+            };
+            let before = hashed.saturating_sub(at).min(read as u64) as usize;
+            hash.update(&self.buffer[..before]);
+            written.extend_from_slice(&self.buffer[before..read]);
+            at += read as u64;
+        }
+        match hash.finalize()[..] == written[..] {
+            true => Ok(()),
+            false => Err(self
+                .decoder
+                .damaged("the SHA-256 at its end does not match")),
         }
     }
 

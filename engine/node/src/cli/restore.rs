@@ -24,7 +24,7 @@ use std::{path::PathBuf, process::ExitCode};
 The new cluster has one member. Start it, then start the others with empty folders, and say `engine cluster add` for each.
 Restore only once: two restored folders are two clusters. The whole backup is checked before anything is written.")]
 pub struct Restore {
-    /// The file that `engine backup` has saved
+    /// The file that `engine backup` has saved, or `etcdctl snapshot save` from a Holdfast node
     file: PathBuf,
     /// The folder to fill; it must be missing or empty
     #[arg(long, value_name = "DIR", required_unless_present = "check")]
@@ -32,6 +32,9 @@ pub struct Restore {
     /// The node's number in the new cluster
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
     id: u64,
+    /// For `engine etcd`: the node's peer URL, such as http://10.0.0.1:2380. Its number follows from that, as members that join expect
+    #[arg(long, value_name = "URL", conflicts_with_all = ["id", "check"], value_parser = parse_peer_url)]
+    peer_url: Option<(u64, String)>,
     /// The new cluster's name [default: that of the cluster in the backup]
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     cluster_name: Option<String>,
@@ -42,6 +45,13 @@ pub struct Restore {
     /// Only check the backup, and say what it has
     #[arg(long, conflicts_with_all = ["data", "cluster_name"])]
     check: bool,
+}
+
+/// A peer URL, and the number of the member that has it.
+fn parse_peer_url(url: &str) -> Result<(u64, String), &'static str> {
+    let address =
+        holdfast_kv::peer_address(url).ok_or("write http://HOST:PORT or https://HOST:PORT")?;
+    Ok((holdfast_kv::member_id(&address), url.to_owned()))
 }
 
 /// Restores a backup, or checks it.
@@ -95,7 +105,7 @@ impl Restore {
         };
         Ok(Some(Target {
             folder: without_parents(folder)?,
-            node: self.id,
+            node: self.peer_url.as_ref().map_or(self.id, |(id, _)| *id),
             cluster: self
                 .cluster_name
                 .as_deref()
@@ -125,6 +135,11 @@ impl Restore {
         }
         if head.has_blobs {
             command += " --set blobs.enabled=true";
+        }
+        if let Some((_, url)) = &self.peer_url {
+            command = format!(
+                "engine etcd --data-dir {data} --initial-advertise-peer-urls {url} [your other flags]"
+            );
         }
         println!("restored {}", describe(head));
         println!(
