@@ -3,7 +3,7 @@
 use crate::config::NodeConfig;
 use holdfast_host::{Host, read_file, write_durably};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 /// The name of the file in the data folder: TOML.
 const FILE: &str = "peers";
@@ -14,19 +14,24 @@ struct Peers {
     peers: BTreeMap<String, String>,
 }
 
+/// The addresses in a data folder; none if they cannot be read.
+pub(crate) async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
+    let path = folder.join(FILE);
+    let read = host.blocking(move |disk| read_file(disk, &path, MAX_BYTES));
+    let text = read.await.unwrap_or_default();
+    let known: Peers = toml::from_slice(&text).unwrap_or_default();
+    let peers = known.peers.into_iter();
+    peers
+        .filter_map(|(node, address)| Some((node.parse().ok()?, address)))
+        .collect()
+}
+
 /// Adds the addresses of the last start to a configuration without any. They are only hints: who the members are is in the log.
 pub(crate) async fn recall(host: &Host, mut config: NodeConfig) -> NodeConfig {
     if !config.cluster.peers.is_empty() || config.discovery.is_on() {
         return config;
     }
-    let path = config.node.data.join(FILE);
-    let read = host.blocking(move |disk| read_file(disk, &path, MAX_BYTES));
-    let text = read.await.unwrap_or_default();
-    let known: Peers = toml::from_slice(&text).unwrap_or_default();
-    let peers = known.peers.into_iter();
-    let mut peers: BTreeMap<u64, String> = peers
-        .filter_map(|(node, address)| Some((node.parse().ok()?, address)))
-        .collect();
+    let mut peers = read(host, &config.node.data).await;
     if peers.len() > 1 && peers.contains_key(&config.node.id) {
         peers.insert(config.node.id, config.node.peer_listen.to_string());
         tracing::info!(

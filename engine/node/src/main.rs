@@ -7,7 +7,15 @@ use clap::CommandFactory;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let arguments = match cli::Asked::read(std::env::args_os().collect()) {
+    let line: Vec<_> = std::env::args_os().collect();
+    match cli::etcd::Etcd::called(&line) {
+        Some(etcd) => etcd.run(),
+        None => run(cli::Asked::read(line)),
+    }
+}
+
+fn run(asked: cli::Asked) -> ExitCode {
+    let arguments = match asked {
         cli::Asked::Command(arguments) => arguments,
         cli::Asked::Operation(operation, connection) => {
             return production::run(|host| cli::operations::run(host, operation, connection));
@@ -19,12 +27,10 @@ fn main() -> ExitCode {
             "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
         ),
         cli::Command::Serve(serve) => {
-            #[cfg(feature = "neural")]
-            holdfast_runtimes::switch_telemetry_off();
             production::start_logs(&serve.log, serve.log_format);
-            production::stop_on_panic(serve.log_format);
-            production::run(|host| cli::serve::run(host, serve))
+            production::run_node(serve.log_format, |host| cli::serve::run(host, serve))
         }
+        cli::Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
         cli::Command::Status(status) => {
             production::run(|host| cli::status::run(host, status, connection))
         }

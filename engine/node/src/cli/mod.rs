@@ -7,6 +7,7 @@ pub mod columns;
 pub mod crawl;
 mod credentials;
 pub mod dht;
+pub mod etcd;
 pub mod experiments;
 pub mod gnutella;
 pub mod invoices;
@@ -68,6 +69,7 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Serve(serve::Serve),
+    Etcd(etcd::Etcd),
     Status(status::Status),
     Backup(backup::Backup),
     Restore(restore::Restore),

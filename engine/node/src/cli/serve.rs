@@ -1,6 +1,6 @@
 mod life;
 
-pub use life::run;
+pub use life::{Launch, live, run};
 
 use super::LogFormat;
 use crate::production::{environment, exists, parse_log_filter, settings, without_parents};
@@ -95,7 +95,7 @@ fn parse_peer(text: &str) -> Result<(u64, String), String> {
 }
 
 impl Serve {
-    async fn load(&self, host: &Host) -> Result<NodeConfig, ConfigError> {
+    async fn config(&self, host: &Host) -> Result<NodeConfig, ConfigError> {
         let (text, file) = match &self.config {
             Some(file) => (read_config(host, file).await?, file.as_path()),
             None => (String::new(), Path::new("")),
@@ -104,38 +104,8 @@ impl Serve {
         let mut config = NodeConfig::parse_with(&text, file, &settings)?;
         self.apply_to(&mut config)?;
         config.validate()?;
-        config.node.data = resolved(&config.node.data)?;
-        let files = [
-            &mut config.tls.cert,
-            &mut config.tls.key,
-            &mut config.discovery.key_file,
-            &mut config.links.roots,
-            &mut config.peer_tls.cluster_key,
-            &mut config.peer_tls.cert,
-            &mut config.peer_tls.key,
-            &mut config.peer_tls.ca,
-        ];
-        for file in files {
-            *file = file.as_deref().map(resolved).transpose()?;
-        }
+        resolve_paths(&mut config)?;
         Ok(config)
-    }
-
-    /// Tells of something that does not keep the node from working, in the format of the log.
-    fn warn(&self, warning: &str) {
-        match self.log_format {
-            LogFormat::Text => eprintln!("warning: {warning}"),
-            LogFormat::Json => tracing::warn!("{warning}"),
-        }
-    }
-
-    /// Tells why the process ends, and what helps, in the format of the log.
-    fn fail(&self, error: &str, advice: Option<String>) {
-        let told = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
-        match self.log_format {
-            LogFormat::Text => eprintln!("error: {told}"),
-            LogFormat::Json => tracing::error!("{told}"),
-        }
     }
 
     fn apply_to(&self, config: &mut NodeConfig) -> Result<(), ConfigError> {
@@ -176,6 +146,39 @@ impl Serve {
         }
         Ok(())
     }
+}
+
+impl Launch for Serve {
+    async fn load(&self, host: &Host) -> Result<NodeConfig, String> {
+        self.config(host).await.map_err(|error| error.to_string())
+    }
+
+    fn log_format(&self) -> LogFormat {
+        self.log_format
+    }
+
+    fn drain(&self) -> Duration {
+        self.drain
+    }
+}
+
+/// Brings the paths of a configuration into a form that the host's disk takes.
+pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
+    config.node.data = resolved(&config.node.data)?;
+    let files = [
+        &mut config.tls.cert,
+        &mut config.tls.key,
+        &mut config.discovery.key_file,
+        &mut config.links.roots,
+        &mut config.peer_tls.cluster_key,
+        &mut config.peer_tls.cert,
+        &mut config.peer_tls.key,
+        &mut config.peer_tls.ca,
+    ];
+    for file in files {
+        *file = file.as_deref().map(resolved).transpose()?;
+    }
+    Ok(())
 }
 
 async fn read_config(host: &Host, file: &Path) -> Result<String, ConfigError> {

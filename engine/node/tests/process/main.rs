@@ -13,6 +13,7 @@ mod discovery;
 mod doors;
 mod encryption;
 mod engine;
+mod etcd_flags;
 mod folder;
 mod gnutella;
 mod keys;

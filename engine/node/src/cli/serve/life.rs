@@ -1,6 +1,6 @@
 //! The life of a node's process: start, reloads, and the end.
 
-use super::Serve;
+use super::{LogFormat, Serve};
 use crate::production::{
     service::{check_writable, hangups, is_public, keep_private, notify},
     stop_signal,
@@ -19,6 +19,48 @@ use tokio::signal::unix::Signal;
 
 /// The number of open files that a node keeps for its data, its peers and what it asks of others.
 const OWN_FILES: u64 = 512;
+
+/// A command that runs a node.
+pub trait Launch {
+    /// Reads the configuration, at the start and at each SIGHUP.
+    async fn load(&self, host: &Host) -> Result<NodeConfig, String>;
+
+    /// Runs before the node starts. An error ends the process.
+    async fn prepare(&self, _host: &Host, _config: &NodeConfig) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Runs beside a node that has started.
+    async fn announce(&self, _node: &Node, _config: &NodeConfig) {}
+
+    /// Puts a message into the words of the command.
+    fn reword(&self, message: String) -> String {
+        message
+    }
+
+    fn log_format(&self) -> LogFormat;
+
+    /// How long requests under way may take to finish when the node is told to stop.
+    fn drain(&self) -> Duration;
+
+    /// Tells of something that does not keep the node from working, in the format of the log.
+    fn warn(&self, warning: &str) {
+        match self.log_format() {
+            LogFormat::Text => eprintln!("warning: {warning}"),
+            LogFormat::Json => tracing::warn!("{warning}"),
+        }
+    }
+
+    /// Tells why the process ends, and what helps, in the format of the log.
+    fn fail(&self, error: &str, advice: Option<String>) {
+        let told = advice.map_or(error.to_owned(), |advice| format!("{error}. {advice}"));
+        let told = self.reword(told);
+        match self.log_format() {
+            LogFormat::Text => eprintln!("error: {told}"),
+            LogFormat::Json => tracing::error!("{told}"),
+        }
+    }
+}
 
 /// Takes fewer clients than it was told to, if the system allows the process so few open files that none would be left for its data
 /// and its peers.
@@ -46,31 +88,54 @@ fn keep_files(config: &mut NodeConfig, open_files: u64) {
     }
 }
 
-/// Runs a node until a signal or a fatal error.
+/// Runs `engine serve`.
 pub async fn run(host: Host, serve: Serve) -> ExitCode {
+    if !serve.check {
+        return live(host, serve).await;
+    }
+    match configuration(&host, &serve).await {
+        Some(config) => check(&host, &serve, &config).await,
+        None => ExitCode::from(2),
+    }
+}
+
+/// Loads the configuration, and tells of its faults.
+async fn configuration(host: &Host, launch: &impl Launch) -> Option<NodeConfig> {
+    let loaded = launch.load(host).await;
+    let config = loaded.map_err(|error| launch.fail(&error, None)).ok()?;
+    warn_of_weak_peer_tls(launch, &config);
+    Some(config)
+}
+
+/// Starts a node. An error comes with advice.
+async fn start(
+    host: &Host,
+    launch: &impl Launch,
+    config: &NodeConfig,
+) -> Result<Node, (String, Option<String>)> {
+    let prepared = Box::pin(launch.prepare(host, config)).await;
+    prepared.map_err(|error| (error, None))?;
+    let started = Node::start(host.clone(), config.clone()).await;
+    started.map_err(|error| (error.to_string(), error.advice()))
+}
+
+/// Runs a node until a signal or a fatal error.
+pub async fn live(host: Host, launch: impl Launch) -> ExitCode {
     // From here on a signal is not the end of the process, but the beginning of an orderly one.
     let (mut stop, mut hangups) = (std::pin::pin!(stop_signal()), hangups());
-    let written = match serve.load(&host).await {
-        Ok(config) => config,
-        Err(error) => {
-            serve.fail(&error.to_string(), None);
-            return ExitCode::from(2);
-        }
+    let Some(written) = Box::pin(configuration(&host, &launch)).await else {
+        return ExitCode::from(2);
     };
-    warn_of_weak_peer_tls(&serve, &written);
-    if serve.check {
-        return check(&host, &serve, &written).await;
-    }
     let mut config = written.clone();
     keep_files(&mut config, raise_open_files());
     make_files_private();
     let node = loop {
         // A node that looks for its members may do so for long.
-        let starting = Node::start(host.clone(), config.clone());
+        let starting = Box::pin(start(&host, &launch, &config));
         let node = match first(starting, stop.as_mut()).await {
             First::One(Ok(node)) => node,
-            First::One(Err(error)) => {
-                serve.fail(&error.to_string(), error.advice());
+            First::One(Err((error, advice))) => {
+                launch.fail(&error, advice);
                 return ExitCode::FAILURE;
             }
             First::Other(signal) => {
@@ -84,8 +149,13 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
             "READY=1\nSTATUS=serving clients at {}",
             node.address()
         ));
-        let reloads = reload(&host, &serve, &written, &node, &mut config, &mut hangups);
-        match first(until_failure(&node, reloads), stop.as_mut()).await {
+        let reloads = reload(&host, &launch, &written, &node, &mut config, &mut hangups);
+        let announced = async {
+            launch.announce(&node, &written).await;
+            std::future::pending().await
+        };
+        let beside = Box::pin(first(announced, reloads));
+        match first(until_failure(&node, beside), stop.as_mut()).await {
             First::One(failure) if node.starts_again() => {
                 tracing::warn!(%failure, "starting again");
                 // Where the system chose the port, clients know that one.
@@ -93,7 +163,7 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
                 node.shutdown(Duration::ZERO).await;
             }
             First::One(failure) => {
-                serve.fail(&failure, advice_on_storage(&failure));
+                launch.fail(&failure, advice_on_storage(&failure));
                 return ExitCode::FAILURE;
             }
             First::Other(signal) => {
@@ -103,13 +173,13 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
         }
     };
     notify("STOPPING=1");
-    match first(node.shutdown(serve.drain), stop_signal()).await {
+    match first(node.shutdown(launch.drain()), stop_signal()).await {
         First::One(()) => {
             tracing::info!("stopped");
             ExitCode::SUCCESS
         }
         First::Other(signal) => {
-            serve.fail(
+            launch.fail(
                 &format!("{signal} again: stopped before everything was in order"),
                 None,
             );
@@ -119,9 +189,12 @@ pub async fn run(host: Host, serve: Serve) -> ExitCode {
 }
 
 /// Looks after a node until it fails. Returns why.
-async fn until_failure(node: &Node, reloads: impl Future<Output = Infallible>) -> String {
+async fn until_failure(
+    node: &Node,
+    beside: impl Future<Output = First<Infallible, Infallible>>,
+) -> String {
     let failed = first(node.failed(), node.folder_lost());
-    match first(failed, first(node.tend(), reloads)).await {
+    match first(failed, first(node.tend(), beside)).await {
         First::One(First::One(failure) | First::Other(failure)) => failure,
     }
 }
@@ -129,7 +202,7 @@ async fn until_failure(node: &Node, reloads: impl Future<Output = Infallible>) -
 /// Reads the configuration again at each SIGHUP. `written` is that of the start; `running` is kept up to date.
 async fn reload(
     host: &Host,
-    serve: &Serve,
+    launch: &impl Launch,
     written: &NodeConfig,
     node: &Node,
     running: &mut NodeConfig,
@@ -137,7 +210,7 @@ async fn reload(
 ) -> Infallible {
     loop {
         hangups.recv().await;
-        match serve.load(host).await {
+        match launch.load(host).await {
             Err(error) => {
                 tracing::error!("SIGHUP: {error}. The node goes on with its settings as they were")
             }
@@ -156,16 +229,16 @@ async fn reload(
     }
 }
 
-fn warn_of_weak_peer_tls(serve: &Serve, config: &NodeConfig) {
+fn warn_of_weak_peer_tls(launch: &impl Launch, config: &NodeConfig) {
     let cluster_key = config.peer_tls.cluster_key.as_deref();
     if let Some(file) = cluster_key.filter(|file| is_public(file)) {
-        serve.warn(&format!(
+        launch.warn(&format!(
             "every user of this machine can read the cluster key: chmod o-r {}",
             file.display()
         ));
     }
     if config.peer_tls.is_on() && !config.peer_tls.required {
-        serve.warn("peer_tls.required is false, so peers without a key are let in. Remove it when all members encrypt");
+        launch.warn("peer_tls.required is false, so peers without a key are let in. Remove it when all members encrypt");
     }
 }
 

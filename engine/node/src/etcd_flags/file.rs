@@ -1,0 +1,155 @@
+//! Reads etcd's configuration file. Its keys are the names of flags, except in the two sections about TLS.
+
+use super::{
+    flags::{Flags, hint},
+    table::{Flag, Kind},
+};
+use saphyr_parser::{Event, Parser, ScalarStyle};
+use std::collections::BTreeMap;
+
+/// The sections, and what the names of their flags begin with.
+const SECTIONS: [(&str, &str); 2] = [
+    ("client-transport-security", ""),
+    ("peer-transport-security", "peer-"),
+];
+
+/// Reads the text of a file. `file` names it in messages.
+pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
+    let mut events = Vec::new();
+    for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
+        let (event, span) = event.map_err(|error| {
+            let line = error.marker().line();
+            format!("{file}:{line}: this is no YAML: {}", error.info())
+        })?;
+        events.push((event, span.start.line()));
+    }
+    let mut reader = Reader {
+        events: events.into_iter(),
+        line: 1,
+        file,
+        anchors: BTreeMap::new(),
+        flags: Flags::default(),
+    };
+    let mut has_keys = false;
+    loop {
+        match reader.next() {
+            Event::StreamEnd => {
+                let empty = format!("{file} is empty, so everything has its default");
+                reader.flags.warnings.extend((!has_keys).then_some(empty));
+                return Ok(reader.flags);
+            }
+            Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
+            Event::Scalar(text, style, ..) if is_null(&text, style) => {}
+            Event::MappingStart(..) if has_keys => {
+                return Err(reader.fault("a second document begins here"));
+            }
+            Event::MappingStart(..) => {
+                has_keys = true;
+                reader.mapping(None)?;
+            }
+            _ => return Err(reader.fault("write YAML: a line `flag: value` for each flag")),
+        }
+    }
+}
+
+struct Reader<'a> {
+    events: std::vec::IntoIter<(Event<'a>, usize)>,
+    /// The line of the last event.
+    line: usize,
+    file: &'a str,
+    anchors: BTreeMap<usize, String>,
+    flags: Flags,
+}
+
+impl<'a> Reader<'a> {
+    fn next(&mut self) -> Event<'a> {
+        let (event, line) = self.events.next().unwrap_or((Event::StreamEnd, self.line));
+        self.line = line;
+        event
+    }
+
+    fn fault(&self, why: &str) -> String {
+        format!("{}:{}: {why}", self.file, self.line)
+    }
+
+    /// Reads the keys of the file, or those of a section whose flags begin with `prefix`.
+    fn mapping(&mut self, prefix: Option<&str>) -> Result<(), String> {
+        loop {
+            let key = match self.next() {
+                Event::MappingEnd => return Ok(()),
+                Event::Scalar(key, ..) => key,
+                _ => return Err(self.fault("a key must be the name of a flag")),
+            };
+            let section = SECTIONS.iter().find(|(name, _)| *name == key);
+            match section.filter(|_| prefix.is_none()) {
+                None => self.flag(&key, prefix)?,
+                Some((_, prefix)) => match self.next() {
+                    Event::MappingStart(..) => self.mapping(Some(prefix))?,
+                    Event::Scalar(text, style, ..) if is_null(&text, style) => {}
+                    _ => return Err(self.fault(&format!("`{key}` needs indented keys below it"))),
+                },
+            }
+        }
+    }
+
+    fn flag(&mut self, key: &str, prefix: Option<&str>) -> Result<(), String> {
+        let name = match (prefix, key) {
+            (Some(""), "allowed-hostname") => "client-cert-allowed-hostname".to_owned(),
+            (Some(prefix), "allowed-cn" | "allowed-hostname") => format!("{prefix}cert-{key}"),
+            _ => format!("{}{key}", prefix.unwrap_or_default()),
+        };
+        let Some(flag) = Flag::named(&name).filter(|flag| flag.name != "config-file") else {
+            return Err(self.fault(&format!("`{key}` is not known{}", hint(key, ""))));
+        };
+        if self.flags.has(flag) {
+            return Err(self.fault(&format!("`{key}` is there twice")));
+        }
+        let (origin, event) = (self.fault(key), self.next());
+        let text = match event {
+            Event::SequenceStart(..) => self.list()?,
+            event => self.scalar(event)?,
+        };
+        let text = match (flag.kind, &text.to_ascii_lowercase()[..]) {
+            (_, "") => return Ok(()),
+            (Kind::Switch, "yes" | "y" | "on") => "true".to_owned(),
+            (Kind::Switch, "no" | "n" | "off") => "false".to_owned(),
+            // Go's decoder reads a bare number as nanoseconds.
+            (Kind::Time, _) if text.parse::<u64>().is_ok() => format!("{text}ns"),
+            _ => text,
+        };
+        self.flags.set(flag, &text, origin)
+    }
+
+    fn list(&mut self) -> Result<String, String> {
+        let mut parts = Vec::new();
+        loop {
+            match self.next() {
+                Event::SequenceEnd => return Ok(parts.join(",")),
+                event => parts.push(self.scalar(event)?),
+            }
+        }
+    }
+
+    fn scalar(&mut self, event: Event<'_>) -> Result<String, String> {
+        let text = match event {
+            Event::Scalar(text, style, anchor, _) => {
+                let text = if is_null(&text, style) {
+                    ""
+                } else {
+                    text.trim()
+                };
+                self.anchors.insert(anchor, text.to_owned());
+                Some(text.to_owned())
+            }
+            Event::Alias(anchor) => self.anchors.get(&anchor).cloned(),
+            _ => None,
+        };
+        text.ok_or_else(|| {
+            self.fault("a value must be one word or a list: is this line indented too far?")
+        })
+    }
+}
+
+fn is_null(text: &str, style: ScalarStyle) -> bool {
+    style == ScalarStyle::Plain && ["", "~", "null", "Null", "NULL"].contains(&text)
+}

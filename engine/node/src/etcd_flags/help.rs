@@ -1,0 +1,76 @@
+//! The answers to `--help` and `--version`.
+
+use super::table::{Class, FLAGS, Kind};
+use std::fmt::Write;
+
+/// The version of etcd whose interface the node has.
+const ETCD_VERSION: &str = "3.5.13";
+const WIDTH: usize = 116;
+
+const USAGE: &str = "\
+Run a Holdfast node with etcd's flags. A link named `etcd` to this program does the same.
+
+Usage: engine etcd [FLAGS]
+       engine etcd --config-file FILE
+       engine etcd --version
+
+Each flag is also a variable: ETCD_DATA_DIR is --data-dir. Variables such as HOLDFAST_LIMITS__CONNECTIONS set what etcd
+has no flag for. A folder with data keeps its id, its token and its members, whatever the --initial-* flags say.
+";
+
+/// The answer to `--version`.
+pub fn version() -> String {
+    let own = env!("CARGO_PKG_VERSION");
+    format!("etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which speaks etcd's v3 API.\n")
+}
+
+/// The answer to `--help`.
+pub fn help() -> String {
+    let mut text = format!("{USAGE}\nFlags [defaults]:\n");
+    for flag in FLAGS {
+        let Class::Taken(help) = flag.class else {
+            continue;
+        };
+        let value = match flag.kind {
+            Kind::Switch => "[=false]",
+            Kind::Number => " NUMBER",
+            Kind::Time => " DURATION",
+            Kind::Text => " TEXT",
+        };
+        let _ = writeln!(text, "  --{}{value}\n        {help}", flag.name);
+    }
+    text += "\nAccepted without effect:\n";
+    text += &by_reason(|class| match class {
+        Class::Idle(reason) => Some(reason),
+        _ => None,
+    });
+    text += "\nRefused, unless they have etcd's default:\n";
+    text + &by_reason(|class| match class {
+        Class::Refused { reason, .. } => Some(reason),
+        _ => None,
+    })
+}
+
+/// Lists the flags that have a reason, with each reason below its flags.
+fn by_reason(reason: fn(Class) -> Option<&'static str>) -> String {
+    let mut text = String::new();
+    for group in FLAGS.chunk_by(|one, other| reason(one.class) == reason(other.class)) {
+        if let Some(reason) = reason(group[0].class) {
+            let names: Vec<String> = group.iter().map(|f| format!("--{}", f.name)).collect();
+            text += &wrapped(&names.join(" "), "  ");
+            text += &wrapped(reason, "        ");
+        }
+    }
+    text
+}
+
+fn wrapped(text: &str, indent: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.len() + word.len() < WIDTH => *line += &format!(" {word}"),
+            _ => lines.push(format!("{indent}{word}")),
+        }
+    }
+    lines.join("\n") + "\n"
+}

@@ -1,0 +1,144 @@
+//! Finds this member's id and the other members: in the data folder, or else in the `--initial-*` flags.
+
+use super::{flags::Flags, urls::Url};
+use crate::{
+    config::NodeConfig,
+    joining::{Remembered, Welcome, knock},
+};
+use holdfast_host::Host;
+use holdfast_kv::member_id;
+use std::{collections::BTreeMap, time::Duration};
+
+const ADVERTISED: &str = "initial-advertise-peer-urls";
+const CLUSTER: &str = "initial-cluster";
+/// The number of times that a joining member asks the others, and the time between.
+const KNOCKS: u32 = 10;
+const KNOCK_PAUSE: Duration = Duration::from_millis(500);
+
+/// Gives the configuration the id, the cluster and the members that a folder with data has.
+pub fn resume(flags: &Flags, config: &mut NodeConfig, folder: Remembered) -> Result<(), String> {
+    let Remembered { node, mut cluster } = folder;
+    let own = advertised(flags)?.map(|url| url.address);
+    let own = own.or_else(|| cluster.peers.remove(&node));
+    let own = own.unwrap_or_else(|| listened(config));
+    cluster.peers.retain(|_, address| *address != own);
+    cluster.peers.insert(node, own);
+    cluster.peers.append(&mut config.cluster.peers);
+    (config.node.id, config.cluster) = (node, cluster);
+    Ok(())
+}
+
+/// Gives the configuration the id and the members of a first start. Members that it lists already keep their ids.
+pub fn begin(flags: &Flags, config: &mut NodeConfig) -> Result<(), String> {
+    let (name, advertised) = (&config.etcd.name, advertised(flags)?);
+    let mut members = listed(flags, config)?;
+    // As in etcd, the default follows --name even where a file spells it out.
+    if members.is_empty() || flags.text(CLUSTER) == Some("default=http://localhost:2380") {
+        members.clear();
+        let own = advertised.as_ref().map(|url| url.address.clone());
+        members.insert(name, own.unwrap_or_else(|| listened(config)));
+    }
+    let Some(own) = members.get(&name[..]) else {
+        let why = format!("couldn't find local name \"{name}\" in it. Set --name to one of these");
+        return Err(flags.fault(CLUSTER, &why));
+    };
+    if let Some(url) = advertised.filter(|url| !may_be_equal(&url.address, own)) {
+        let why = format!("it has {name} at {own}, but --{ADVERTISED} is {url}");
+        return Err(flags.fault(CLUSTER, &why));
+    }
+    if is_joining(flags)? && members.len() == 1 {
+        let why =
+            "--initial-cluster must list the other members, as `etcdctl member add` prints them";
+        return Err(flags.fault("initial-cluster-state", why));
+    }
+    let id = |address: &String| {
+        let known = config.cluster.peers.iter().find(|(_, at)| *at == address);
+        known.map_or_else(|| member_id(address), |(id, _)| *id)
+    };
+    let peers = members.values().map(|at| (id(at), at.clone())).collect();
+    (config.node.id, config.cluster.peers) = (id(own), peers);
+    Ok(())
+}
+
+/// Whether `--initial-cluster-state` says that the cluster exists.
+pub fn is_joining(flags: &Flags) -> Result<bool, String> {
+    match flags.text("initial-cluster-state") {
+        None | Some("new") => Ok(false),
+        Some("existing") => Ok(true),
+        Some(_) => Err(flags.fault("initial-cluster-state", "write new or existing")),
+    }
+}
+
+/// Makes sure that the cluster to join is there, before anything is written.
+pub async fn find_cluster(host: &Host, config: &NodeConfig) -> Result<(), String> {
+    for _ in 0..KNOCKS {
+        match knock(host, config)
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            Welcome::Member => return Ok(()),
+            Welcome::Stranger(address) => {
+                return Err(format!(
+                    "the cluster at {address} was not started with the token `{}`. Unlike etcd, a member that joins needs \
+                     the cluster's --initial-cluster-token; `engine status --json` at a member shows it as `cluster`",
+                    config.cluster.name
+                ));
+            }
+            Welcome::Nobody => host.sleep(KNOCK_PAUSE).await,
+        }
+    }
+    Err("cannot fetch cluster info from peer urls: no other member of --initial-cluster answers. They must run, be \
+         Holdfast and not etcd, and have the same settings of TLS for peers"
+        .to_owned())
+}
+
+fn advertised(flags: &Flags) -> Result<Option<Url>, String> {
+    let mut urls = Url::all(flags, ADVERTISED)?;
+    match urls.len() {
+        0 | 1 => Ok(urls.pop()),
+        _ => Err(flags.fault(ADVERTISED, "a member has one peer URL here")),
+    }
+}
+
+/// The address of a member that advertises none.
+fn listened(config: &NodeConfig) -> String {
+    let socket = config.node.peer_listen;
+    match socket.ip().is_unspecified() || socket.ip() == std::net::Ipv4Addr::LOCALHOST {
+        true => format!("localhost:{}", socket.port()),
+        false => socket.to_string(),
+    }
+}
+
+/// The addresses in `--initial-cluster`, by name.
+fn listed<'a>(flags: &'a Flags, config: &NodeConfig) -> Result<BTreeMap<&'a str, String>, String> {
+    let fault = |why: String| flags.fault(CLUSTER, &why);
+    let mut members = BTreeMap::new();
+    for member in flags.list(CLUSTER) {
+        let parts = member.split_once('=');
+        let (name, url) = parts.ok_or_else(|| fault(format!("write NAME=URL, not `{member}`")))?;
+        let url = Url::parse(url).map_err(fault)?;
+        if url.is_secure && !config.peer_tls.is_on() {
+            return Err(fault(format!(
+                "{url} needs https in --listen-peer-urls, too"
+            )));
+        }
+        if members.values().any(|address| *address == url.address) {
+            return Err(fault(format!("it has {url} twice")));
+        }
+        if members.insert(name, url.address).is_some() {
+            return Err(fault(format!(
+                "it has `{name}` twice; a member has one peer URL here"
+            )));
+        }
+    }
+    Ok(members)
+}
+
+/// Whether two addresses can mean the same. Names are not looked up: in a new cluster they often do not resolve yet.
+fn may_be_equal(one: &str, other: &str) -> bool {
+    let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
+    match [one, other].map(str::parse::<std::net::SocketAddr>) {
+        [Ok(one), Ok(other)] => one == other,
+        _ => port(one) == port(other),
+    }
+}

@@ -1,0 +1,284 @@
+//! Turns etcd's flags into a node's configuration.
+
+use super::{
+    flags::{Flags, duration},
+    urls::{Listening, Url},
+};
+use crate::config::{NodeConfig, Setting};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// The largest request that fits into a command of the log.
+const MAX_REQUEST_BYTES: u64 = 7 << 20;
+/// The cost of bcrypt that stands for the default number of rounds.
+const DEFAULT_COST: i64 = 10;
+
+/// A configuration that lacks only its members.
+#[derive(Debug)]
+pub struct Settings {
+    /// The configuration.
+    pub config: NodeConfig,
+    /// Remarks for the operator.
+    pub warnings: Vec<String>,
+}
+
+impl Settings {
+    /// Flags override `variables`, which are Holdfast's own, and those override etcd's defaults.
+    pub fn of(flags: &Flags, variables: &[Setting]) -> Result<Settings, String> {
+        let parse = |text: &str| {
+            NodeConfig::parse_with(text, Path::new(""), variables).map_err(|error| error.message)
+        };
+        let quota = match flags.number("quota-backend-bytes") {
+            None | Some(0) => parse("")?.kv.quota_bytes,
+            Some(bytes) => bytes.max(0).unsigned_abs(),
+        };
+        let name = flags.text("name").unwrap_or("default");
+        let mut settings = Settings {
+            config: parse(&defaults(name, quota))?,
+            warnings: flags.warnings.clone(),
+        };
+        settings.config.kv.quota_bytes = quota;
+        settings.config.etcd.publish = true;
+        settings.names(flags);
+        settings.clients(flags)?;
+        settings.peers(flags)?;
+        settings.replication(flags)?;
+        settings.compaction(flags)?;
+        settings.requests(flags)?;
+        Ok(settings)
+    }
+
+    fn names(&mut self, flags: &Flags) {
+        let config = &mut self.config;
+        set(&mut config.etcd.name, flags.text("name"));
+        set(&mut config.node.data, flags.text("data-dir"));
+        set(
+            &mut config.cluster.name,
+            flags.text("initial-cluster-token"),
+        );
+    }
+
+    fn clients(&mut self, flags: &Flags) -> Result<(), String> {
+        let listening = Listening::of(flags, "listen-client-urls")?;
+        let metrics = Listening::of(flags, "listen-metrics-urls")?;
+        let config = &mut self.config;
+        if metrics.is_secure {
+            let why = "these URLs have no TLS: write http, or read /metrics at an https client URL";
+            return Err(flags.fault("listen-metrics-urls", why));
+        }
+        if !metrics.sockets.is_empty() {
+            config.etcd.listen_metrics = metrics.sockets;
+        }
+        if let Some((first, others)) = listening.sockets.split_first() {
+            (config.node.listen, config.etcd.listen) = (*first, others.to_vec());
+        }
+        let files = [
+            ("cert-file", &mut config.tls.cert),
+            ("key-file", &mut config.tls.key),
+        ];
+        let ignored = take_files(flags, "listen-client-urls", &listening, files)?;
+        self.warnings.extend(ignored);
+        let advertised = Url::all(flags, "advertise-client-urls")?;
+        if !advertised.is_empty() {
+            config.etcd.client_urls = advertised.iter().map(Url::to_string).collect();
+        } else if flags.text("listen-client-urls").is_none() && config.etcd.client_urls.is_empty() {
+            let is_default =
+                config.node.listen.to_string() == "127.0.0.1:2379" && !config.tls.is_on();
+            let default = is_default.then(|| "http://localhost:2379".to_owned());
+            config.etcd.client_urls.extend(default);
+        }
+        let open = listening.sockets.iter().find(|socket| is_open(socket));
+        config.node.insecure |= open.is_some() && !config.auth.is_on();
+        if let Some(open) = open.filter(|_| !config.tls.is_on()) {
+            self.warnings.push(format!(
+                "other machines can reach {open}, which has no TLS: keys, values and passwords travel in the clear"
+            ));
+        }
+        match &flags.list("cors")[..] {
+            [] => {}
+            origins if origins.contains(&"*") && !config.auth.is_on() => self.warnings.push(
+                "--cors `*` has no effect: list the sites whose pages may call this member".into(),
+            ),
+            origins => config.http.origins = origins.iter().map(|&one| one.into()).collect(),
+        }
+        Ok(())
+    }
+
+    fn peers(&mut self, flags: &Flags) -> Result<(), String> {
+        let listening = Listening::of(flags, "listen-peer-urls")?;
+        let (node, tls) = (&mut self.config.node, &mut self.config.peer_tls);
+        let open = listening.sockets.iter().find(|socket| is_open(socket));
+        set(
+            &mut node.peer_listen,
+            open.or(listening.sockets.first()).copied(),
+        );
+        if listening.sockets.len() > 1 {
+            self.warnings.push(format!(
+                "a member has one address for its peers: of --listen-peer-urls only {} is used",
+                node.peer_listen
+            ));
+        }
+        let names = ["peer-cert-file", "peer-key-file", "peer-trusted-ca-file"];
+        if tls.cluster_key.is_none() || names.iter().any(|name| flags.text(name).is_some()) {
+            let [cert, key, ca] = names;
+            let files = [
+                (cert, &mut tls.cert),
+                (key, &mut tls.key),
+                (ca, &mut tls.ca),
+            ];
+            let ignored = take_files(flags, "listen-peer-urls", &listening, files)?;
+            self.warnings.extend(ignored);
+        }
+        if let Some(name) = flags.text("peer-cert-allowed-hostname") {
+            if tls.cert.is_none() {
+                let why = "this needs https in --listen-peer-urls, and --peer-cert-file";
+                return Err(flags.fault("peer-cert-allowed-hostname", why));
+            }
+            tls.name = Some(name.to_owned());
+        }
+        if flags.switch("peer-client-cert-auth") == Some(true) && !(tls.is_on() && tls.required) {
+            let why = "this needs https in --listen-peer-urls, and --peer-cert-file";
+            return Err(flags.fault("peer-client-cert-auth", why));
+        }
+        if let Some(open) = open.filter(|_| !tls.is_on()) {
+            node.insecure_peers = true;
+            self.warnings.push(format!(
+                "other machines can reach {open}, which has no TLS: whoever reaches it can take part in the cluster"
+            ));
+        }
+        Ok(())
+    }
+
+    fn replication(&mut self, flags: &Flags) -> Result<(), String> {
+        let raft = &mut self.config.raft;
+        let time = |name| Ok::<_, String>(flags.count(name)?.map(Duration::from_millis));
+        set(&mut raft.heartbeat_interval, time("heartbeat-interval")?);
+        set(&mut raft.election_timeout, time("election-timeout")?);
+        if flags.number("election-timeout") > Some(50_000) {
+            return Err(flags.fault("election-timeout", "it must be at most 50000 milliseconds"));
+        }
+        set(&mut raft.pre_vote, flags.switch("pre-vote"));
+        if flags.number("snapshot-count") != Some(0) {
+            set(&mut raft.snapshot_entries, flags.count("snapshot-count")?);
+        }
+        Ok(())
+    }
+
+    fn compaction(&mut self, flags: &Flags) -> Result<(), String> {
+        const RETENTION: &str = "auto-compaction-retention";
+        let (kv, retention) = (&mut self.config.kv, flags.text(RETENTION));
+        match (flags.text("auto-compaction-mode"), retention) {
+            (None | Some("periodic" | "revision"), None) => {}
+            (None | Some("periodic"), Some(text)) => {
+                let hours = text.parse::<u32>().ok();
+                let hours = hours.map(|hours| Duration::from_secs(u64::from(hours) * 3600));
+                kv.history_age = hours.or(duration(text)).ok_or_else(|| {
+                    flags.fault(
+                        RETENTION,
+                        "write a number of hours, or a duration such as 30m",
+                    )
+                })?;
+            }
+            (Some("revision"), Some(text)) => {
+                let fault = |_| flags.fault(RETENTION, "write a number of revisions");
+                let revisions: u64 = text.parse().map_err(fault)?;
+                // A compaction goes an eighth below the bound.
+                kv.history_versions = revisions.saturating_add(revisions.div_ceil(7));
+            }
+            _ => return Err(flags.fault("auto-compaction-mode", "write periodic or revision")),
+        }
+        Ok(())
+    }
+
+    fn requests(&mut self, flags: &Flags) -> Result<(), String> {
+        let etcd = &mut self.config.etcd;
+        let operations = flags.count("max-txn-ops")?;
+        set(
+            &mut etcd.max_txn_ops,
+            operations.map(|count| count as usize),
+        );
+        if let Some(bytes) = flags.count("max-request-bytes")? {
+            etcd.request_bytes = bytes.min(MAX_REQUEST_BYTES);
+            self.warnings.extend((bytes > MAX_REQUEST_BYTES).then(|| {
+                format!("--max-request-bytes is {bytes}, but requests can have at most {MAX_REQUEST_BYTES} bytes")
+            }));
+        }
+        let interval = flags.time("experimental-watch-progress-notify-interval");
+        let interval = interval.filter(|interval| !interval.is_zero());
+        let least = Duration::from_millis(100);
+        set(
+            &mut etcd.progress_interval,
+            interval.map(|time| time.max(least)),
+        );
+        let seconds = flags.count("auth-token-ttl")?;
+        set(&mut etcd.token_ttl, seconds.map(Duration::from_secs));
+        match flags.number("bcrypt-cost") {
+            None => {}
+            Some(cost @ 4..=31) => {
+                let default = NodeConfig::default().etcd.password_rounds;
+                let rounds = (u64::from(default) << cost) >> DEFAULT_COST;
+                etcd.password_rounds = rounds.try_into().unwrap_or(u32::MAX);
+            }
+            Some(_) => return Err(flags.fault("bcrypt-cost", "it must be from 4 to 31")),
+        }
+        Ok(())
+    }
+}
+
+/// etcd's defaults, as a configuration file. Whoever asks for etcd does not expect a crawler on its port, so the services that
+/// have a switch are off.
+fn defaults(name: &str, quota: u64) -> String {
+    let (data, name) = (
+        toml::Value::from(format!("{name}.etcd")),
+        toml::Value::from(name),
+    );
+    format!(
+        "node = {{ data = {data}, listen = '127.0.0.1:2379', peer_listen = '127.0.0.1:2380' }}
+         cluster.name = 'etcd-cluster'
+         etcd.name = {name}
+         kv = {{ history_versions = 0, history_bytes = {quota} }}
+         links.enabled = false
+         crawl.enabled = false
+         search.enabled = false
+         columns.enabled = false
+         models.enabled = false
+         invoices.enabled = false
+         payouts.enabled = false
+         experiments.enabled = false"
+    )
+}
+
+fn set<T>(target: &mut T, given: Option<impl Into<T>>) {
+    if let Some(given) = given {
+        *target = given.into();
+    }
+}
+
+fn is_open(socket: &SocketAddr) -> bool {
+    !socket.ip().is_loopback()
+}
+
+/// Takes the files of TLS for https URLs, which need all of them. For http URLs etcd ignores them: returns a warning then.
+fn take_files<const N: usize>(
+    flags: &Flags,
+    urls: &str,
+    listening: &Listening,
+    files: [(&str, &mut Option<PathBuf>); N],
+) -> Result<Option<String>, String> {
+    if !listening.is_secure {
+        let given = files.iter().find(|(name, _)| flags.text(name).is_some());
+        return Ok(given.map(|(name, _)| {
+            format!("there is no TLS in spite of --{name}, because --{urls} does not say https")
+        }));
+    }
+    for (name, file) in files {
+        set(file, flags.text(name).map(PathBuf::from));
+        if file.is_none() {
+            return Err(flags.fault(urls, &format!("https needs --{name}")));
+        }
+    }
+    Ok(None)
+}

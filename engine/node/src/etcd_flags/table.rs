@@ -1,0 +1,219 @@
+//! All of etcd's flags, each in one class.
+
+/// The type of a flag's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// `true` or `false`. On the command line it is true without a value.
+    Switch,
+    Number,
+    /// A duration as Go writes it, such as `1h30m`.
+    Time,
+    Text,
+}
+
+/// The way a flag is treated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// It has an effect, which the text describes.
+    Taken(&'static str),
+    /// It is accepted, and has no effect for this reason.
+    Idle(&'static str),
+    /// It is refused for a reason, unless it is empty or has the value that asks for nothing.
+    Refused {
+        unless: &'static str,
+        reason: &'static str,
+    },
+}
+
+/// One of etcd's flags.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Flag {
+    pub name: &'static str,
+    pub kind: Kind,
+    pub class: Class,
+}
+
+impl Flag {
+    pub fn named(name: &str) -> Option<&'static Flag> {
+        FLAGS.iter().find(|flag| flag.name == name)
+    }
+
+    /// The flag whose name is closest to `name`, with the number of edits between the two.
+    pub fn closest(name: &str) -> (&'static Flag, usize) {
+        let distances = FLAGS
+            .iter()
+            .map(|flag| (flag, strsim::damerau_levenshtein(name, flag.name)));
+        let closest = distances.min_by_key(|(_, distance)| *distance);
+        closest.expect("there are flags")
+    }
+
+    /// The name of its variable in the environment.
+    pub fn variable(&self) -> String {
+        format!("ETCD_{}", self.name.to_ascii_uppercase().replace('-', "_"))
+    }
+}
+
+const fn taken(name: &'static str, kind: Kind, help: &'static str) -> Flag {
+    let class = Class::Taken(help);
+    Flag { name, kind, class }
+}
+
+const fn idle(name: &'static str, kind: Kind, reason: &'static str) -> Flag {
+    let class = Class::Idle(reason);
+    Flag { name, kind, class }
+}
+
+const fn refused(
+    name: &'static str,
+    kind: Kind,
+    unless: &'static str,
+    reason: &'static str,
+) -> Flag {
+    let class = Class::Refused { unless, reason };
+    Flag { name, kind, class }
+}
+
+const STORAGE: &str = "There is no bbolt and no write-ahead log of etcd's";
+const V2: &str = "There is no v2 API and no proxy";
+const NETWORK: &str = "Connections have the limits of [limits]";
+const TELEMETRY: &str = "There is one logger, one set of metrics, no profiler and no tracing";
+const ALWAYS: &str = "The node always syncs, verifies its checksums at the start, renews leases through the log, \
+                      and lets a new member vote only when it has caught up";
+const UNUSED: &str = "These tune a feature that does not exist here";
+
+const CLIENT_CERTIFICATES: &str = "this server does not check the certificates of clients, so everybody could connect. Use \
+                                   etcd's users and roles or API keys, or a proxy that checks certificates";
+const DISCOVERY: &str = "there is no discovery service: list the members in --initial-cluster";
+const OWN_CERTIFICATE: &str =
+    "this server makes no certificates: name one with --cert-file and --key-file";
+const OWN_PEER_CERTIFICATE: &str = "this server makes no certificates: use --peer-cert-file, --peer-key-file and \
+                                    --peer-trusted-ca-file, or a cluster key (HOLDFAST_PEER_TLS__CLUSTER_KEY)";
+const ONE_CERTIFICATE: &str = "a port has one certificate, which it uses in both directions";
+const FIXED_TLS: &str =
+    "TLS is fixed: versions 1.2 and 1.3, with forward secrecy and AEAD ciphers only";
+const COMPARISON: &str = "members do not compare their data by themselves: run `engine status --digest` or `etcdctl endpoint hashkv`";
+
+use Kind::{Number, Switch, Text, Time};
+
+/// The flags of etcd 3.5, and the log flags of 3.4 and 3.6.
+#[rustfmt::skip]
+pub const FLAGS: &[Flag] = &[
+    taken("name", Text, "This member's name [default]"),
+    taken("data-dir", Text, "The data folder [NAME.etcd]"),
+    taken("config-file", Text, "A YAML file with these flags as keys. Other flags and ETCD_* variables are then ignored"),
+    taken("listen-client-urls", Text, "Where clients connect, all http or all https [http://localhost:2379]"),
+    taken("advertise-client-urls", Text, "The client URLs in the list of members [those that it listens on]"),
+    taken("listen-metrics-urls", Text, "Further http URLs, which answer only metrics and health checks"),
+    taken("listen-peer-urls", Text, "Where the other members connect [http://localhost:2380]"),
+    taken("initial-advertise-peer-urls", Text, "The one URL at which the other members reach this one"),
+    taken("initial-cluster", Text, "All members as NAME=URL,NAME=URL [this member alone]"),
+    taken("initial-cluster-state", Text, "`new`, or `existing` after `etcdctl member add` [new]"),
+    taken("initial-cluster-token", Text, "The cluster's name. A member that joins needs it, too [etcd-cluster]"),
+    taken("heartbeat-interval", Number, "Milliseconds between the leader's heartbeats [100]"),
+    taken("election-timeout", Number, "Milliseconds without a leader before an election [1000]"),
+    taken("pre-vote", Switch, "Ask whether an election can be won before starting it [true]"),
+    taken("snapshot-count", Number, "Log entries between two snapshots [100000]"),
+    taken("quota-backend-bytes", Number, "The most bytes of present keys, and of history; negative for no limit [2 GiB]"),
+    taken("auto-compaction-mode", Text, "`periodic` or `revision` [periodic]"),
+    taken("auto-compaction-retention", Text, "The history to keep: hours or a duration, or a number of revisions [0: all]"),
+    taken("max-txn-ops", Number, "The most operations in a transaction [128]"),
+    taken("max-request-bytes", Number, "The largest request [1572864]"),
+    taken("experimental-watch-progress-notify-interval", Time, "The time between two progress notifications [10m]"),
+    taken("auth-token-ttl", Number, "Seconds for which a token is valid [300]"),
+    taken("bcrypt-cost", Number, "The cost of hashing a password, from 4 to 17; 10 is 100,000 rounds of PBKDF2 [10]"),
+    taken("cors", Text, "The origins whose web pages may call this member [none]"),
+    taken("cert-file", Text, "The certificate for https client URLs"),
+    taken("key-file", Text, "Its private key"),
+    taken("peer-cert-file", Text, "The certificate for https peer URLs"),
+    taken("peer-key-file", Text, "Its private key"),
+    taken("peer-trusted-ca-file", Text, "The certificates that have signed those of the members"),
+    taken("peer-client-cert-auth", Switch, "Insist on https peer URLs, where members always check each other"),
+    taken("peer-cert-allowed-hostname", Text, "A name that every member's certificate must have"),
+    taken("log-level", Text, "debug, info, warn, error, panic or fatal [info]"),
+    taken("log-format", Text, "`console` or `json` [console]"),
+    taken("log-outputs", Text, "`stderr`, `stdout` or one file [stderr]"),
+
+    idle("max-snapshots", Number, STORAGE),
+    idle("max-wals", Number, STORAGE),
+    idle("backend-bbolt-freelist-type", Text, STORAGE),
+    idle("backend-batch-interval", Time, STORAGE),
+    idle("backend-batch-limit", Number, STORAGE),
+    idle("experimental-compaction-batch-limit", Number, STORAGE),
+    idle("experimental-compaction-sleep-interval", Time, STORAGE),
+    idle("experimental-txn-mode-write-with-shared-buffer", Switch, STORAGE),
+    idle("experimental-bootstrap-defrag-threshold-megabytes", Number, STORAGE),
+    idle("experimental-stop-grpc-service-on-defrag", Switch, STORAGE),
+    idle("experimental-memory-mlock", Switch, STORAGE),
+    idle("enable-v2", Switch, V2),
+    idle("v2-deprecation", Text, V2),
+    idle("experimental-enable-v2v3", Text, V2),
+    idle("proxy-failure-wait", Number, V2),
+    idle("proxy-refresh-interval", Number, V2),
+    idle("proxy-dial-timeout", Number, V2),
+    idle("proxy-write-timeout", Number, V2),
+    idle("proxy-read-timeout", Number, V2),
+    idle("grpc-keepalive-min-time", Time, NETWORK),
+    idle("grpc-keepalive-interval", Time, NETWORK),
+    idle("grpc-keepalive-timeout", Time, NETWORK),
+    idle("max-concurrent-streams", Number, NETWORK),
+    idle("raft-read-timeout", Time, NETWORK),
+    idle("raft-write-timeout", Time, NETWORK),
+    idle("socket-reuse-port", Switch, NETWORK),
+    idle("socket-reuse-address", Switch, NETWORK),
+    idle("logger", Text, TELEMETRY),
+    idle("debug", Switch, TELEMETRY),
+    idle("log-package-levels", Text, TELEMETRY),
+    idle("metrics", Text, TELEMETRY),
+    idle("enable-pprof", Switch, TELEMETRY),
+    idle("experimental-warning-apply-duration", Time, TELEMETRY),
+    idle("experimental-warning-unary-request-duration", Time, TELEMETRY),
+    idle("experimental-enable-distributed-tracing", Switch, TELEMETRY),
+    idle("experimental-distributed-tracing-address", Text, TELEMETRY),
+    idle("experimental-distributed-tracing-service-name", Text, TELEMETRY),
+    idle("experimental-distributed-tracing-instance-id", Text, TELEMETRY),
+    idle("experimental-distributed-tracing-sampling-rate", Number, TELEMETRY),
+    idle("unsafe-no-fsync", Switch, ALWAYS),
+    idle("experimental-initial-corrupt-check", Switch, ALWAYS),
+    idle("experimental-enable-lease-checkpoint", Switch, ALWAYS),
+    idle("experimental-enable-lease-checkpoint-persist", Switch, ALWAYS),
+    idle("strict-reconfig-check", Switch, ALWAYS),
+    idle("initial-election-tick-advance", Switch, UNUSED),
+    idle("discovery-fallback", Text, UNUSED),
+    idle("discovery-proxy", Text, UNUSED),
+    idle("discovery-srv-name", Text, UNUSED),
+    idle("self-signed-cert-validity", Number, UNUSED),
+    idle("log-rotation-config-json", Text, UNUSED),
+    idle("experimental-peer-skip-client-san-verification", Switch, UNUSED),
+    idle("experimental-compact-hash-check-time", Time, UNUSED),
+    idle("experimental-downgrade-check-time", Time, UNUSED),
+    idle("experimental-wait-cluster-ready-timeout", Time, UNUSED),
+    idle("experimental-max-learners", Number, UNUSED),
+
+    refused("client-cert-auth", Switch, "false", CLIENT_CERTIFICATES),
+    refused("trusted-ca-file", Text, "", CLIENT_CERTIFICATES),
+    refused("client-crl-file", Text, "", CLIENT_CERTIFICATES),
+    refused("client-cert-allowed-hostname", Text, "", CLIENT_CERTIFICATES),
+    refused("auto-tls", Switch, "false", OWN_CERTIFICATE),
+    refused("peer-auto-tls", Switch, "false", OWN_PEER_CERTIFICATE),
+    refused("client-cert-file", Text, "", ONE_CERTIFICATE),
+    refused("client-key-file", Text, "", ONE_CERTIFICATE),
+    refused("peer-client-cert-file", Text, "", ONE_CERTIFICATE),
+    refused("peer-client-key-file", Text, "", ONE_CERTIFICATE),
+    refused("peer-cert-allowed-cn", Text, "", "common names are not checked: use --peer-cert-allowed-hostname"),
+    refused("peer-crl-file", Text, "", "revocation lists are not read: list the members' own certificates in --peer-trusted-ca-file"),
+    refused("cipher-suites", Text, "", FIXED_TLS),
+    refused("tls-min-version", Text, "TLS1.2", FIXED_TLS),
+    refused("tls-max-version", Text, "TLS1.3", FIXED_TLS),
+    refused("host-whitelist", Text, "*", "the Host header is not checked: use TLS"),
+    refused("auth-token", Text, "simple", "there are no JSON web tokens; simple tokens need no setup"),
+    refused("enable-grpc-gateway", Switch, "true", "the JSON gateway cannot be switched off"),
+    refused("listen-client-http-urls", Text, "", "every client URL serves both HTTP and gRPC: use --listen-client-urls"),
+    refused("discovery", Text, "", DISCOVERY),
+    refused("discovery-srv", Text, "", DISCOVERY),
+    refused("proxy", Text, "off", "there is no proxy mode: let clients connect to the members"),
+    refused("wal-dir", Text, "", "the log is in the data folder: put --data-dir on the fast disk"),
+    refused("force-new-cluster", Switch, "false", "stop the member and run `engine cluster recover --data FOLDER`, which says what would be lost"),
+    refused("enable-log-rotation", Switch, "false", "logs are not rotated: log to stderr, or use logrotate with copytruncate"),
+    refused("experimental-corrupt-check-time", Time, "0", COMPARISON),
+    refused("experimental-compact-hash-check-enabled", Switch, "false", COMPARISON),
+];

@@ -1,0 +1,85 @@
+//! The URLs in etcd's flags.
+
+use super::flags::Flags;
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// An `http` or `https` URL with a host and a port, and nothing else.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Url {
+    pub is_secure: bool,
+    /// `host:port`, as it was written.
+    pub address: String,
+}
+
+impl Url {
+    pub fn parse(text: &str) -> Result<Url, String> {
+        let is_secure = match text.split_once("://") {
+            Some(("http", _)) => false,
+            Some(("https", _)) => true,
+            Some(("unix" | "unixs", _)) => return Err("Unix sockets are not supported".to_owned()),
+            _ => return Err(format!("`{text}` must begin with http:// or https://")),
+        };
+        match holdfast_kv::peer_address(text) {
+            Some(address) if text.trim_end_matches('/').ends_with(&address) => {
+                Ok(Url { is_secure, address })
+            }
+            _ => Err(format!(
+                "`{text}` must have a host and a port, and no path, as in http://10.0.0.1:2379"
+            )),
+        }
+    }
+
+    /// The URLs of a flag, without repetitions.
+    pub fn all(flags: &Flags, name: &str) -> Result<Vec<Url>, String> {
+        let mut urls = Vec::new();
+        for text in flags.list(name) {
+            let url = Url::parse(text).map_err(|why| flags.fault(name, &why))?;
+            if !urls.contains(&url) {
+                urls.push(url);
+            }
+        }
+        Ok(urls)
+    }
+
+    /// The address to listen on.
+    fn socket(&self) -> Result<SocketAddr, String> {
+        let local = self.address.strip_prefix("localhost:");
+        let local = local.and_then(|port| Some((Ipv4Addr::LOCALHOST, port.parse().ok()?).into()));
+        local.or(self.address.parse().ok()).ok_or_else(|| {
+            format!("expected IP in URL for binding ({self}): write an address of this machine, localhost or 0.0.0.0")
+        })
+    }
+}
+
+impl std::fmt::Display for Url {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let scheme = if self.is_secure { "https" } else { "http" };
+        write!(f, "{scheme}://{}", self.address)
+    }
+}
+
+/// The addresses of a `--listen-*-urls` flag.
+#[derive(Debug, Default)]
+pub struct Listening {
+    pub is_secure: bool,
+    pub sockets: Vec<SocketAddr>,
+}
+
+impl Listening {
+    pub fn of(flags: &Flags, name: &str) -> Result<Listening, String> {
+        let urls = Url::all(flags, name)?;
+        let is_secure = urls.iter().any(|url| url.is_secure);
+        if urls.iter().any(|url| url.is_secure != is_secure) {
+            let why = "http and https cannot be mixed: all these URLs share one setting of TLS";
+            return Err(flags.fault(name, why));
+        }
+        let mut sockets = Vec::new();
+        for url in urls {
+            let socket = url.socket().map_err(|why| flags.fault(name, &why))?;
+            if !sockets.contains(&socket) {
+                sockets.push(socket);
+            }
+        }
+        Ok(Listening { is_secure, sockets })
+    }
+}

@@ -1,0 +1,77 @@
+//! Facts that a launcher needs before it can start a node: whose data a folder holds, and whether a cluster is there to join.
+
+use crate::{
+    config::{ClusterSection, NodeConfig},
+    credentials::Credentials,
+    folder::Identity,
+    known_peers,
+    lineage::kin,
+    node::NodeError,
+};
+use holdfast_host::Host;
+use holdfast_replica::meet;
+use std::{path::Path, time::Duration};
+
+/// The longest time that a member may take to answer.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The node and the cluster that a data folder belongs to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Remembered {
+    /// The node's number.
+    pub node: u64,
+    /// The cluster's name and identity, and the addresses that the node was told last.
+    pub cluster: ClusterSection,
+}
+
+impl Remembered {
+    /// Reads a folder without taking it. Returns `None` if it belongs to nobody yet.
+    ///
+    /// # Errors
+    /// If its identity cannot be read.
+    pub async fn find(host: &Host, folder: &Path) -> Result<Option<Remembered>, NodeError> {
+        let path = folder.to_owned();
+        let found = host.blocking(move |disk| Identity::find(disk, &path));
+        let Some(identity) = found.await? else {
+            return Ok(None);
+        };
+        let mut cluster = ClusterSection {
+            name: identity.cluster.clone(),
+            id: None,
+            peers: known_peers::read(host, folder).await,
+        };
+        cluster.id = Some(identity.cluster_number()).filter(|id| *id != cluster.identity());
+        let node = identity.node;
+        Ok(Some(Remembered { node, cluster }))
+    }
+}
+
+/// The answer to a [`knock`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Welcome {
+    /// A member of the configured cluster has answered.
+    Member,
+    /// Only nodes of a cluster with another identity have, one of them at this address.
+    Stranger(String),
+    /// Nobody has answered.
+    Nobody,
+}
+
+/// Asks the other configured members which cluster they belong to.
+///
+/// # Errors
+/// If the certificates or keys cannot be used.
+pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeError> {
+    let host = Credentials::load(host, config, None).await?.among_peers();
+    let (own, is_kin, mut welcome) = (config.node.id, kin(config), Welcome::Nobody);
+    for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
+        let met = host.timeout(PATIENCE, meet(&host, own, peer, &address));
+        let met = met.await;
+        match met {
+            Ok(Ok(met)) if is_kin(&met) => return Ok(Welcome::Member),
+            Ok(Ok(_)) => welcome = Welcome::Stranger(address),
+            _ => {}
+        }
+    }
+    Ok(welcome)
+}

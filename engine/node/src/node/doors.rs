@@ -1,0 +1,115 @@
+//! The further addresses of `[etcd]`: those for clients, and those for metrics and health checks alone.
+
+use super::{NodeError, http_limits};
+use crate::{
+    api::Api,
+    config::NodeConfig,
+    http::{Acceptor, Handler, Problem, ProblemKind, ReplyBody, Server, ServerStats},
+};
+use holdfast_host::{BoxFuture, Host, Listener, race::both};
+use http::{Request, Response};
+use hyper::body::Incoming;
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+/// The paths that an address for metrics answers.
+const PROBES: [&str; 4] = ["/metrics", "/health", "/healthz", "/readyz"];
+/// The most connections to an address for metrics. They come on top of `limits.connections`.
+const PROBE_CONNECTIONS: usize = 64;
+
+/// Addresses that are taken, and not served yet.
+pub(super) struct Taken {
+    clients: Vec<Listener>,
+    probes: Vec<Listener>,
+}
+
+/// The servers at the further addresses.
+pub(super) struct Doors {
+    clients: Vec<Server>,
+    probes: Vec<Server>,
+}
+
+impl Taken {
+    pub async fn new(host: &Host, config: &NodeConfig) -> Result<Taken, NodeError> {
+        let etcd = &config.etcd;
+        Ok(Taken {
+            clients: listen(host, "etcd.listen", &etcd.listen).await?,
+            probes: listen(host, "etcd.listen_metrics", &etcd.listen_metrics).await?,
+        })
+    }
+
+    /// Serves clients as the node's first address does. Probes have no TLS.
+    pub fn serve(
+        self,
+        host: &Host,
+        config: &NodeConfig,
+        acceptor: Option<&Arc<dyn Acceptor>>,
+        stats: &Arc<ServerStats>,
+        api: &Arc<Api>,
+    ) -> Doors {
+        let mut limits = http_limits(config);
+        let clients = self.clients.into_iter().map(|listener| {
+            let (acceptor, stats) = (acceptor.cloned(), stats.clone());
+            Server::start(host, listener, acceptor, limits, stats, api.clone())
+        });
+        let clients = clients.collect();
+        limits.max_connections = PROBE_CONNECTIONS;
+        let probes = self.probes.into_iter().map(|listener| {
+            tracing::info!(address = %listener.local_addr(), "serving metrics");
+            let handler = Arc::new(Probes(api.clone()));
+            Server::start(host, listener, None, limits, stats.clone(), handler)
+        });
+        let probes = probes.collect();
+        Doors { clients, probes }
+    }
+}
+
+impl Doors {
+    /// The further addresses for clients.
+    pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.clients.iter().map(Server::address)
+    }
+
+    /// Drains all servers at the same time.
+    pub fn shutdown(&self, drain: Duration) -> BoxFuture<'_, ()> {
+        let none: BoxFuture<'_, ()> = Box::pin(async {});
+        let servers = self.clients.iter().chain(&self.probes);
+        servers.fold(none, |others, server| {
+            Box::pin(both(others, server.shutdown(drain)))
+        })
+    }
+}
+
+async fn listen(
+    host: &Host,
+    key: &'static str,
+    addresses: &[SocketAddr],
+) -> Result<Vec<Listener>, NodeError> {
+    let mut listeners = Vec::new();
+    for &address in addresses {
+        let listener = host.network.listen(address).await;
+        listeners.push(listener.map_err(|error| NodeError::Door {
+            key,
+            address,
+            error,
+        })?);
+    }
+    Ok(listeners)
+}
+
+/// Lets only metrics and health checks through to the node.
+struct Probes(Arc<Api>);
+
+impl Handler for Probes {
+    fn handle(
+        &self,
+        request: Request<Incoming>,
+        remote: SocketAddr,
+    ) -> BoxFuture<'_, Response<ReplyBody>> {
+        if PROBES.contains(&request.uri().path()) {
+            return self.0.handle(request, remote);
+        }
+        let detail = format!("this address answers only {}", PROBES.join(", "));
+        let problem = Problem::new(ProblemKind::UnknownRoute, detail);
+        Box::pin(std::future::ready(problem.into_response()))
+    }
+}
