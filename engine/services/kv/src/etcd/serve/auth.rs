@@ -210,7 +210,10 @@ impl Etcd {
             });
         }
         let user = users.users.get(&given.name).ok_or(Error::AUTH_FAILED)?;
-        let password = user.password.clone().ok_or(Error::AUTH_FAILED)?;
+        let Some(password) = user.password.clone() else {
+            let text = "auth: authentication failed, password was given for no password user";
+            return Err(Error::new(Code::Unknown, text));
+        };
         let _turn = self.hashing.acquire().await;
         let checked = self.host.blocking(move |_| {
             let text = given.password.as_bytes();

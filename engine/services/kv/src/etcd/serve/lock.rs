@@ -84,6 +84,14 @@ fn still_leads(leader: &LeaderKey) -> Compare {
     }
 }
 
+/// etcd's locks are clients of its own store, and tell of a dead lease without the error's code.
+fn passed_on(error: Error) -> Error {
+    match error == Error::LEASE_NOT_FOUND {
+        true => Error::new(Code::Unknown, error.text),
+        false => error,
+    }
+}
+
 /// Asks for the oldest candidate.
 fn queue(name: &[u8]) -> RangeRequest {
     RangeRequest {
@@ -149,7 +157,8 @@ impl Etcd {
                 let value = Bytes::new();
                 let (revision, won) = self
                     .win(caller, CampaignRequest { name, lease, value }, None)
-                    .await?;
+                    .await
+                    .map_err(passed_on)?;
                 self.reply(
                     revision,
                     &LockResponse {
@@ -159,7 +168,8 @@ impl Etcd {
                 )
             }
             Method::Campaign => {
-                let (revision, won) = self.win(caller, read(request)?, None).await?;
+                let won = self.win(caller, read(request)?, None).await;
+                let (revision, won) = won.map_err(passed_on)?;
                 self.reply(
                     revision,
                     &CampaignResponse {
