@@ -19,7 +19,7 @@ pub use holdfast_crawl::CrawlSection;
 pub use holdfast_experiments::ExperimentsSection;
 pub use holdfast_gnutella_service::GnutellaSection;
 pub use holdfast_invoices::InvoicesSection;
-pub use holdfast_kv::KvSection;
+pub use holdfast_kv::{EtcdSection, KvSection};
 pub use holdfast_ledger_service::LedgerSection;
 pub use holdfast_links::{LinksSection, SiteSection};
 pub use holdfast_models::ModelsSection;
@@ -62,6 +62,8 @@ pub struct NodeConfig {
     pub audit: AuditSection,
     /// `[kv]`: how much the key-value store keeps.
     pub kv: KvSection,
+    /// `[etcd]`: etcd's interface to it.
+    pub etcd: EtcdSection,
     /// `[links]`: how links are checked.
     pub links: LinksSection,
     /// `[dht]`: this node as one of the BitTorrent DHT.
@@ -394,6 +396,7 @@ impl NodeConfig {
         .or_else(|| self.fault_of_exposure())
         .or_else(|| self.http.fault(self.auth.is_on()))
         .or_else(|| self.auth.fault())
+        .or_else(|| self.etcd.fault())
         .or_else(|| self.links.fault())
         .or_else(|| self.crawl.fault())
         .or_else(|| self.models.fault())
@@ -450,13 +453,21 @@ impl NodeConfig {
     fn fault_of_exposure(&self) -> Option<String> {
         let is_open = |address: SocketAddr| !address.ip().is_loopback();
         let node = &self.node;
-        if is_open(node.listen) && !node.insecure && !self.auth.is_on() {
+        let further = self
+            .etcd
+            .listen
+            .iter()
+            .map(|address| ("etcd.listen", *address));
+        let mut listened = [("node.listen", node.listen)].into_iter().chain(further);
+        if let Some((key, address)) = listened.find(|(_, address)| is_open(*address))
+            && !node.insecure
+            && !self.auth.is_on()
+        {
             return Some(format!(
-                "node.listen is {}, which other machines can reach, and clients are not authenticated: whoever \
+                "{key} is {address}, which other machines can reach, and clients are not authenticated: whoever \
                  reaches it can read and change everything. Listen on 127.0.0.1, ask for API keys (auth.mode = \
                  \"keys\"; `engine keys new` makes one), or say --insecure (node.insecure = true) when the network \
-                 itself keeps strangers out",
-                node.listen
+                 itself keeps strangers out"
             ));
         }
         let is_guarded = self.peer_tls.is_on() && self.peer_tls.required;

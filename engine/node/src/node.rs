@@ -1,3 +1,4 @@
+mod doors;
 mod error;
 
 pub use error::{NodeError, advice_on_storage};
@@ -14,13 +15,17 @@ use crate::{
     http::{HttpLimits, Server, ServerStats},
     known_peers, ledger,
     lineage::{Lineage, confirm, keep_birth, kin, lineage},
-    race::{First, first},
+    race::{First, both, first},
     rig::Rig,
     upkeep::Upkeep,
 };
+use doors::{Doors, Taken};
 use holdfast_gnutella_service::Gnutella;
 use holdfast_host::{BoxFuture, Host, Listener, TaskHandle, read_file};
-use holdfast_kv::Kv;
+use holdfast_kv::{
+    Kv,
+    etcd::{Etcd, Pulse},
+};
 use holdfast_links::{LinksSettings, LinksWorker};
 use holdfast_peers::{Dht, DhtHandle};
 use holdfast_raft::{Config, Membership};
@@ -67,6 +72,7 @@ pub struct Node {
     blobs: Option<NodeBlobs>,
     api: Arc<Api>,
     server: Server,
+    further: Doors,
     columns_drain: Option<crate::columns::Drain>,
     starter: Starter,
     /// The tasks that start and tend other groups.
@@ -158,6 +164,7 @@ impl Node {
                 blobs,
                 api,
                 server,
+                further,
                 columns_drain,
                 starter,
                 group_tasks,
@@ -174,6 +181,7 @@ impl Node {
                 blobs,
                 api,
                 server,
+                further,
                 columns_drain,
                 starter,
                 group_tasks,
@@ -187,11 +195,27 @@ impl Node {
         }
     }
 
-    /// Compacts old versions of keys, watches their quota, takes up renewed certificates, logs alarms, and hands leadership over when
+    /// Compacts old versions of keys, watches their quota, expires leases, takes up renewed certificates, logs alarms, and hands leadership over when
     /// the disk hangs. The future never completes. Whoever runs a node
     /// for long runs it beside the node, and drops it before the shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        Box::pin(self.upkeep.clone().run())
+        let (upkeep, etcd) = (self.upkeep.clone(), self.etcd());
+        Box::pin(async move {
+            match first(upkeep.run(), etcd.tend()).await {
+                First::One(never) => never,
+                First::Other(()) => unreachable!("that work has no end"),
+            }
+        })
+    }
+
+    /// Completes when the cluster has a leader, and tells etcd's clients this node's name and URLs.
+    pub fn etcd_ready(&self) -> BoxFuture<'static, ()> {
+        let etcd = self.etcd();
+        Box::pin(async move { etcd.ready().await })
+    }
+
+    fn etcd(&self) -> Etcd {
+        self.api.part::<Etcd>().expect("every node has it").clone()
     }
 
     /// Takes over what a running node can change of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
@@ -263,6 +287,12 @@ impl Node {
         self.server.address()
     }
 
+    /// All addresses at which it listens for clients.
+    pub fn addresses(&self) -> Vec<SocketAddr> {
+        let further = self.further.addresses();
+        [self.address()].into_iter().chain(further).collect()
+    }
+
     /// Where it listens for its peers.
     pub fn peer_address(&self) -> SocketAddr {
         self.replica.address()
@@ -323,7 +353,8 @@ impl Node {
                 close(drain).await;
             }
         };
-        holdfast_host::race::both(self.server.shutdown(drain), columns).await;
+        let servers = both(self.server.shutdown(drain), self.further.shutdown(drain));
+        both(servers, columns).await;
         crate::experiments::finish(&self.api, drain).await;
         crate::models::finish(&self.api, drain).await;
         if let Some(gnutella) = self.api.part::<Gnutella>() {
@@ -376,6 +407,7 @@ async fn serve(
     let secret = secret.map_err(Box::new)?;
     let listener = listen(host, config.node.listen).await?;
     let address = listener.local_addr();
+    let further = Taken::new(host, config).await?;
     #[cfg(feature = "columns")]
     let doors = crate::columns::Doors::open(host, config, acceptor.clone()).await?;
     let replica = replica_config(config, folder, &rig);
@@ -391,9 +423,10 @@ async fn serve(
     };
     let tables = open_tables(host, folder, &rig).await?;
     let changed = tables.changed();
+    let pulse = Pulse::new(rig.observer);
     let extras = Extras {
         disk_machine: Some(Box::new(tables)),
-        observer: rig.observer,
+        observer: Some(pulse.clone()),
         recovery: folder.recovery(),
         birth: folder.identity().birth(),
         folder: folder.identity().folder_id(),
@@ -402,11 +435,13 @@ async fn serve(
         kin: Some(kin(config)),
     };
     let store = Kv::new().with_mutant(rig.kv_mutant);
+    let store = store.with_etcd_mutant(rig.planted.get());
     let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
         let is_member = |node: &&u64| status.members.iter().any(|member| member.id == **node);
         let strangers: Vec<u64> = met.told.into_iter().filter(|n| !is_member(&n)).collect();
-        if status.last_index > 0 && !strangers.is_empty() {
+        // `engine etcd` tells the members of its first start, of which some may have left.
+        if status.last_index > 0 && !strangers.is_empty() && !config.etcd.publish {
             tracing::warn!(nodes = ?strangers, "--peer names nodes that are no members yet: `engine cluster add` adds them");
         }
     }
@@ -485,7 +520,14 @@ async fn serve(
     if let Some(gnutella) = &gnutella {
         upkeep.gnutella.get_or_init(|| gnutella.clone());
     }
-    let api = Api::new(config, &upkeep, tables.clone(), stats.clone(), &rig.planted);
+    let api = Api::new(
+        config,
+        &upkeep,
+        tables.clone(),
+        stats.clone(),
+        &rig.planted,
+        (pulse, address),
+    );
     let api = api
         .with_audit(rig.audit)
         .with_dht(dht.clone())
@@ -525,6 +567,7 @@ async fn serve(
         .collect();
     let api = Arc::new(api);
     let limits = http_limits(config);
+    let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
     let server = Server::start(host, listener, acceptor, limits, stats, api.clone());
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
         tracing::warn!("API keys travel in the clear, unless something before this node ends TLS");
@@ -547,6 +590,7 @@ async fn serve(
         blobs,
         api,
         server,
+        further,
         columns_drain,
         starter,
         group_tasks,
@@ -584,6 +628,7 @@ struct Parts {
     blobs: Option<NodeBlobs>,
     api: Arc<Api>,
     server: Server,
+    further: Doors,
     columns_drain: Option<crate::columns::Drain>,
     starter: Starter,
     /// The tasks that start and tend other groups.

@@ -1,6 +1,7 @@
 //! The one place that knows it runs on an operating system: runtime, logs, signals.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
+pub mod child;
 #[cfg_attr(not(all(feature = "columns", feature = "search")), expect(dead_code))]
 pub mod files;
 pub mod service;
@@ -23,7 +24,7 @@ use tokio::{
     runtime::{Builder, Handle},
     signal::unix::{SignalKind, signal},
 };
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::{EnvFilter, fmt::writer::BoxMakeWriter};
 
 /// The stack of a thread, which deeply nested SQL needs. Only the pages that are used take memory.
 const STACK_BYTES: usize = 32 << 20;
@@ -31,6 +32,17 @@ const STACK_BYTES: usize = 32 << 20;
 /// Runs `program` on a fresh runtime, with a host whose relative paths begin at the working directory.
 pub fn run<F: Future<Output = ExitCode>>(program: impl FnOnce(Host) -> F) -> ExitCode {
     run_on(tokio_host::host, program)
+}
+
+/// The same for a program that runs a node, after its log has started.
+pub fn run_node<F: Future<Output = ExitCode>>(
+    format: LogFormat,
+    program: impl FnOnce(Host) -> F,
+) -> ExitCode {
+    #[cfg(feature = "neural")]
+    holdfast_runtimes::switch_telemetry_off();
+    stop_on_panic(format);
+    run(program)
 }
 
 /// The same for a program whose files need not outlive it: nothing is synced.
@@ -210,18 +222,25 @@ pub fn environment(name: &str) -> Option<String> {
     (!value.is_empty()).then_some(value)
 }
 
+/// All variables of the environment, sorted by name; what is not UTF-8 in them is replaced.
+pub fn variables() -> Vec<(String, String)> {
+    let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+    let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
+    variables.collect::<BTreeMap<_, _>>().into_iter().collect()
+}
+
 /// The keys of the configuration that variables of the environment set. Tells of variables that look as if they did.
 pub fn settings(warn: impl Fn(&str)) -> Vec<Setting> {
-    let variables: BTreeMap<_, _> = std::env::vars_os().collect();
-    for name in variables.keys().map(|name| name.to_string_lossy()) {
-        if let Some(meant) = Setting::meant_by(&name) {
+    let variables = variables();
+    for (name, _) in &variables {
+        if let Some(meant) = Setting::meant_by(name) {
             warn(&format!("{name} sets nothing; {meant} would"));
         }
     }
-    let settings = variables.iter().map(|(name, value)| {
-        Setting::of_variable(&name.to_string_lossy(), &value.to_string_lossy())
-    });
-    settings.flatten().collect()
+    let settings = variables.iter();
+    settings
+        .filter_map(|(name, value)| Setting::of_variable(name, value))
+        .collect()
 }
 
 /// A filter for [`start_logs`] as it was given, or what is wrong with it.
@@ -234,22 +253,47 @@ pub fn parse_log_filter(text: &str) -> Result<String, String> {
 
 /// Writes logs to standard error: what `filter` lets through, as text or as one JSON object a line.
 pub fn start_logs(filter: &str, format: LogFormat) {
+    start_logs_to(filter, format, &LogOutput::Stderr).expect("no file is opened");
+}
+
+/// The place that logs go to.
+pub enum LogOutput {
+    Stderr,
+    Stdout,
+    /// The end of this file.
+    File(PathBuf),
+}
+
+/// Like [`start_logs`], to any place.
+pub fn start_logs_to(filter: &str, format: LogFormat, output: &LogOutput) -> io::Result<()> {
+    let (writer, is_terminal) = match output {
+        LogOutput::Stderr => (BoxMakeWriter::new(io::stderr), io::stderr().is_terminal()),
+        LogOutput::Stdout => (BoxMakeWriter::new(io::stdout), io::stdout().is_terminal()),
+        LogOutput::File(path) => {
+            let file = std::fs::File::options()
+                .create(true)
+                .append(true)
+                .open(path);
+            (BoxMakeWriter::new(file?), false)
+        }
+    };
     let filter = EnvFilter::try_new(filter).expect("the command line was checked");
     let logs = tracing_subscriber::fmt()
         .with_env_filter(filter)
         // Reporting that standard error cannot be written, on standard error, would end the process.
         .log_internal_errors(false)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_writer(std::io::stderr);
+        .with_ansi(is_terminal)
+        .with_writer(writer);
     match format {
         LogFormat::Text => logs.init(),
         LogFormat::Json => logs.json().init(),
     }
+    Ok(())
 }
 
 /// Makes a panic on any thread the end of the process: an invariant is broken, and down is better than wrong. Work that is
 /// [contained](holdfast_host::contained) only fails.
-pub fn stop_on_panic(format: LogFormat) {
+fn stop_on_panic(format: LogFormat) {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if format == LogFormat::Text {

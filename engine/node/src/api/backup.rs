@@ -3,34 +3,57 @@
 use super::{Call, Problem, ProblemKind, State};
 use crate::{
     backup::{Backup, Origin},
-    http::{BrokenOff, Query, ReplyBody, call::consistency},
+    blobs::NodeBlobs,
+    config::NodeConfig,
+    http::{BrokenOff, Query, ReplyBody, auth::Actor, call::consistency},
+    upkeep::Upkeep,
 };
+use bytes::Bytes;
+use holdfast_replica::Consistency;
 use http::{HeaderValue, Response, header};
+use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// Most frames that wait for a slow client.
 const PIECES: usize = 4;
 
-impl State {
-    pub(super) async fn backup(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-        let mut query = Query::parse(call.head.uri.query())?;
-        let consistency = consistency(&mut query)?.into();
-        let blobs = query.switch("blobs")?;
-        query.finish()?;
-        let blobs = blobs.then(|| self.blobs().cloned()).transpose()?;
-        let Ok(turn) = self.backing_up.clone().try_lock_owned() else {
+/// Makes the backups of a node, one at a time. Clones are the same.
+#[derive(Clone)]
+pub(super) struct Backups {
+    pub node: Upkeep,
+    origin: Origin,
+    /// Held while a backup is sent.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Backups {
+    pub fn new(config: &NodeConfig, node: &Upkeep) -> Backups {
+        Backups {
+            node: node.clone(),
+            origin: Origin {
+                cluster: config.cluster.name.clone(),
+                cluster_id: config.cluster.identity(),
+                has_auth: config.auth.is_on(),
+            },
+            turn: Arc::default(),
+        }
+    }
+
+    /// Takes a backup, and returns its pieces as they come.
+    pub async fn begin(
+        &self,
+        actor: Actor,
+        consistency: Consistency,
+        blobs: Option<NodeBlobs>,
+    ) -> Result<mpsc::Receiver<Result<Bytes, BrokenOff>>, Problem> {
+        let Ok(turn) = self.turn.clone().try_lock_owned() else {
             let detail = "this node is sending another backup";
             return Err(Problem::new(ProblemKind::Overloaded, detail));
         };
-        let (node, actor) = (self.upkeep.clone(), call.actor);
-        let origin = Origin {
-            cluster: self.about.cluster.clone(),
-            cluster_id: self.about.cluster_id,
-            has_auth: self.asks_for_keys,
-        };
+        let (node, origin) = (self.node.clone(), self.origin.clone());
         let ((answer, answered), (pieces, body)) = (oneshot::channel(), mpsc::channel(PIECES));
         // In a task of its own, which clears up also when the client goes away.
-        self.host.spawn("backup", async move {
+        self.node.host.spawn("backup", async move {
             match Backup::take(&node, origin, consistency, blobs).await {
                 Err(problem) => drop(answer.send(Err(problem))),
                 Ok(backup) => {
@@ -51,6 +74,18 @@ impl State {
         });
         let stopped = Problem::new(ProblemKind::Unavailable, "the node is stopping");
         answered.await.unwrap_or(Err(stopped))?;
+        Ok(body)
+    }
+}
+
+impl State {
+    pub(super) async fn backup(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let mut query = Query::parse(call.head.uri.query())?;
+        let consistency = consistency(&mut query)?.into();
+        let blobs = query.switch("blobs")?;
+        query.finish()?;
+        let blobs = blobs.then(|| self.blobs().cloned()).transpose()?;
+        let body = self.backups.begin(call.actor, consistency, blobs).await?;
         let mut response = Response::new(ReplyBody::Fallible(body));
         let headers = response.headers_mut();
         headers.insert(

@@ -80,6 +80,9 @@ impl State {
         );
         if let Ok(store) = self.store().await {
             write_store(&mut page, &store, reading.quota);
+            if let Some(status) = &reading.main {
+                self.etcd.write_metrics(&mut page, status, &store);
+            }
         }
         self.write_overlay(&mut page).await;
         Ok(text_reply(

@@ -78,6 +78,7 @@ mod blobs;
 mod cluster;
 mod console;
 mod discovery;
+mod etcd;
 mod health;
 mod metrics;
 mod overlay;
@@ -101,6 +102,7 @@ use crate::{
     services,
     upkeep::Upkeep,
 };
+use backup::Backups;
 use bytes::Bytes;
 use health::Readiness;
 use holdfast_gnutella_service::Gnutella;
@@ -108,6 +110,7 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::{
     Kv,
     api::{KvApi, KvLimits},
+    etcd::{Etcd, Pulse},
 };
 use holdfast_ledger_service::LedgerHandle;
 use holdfast_peers::{DhtHandle, api::DhtApi};
@@ -143,8 +146,8 @@ struct State {
     http: Arc<ServerStats>,
     readiness: Readiness,
     upkeep: Upkeep,
-    /// Held while a backup is sent.
-    backing_up: Arc<tokio::sync::Mutex<()>>,
+    backups: Backups,
+    etcd: Etcd,
 }
 
 /// What a node tells of itself that never changes.
@@ -187,20 +190,21 @@ pub(crate) fn dispatcher(
 
 impl Api {
     /// The interface of the node that `config` describes and `upkeep` looks after, with its `tables`. `planted` are a
-    /// simulator's bugs.
+    /// simulator's bugs. `pulse` observes the replica, and clients connect at `address`.
     pub(crate) fn new(
         config: &NodeConfig,
         upkeep: &Upkeep,
         tables: TablesHandle,
         http: Arc<ServerStats>,
         planted: &Planted,
+        (pulse, address): (Arc<Pulse>, SocketAddr),
     ) -> Self {
         let (host, replica, groups) = (&upkeep.host, upkeep.replica.clone(), &upkeep.groups);
         let limits = &config.limits;
         let listeners = Listeners::new(limits.watches);
         let backend = Arc::new(Backend {
             host: host.clone(),
-            authenticator: config.auth.authenticator(host, &tables),
+            authenticator: (config.auth.authenticator(host, &tables)).locked_by(pulse.lock()),
             tables,
             scopes: scopes(services::OFFERED),
             limits: Limits {
@@ -228,7 +232,10 @@ impl Api {
         let kv = KvApi::new(backend.clone(), replica.clone(), kv);
         parts.insert(kv.kept_by(upkeep.keeper.clone()));
         let readiness = Readiness::new(&backend, &replica, groups);
-        let mut grpc = health::grpc_services(readiness.clone());
+        let backups = Backups::new(config, upkeep);
+        let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);
+        let mut grpc = etcd.add_to(health::grpc_services(readiness.clone()));
+        parts.insert(etcd.clone());
         for begin in services::OFFERED.iter().filter_map(|service| service.begin) {
             begin(Begin {
                 backend: &backend,
@@ -258,7 +265,8 @@ impl Api {
             http,
             readiness,
             upkeep: upkeep.clone(),
-            backing_up: Arc::default(),
+            backups,
+            etcd,
         });
         Api(Dispatcher {
             grpc,
@@ -359,9 +367,13 @@ impl Api {
 impl Handler for Api {
     fn handle(
         &self,
-        request: Request<Incoming>,
+        mut request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
+        // etcd's gateway audits its calls by itself.
+        if request.uri().path().starts_with("/v3") {
+            request.extensions_mut().insert(remote);
+        }
         self.0.handle(request, remote)
     }
 }

@@ -55,6 +55,7 @@ impl Taken {
 }
 
 /// The node's settings that a backup records in its head.
+#[derive(Clone)]
 pub(crate) struct Origin {
     pub cluster: String,
     pub cluster_id: u64,

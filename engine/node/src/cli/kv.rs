@@ -1,5 +1,6 @@
 mod lines;
-mod records;
+mod lock;
+pub(super) mod records;
 
 use super::{Connection, Failure, finish, print_json, progress::Progress, readable};
 use bytes::Bytes;
@@ -38,6 +39,7 @@ pub enum Kv {
     Watch(Watch),
     /// Forget what was before a revision
     Compact(Compact),
+    Lock(lock::Lock),
     Export(lines::Export),
     Import(lines::Import),
 }
@@ -53,6 +55,9 @@ pub struct Put {
     /// Only when the key was last changed at this revision; 0: only when it is not there
     #[arg(long, value_name = "REVISION")]
     if_revision: Option<u64>,
+    /// Delete the key when this lease ends; `engine kv grant` makes one
+    #[arg(long, value_name = "ID")]
+    lease: Option<String>,
 }
 
 /// Print a key's value, or all pairs with a prefix.
@@ -120,6 +125,10 @@ pub async fn run(host: Host, kv: Kv, connection: Connection) -> ExitCode {
         Kv::List(list) => list.run(host, connection).await,
         Kv::Watch(watch) => watch.run(host, connection).await,
         Kv::Compact(compact) => compact.run(host, connection).await,
+        Kv::Lock(lock) => match lock.run(host, connection).await {
+            Ok(code) => return ExitCode::from(code),
+            Err(failure) => Err(failure),
+        },
         Kv::Export(export) => export.run(host, connection).await,
         Kv::Import(import) => import.run(host, connection).await,
     })
@@ -140,7 +149,11 @@ impl Put {
             Some(revision) => Condition::ModRevision(revision),
         };
         let client = connection.client(host).await?;
-        let reply = client.put(self.key.as_bytes(), value, condition).await?;
+        let key = self.key.as_bytes();
+        let reply = match &self.lease {
+            Some(lease) => client.put_leased(key, value, condition, lease).await?,
+            None => client.put(key, value, condition).await?,
+        };
         if connection.json {
             print_json(&reply)?;
         } else {

@@ -114,6 +114,21 @@ impl Client {
         self.call(under(call, condition)).await
     }
 
+    /// Puts a key that is deleted when a lease ends.
+    pub async fn put_leased(
+        &self,
+        key: &[u8],
+        value: impl Into<Bytes>,
+        condition: Condition,
+        lease: &str,
+    ) -> Result<PutReply, ClientError> {
+        let lease = crate::http::percent_encode(lease.as_bytes());
+        let target = format!("{}?lease={lease}", key_target(key));
+        let mut call = Call::new(Method::PUT, target, Effect::Command);
+        call.body = Content::Bytes(value.into());
+        self.call(under(call, condition)).await
+    }
+
     /// Reads a key; `None` when it is not there. As of `revision`, or now.
     pub async fn get(
         &self,

@@ -37,6 +37,7 @@ impl NodeConfig {
             auth,
             audit,
             kv,
+            etcd,
             links,
             dht,
             blobs,

@@ -13,6 +13,7 @@ mod dht;
 mod discovery;
 mod groups;
 mod hostile;
+mod leases;
 mod limits;
 mod links;
 mod manual;

@@ -147,10 +147,8 @@ impl Kv {
     /// Whether a change of revision `at`, below the compaction's, is still what a readable revision shows. If not, it
     /// is dropped from its key's index; changes come here in ascending order.
     fn outlives(&mut self, change: &Change, at: u64) -> bool {
-        let index = self
-            .keys
-            .get(&change.key)
-            .expect("a kept change has an index");
+        let index = self.keys.get_mut(&change.key);
+        let index = index.expect("a kept change has an index");
         let oldest = index.past.front().copied().unwrap_or(index.modified);
         assert_eq!(oldest, at, "changes and index name the same versions");
         let next = match index.past.len() {
@@ -165,7 +163,6 @@ impl Kv {
         if next.is_none() {
             self.keys.remove(&change.key);
         } else {
-            let index = self.keys.get_mut(&change.key).expect("it was just there");
             index.past.pop_front();
         }
         false

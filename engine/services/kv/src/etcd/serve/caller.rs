@@ -170,7 +170,13 @@ impl Etcd {
         let mut caller = match token {
             _ if method == Method::Authenticate => Caller::of(Who::Anonymous),
             None if !has_keys => Caller::of(Who::Anonymous),
-            _ => Box::pin(self.identify_by(token, headers)).await?,
+            _ => match Box::pin(self.identify_by(token, headers)).await {
+                // As in etcd, the stream opens, and each of its watchers is refused: no user has this name.
+                Err(error) if method == Method::Watch && error == Error::INVALID_TOKEN => {
+                    Caller::of(Who::User(String::new(), 0))
+                }
+                caller => caller?,
+            },
         };
         caller.needs_leader = headers
             .get("hasleader")

@@ -1,0 +1,168 @@
+//! `engine kv lock`: holds a lock while a command runs.
+
+use super::{Connection, Failure};
+use crate::production::{child::Child, stop_signal};
+use clap::Args;
+use holdfast_host::{Host, Moment};
+use holdfast_kv::api::leases::{
+    self, Grant, GrantRequest, LeaseRequest, LockReply, LockRequest, Renew, Revoke, Time,
+};
+use holdfast_node::{
+    client::{Client, Condition},
+    config::parse_duration,
+    http::ProblemKind,
+    race::{First, first},
+};
+use std::{ffi::OsString, time::Duration};
+
+/// The longest time that one request waits for the lock.
+const TURN: Duration = Duration::from_secs(1);
+/// The pause between two looks at the command.
+const LOOK: Duration = Duration::from_millis(20);
+
+/// Wait for a lock, and hold it while a command runs, or until Ctrl-C.
+///
+/// The command gets HOLDFAST_LOCK_KEY, and HOLDFAST_LOCK_FENCE: a number that is higher for each later holder. It is killed if the
+/// lease cannot be renewed in time. `etcdctl lock NAME` takes the same lock.
+#[derive(Debug, Args)]
+pub struct Lock {
+    /// The lock's name
+    name: String,
+    /// The time after which others get the lock if this process dies
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    ttl: Duration,
+    /// Fail if the lock is not free within this time
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    wait: Option<Duration>,
+    /// The command and its arguments. Its exit code becomes this one's
+    #[arg(trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+impl Lock {
+    /// Returns the exit code.
+    pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<u8, Failure> {
+        let (client, asked_at) = (connection.client(host).await?, host.now());
+        let ttl = Time::Seconds(self.ttl.as_millis().div_ceil(1000) as u64);
+        let granted = client.ask::<Grant>(&GrantRequest { ttl }).await?;
+        let ttl = Duration::from_secs(granted.ttl);
+        let lease = LeaseRequest {
+            lease: granted.lease,
+        };
+        let renewing = keep_alive(host, &client, &lease, ttl, asked_at);
+        let ended = match first(self.hold(host, &client, &lease), renewing).await {
+            First::One(ended) => ended,
+            First::Other(()) => {
+                let lost = "the lease could not be renewed in time, so the lock is lost";
+                return Err(Failure::Incomplete(lost.to_owned()));
+            }
+        };
+        if let Ok(Err(error)) = host.timeout(ttl, client.ask::<Revoke>(&lease)).await {
+            eprintln!("warning: the lock stays until its lease ends: {error}");
+        }
+        ended
+    }
+
+    async fn hold(
+        &self,
+        host: &Host,
+        client: &Client,
+        lease: &LeaseRequest,
+    ) -> Result<u8, Failure> {
+        let mut stop = std::pin::pin!(stop_signal());
+        let held = match first(self.wait_for_turn(host, client, lease), &mut stop).await {
+            First::One(held) => held?,
+            First::Other(signal) => {
+                return Err(Failure::Incomplete(format!(
+                    "{signal} before the lock was free"
+                )));
+            }
+        };
+        let key = String::from_utf8_lossy(&held.key.0).into_owned();
+        let Some((program, arguments)) = self.command.split_first() else {
+            println!("{key}");
+            stop.await;
+            return Ok(0);
+        };
+        let told = [
+            ("HOLDFAST_LOCK_KEY", key),
+            ("HOLDFAST_LOCK_FENCE", held.fence.to_string()),
+        ];
+        let mut child = Child::start(program, arguments, &told)
+            .map_err(|error| Failure::Incomplete(format!("{}: {error}", program.display())))?;
+        let mut is_stopping = false;
+        loop {
+            if let Some(code) = child.ended()? {
+                return Ok(code);
+            }
+            if is_stopping {
+                host.sleep(LOOK).await;
+            } else if host.timeout(LOOK, &mut stop).await.is_ok() {
+                is_stopping = true;
+                child.terminate();
+            }
+        }
+    }
+
+    async fn wait_for_turn(
+        &self,
+        host: &Host,
+        client: &Client,
+        LeaseRequest { lease }: &LeaseRequest,
+    ) -> Result<LockReply, Failure> {
+        // A request that gives up removes only a key that it has made. So this one keeps its place in the queue.
+        let key = format!("{}/{}", self.name, lease.trim_start_matches('0'));
+        client
+            .put_leased(key.as_bytes(), "", Condition::None, lease)
+            .await?;
+        let since = host.now();
+        loop {
+            let left = self
+                .wait
+                .map(|wait| wait.saturating_sub(host.now().since(since)));
+            let request = LockRequest {
+                name: self.name.clone().into(),
+                lease: lease.clone(),
+                wait: Some(Time::Text(format!(
+                    "{}ms",
+                    left.unwrap_or(TURN).min(TURN).as_millis()
+                ))),
+            };
+            match client.ask::<leases::Lock>(&request).await {
+                Err(error)
+                    if error.refusal() == Some(ProblemKind::WrongStatus)
+                        && left.is_none_or(|left| left > TURN) => {}
+                answer => return Ok(answer?),
+            }
+        }
+    }
+}
+
+/// Renews a lease. Completes when it may have ended: `ttl` after the last request that has succeeded was sent.
+async fn keep_alive(
+    host: &Host,
+    client: &Client,
+    lease: &LeaseRequest,
+    ttl: Duration,
+    mut sent: Moment,
+) {
+    loop {
+        host.clock.sleep_until(sent.saturating_add(ttl / 3)).await;
+        let now = host.now();
+        match host
+            .timeout(
+                ttl.saturating_sub(now.since(sent)),
+                client.ask::<Renew>(lease),
+            )
+            .await
+        {
+            Ok(Ok(_)) => sent = now,
+            Ok(Err(error))
+                if error.refusal() != Some(ProblemKind::NotFound) && now.since(sent) < ttl =>
+            {
+                host.sleep(LOOK).await;
+            }
+            _ => return,
+        }
+    }
+}
