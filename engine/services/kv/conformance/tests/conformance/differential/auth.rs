@@ -38,6 +38,7 @@ impl Pair {
             return;
         }
         self.enable().await;
+        self.dice.is_guarded = true;
         let root = self.log_in(&credentials(ROOT, "secret")).await;
         let root = root.expect("root logs in");
         let mut sessions = BTreeMap::new();
@@ -64,6 +65,7 @@ impl Pair {
             .await;
         self.both(Call::AUTH_DISABLE, &Empty {}).await;
         self.channels = anonymous;
+        self.dice.is_guarded = false;
     }
 
     fn password(&mut self) -> &'static str {
@@ -108,7 +110,8 @@ impl Pair {
     }
 
     async fn manage_user(&mut self) {
-        let (name, role) = (self.dice.pick(&USERS).into(), self.dice.pick(&ROLES).into());
+        let (name, role): (String, String) =
+            (self.dice.pick(&USERS).into(), self.dice.pick(&ROLES).into());
         let password = self.password().into();
         match self.dice.below(20) {
             0..5 => {
@@ -127,6 +130,8 @@ impl Pair {
                 )
                 .await;
             }
+            // etcd takes this for a client without a token that asks about itself. We ask it for a token.
+            5..8 if self.dice.is_guarded && name.is_empty() => {}
             5..8 => self.both(Call::USER_GET, &Name { name }).await,
             8 => self.both(Call::USER_LIST, &Empty {}).await,
             9 => self.both(Call::USER_DELETE, &Name { name }).await,

@@ -43,6 +43,9 @@ pub struct Dice {
     pub revision: i64,
     /// The revision of the last compaction.
     pub compacted: i64,
+    /// Whether permissions are checked. etcd 3.5.1 checks none within a nested transaction, and none for one without a key; we do. It
+    /// may deny a range that ends before it begins; we allow it, since it has no keys. So these requests are left out then.
+    pub is_guarded: bool,
 }
 
 impl Dice {
@@ -51,6 +54,7 @@ impl Dice {
             rng: ChaCha8Rng::seed_from_u64(seed),
             revision: 1,
             compacted: 0,
+            is_guarded: false,
         }
     }
 
@@ -85,8 +89,17 @@ impl Dice {
         }
     }
 
-    /// A key and the end of its range: none, open, that of a prefix, or any key, also a lower one.
     pub fn span(&mut self) -> (Bytes, Bytes) {
+        loop {
+            let (key, end) = self.any_span();
+            if !self.is_guarded || end.is_empty() || end == OPEN || key < end {
+                return (key, end);
+            }
+        }
+    }
+
+    /// A key and the end of its range: none, open, that of a prefix, or any key, also a lower one.
+    fn any_span(&mut self) -> (Bytes, Bytes) {
         let (key, other) = (self.key(), self.key());
         match self.below(12) {
             0..4 => (key, Bytes::new()),
@@ -194,9 +207,14 @@ impl Dice {
     fn step(&mut self, depth: usize) -> RequestOp {
         match self.below(300) {
             0 => RequestOp::default(),
-            1..50 if depth < 2 => self.nested(depth + 1).into(),
+            1..50 if depth < 2 && !self.is_guarded => self.nested(depth + 1).into(),
             1..130 => self.range().into(),
-            130..255 => self.put().into(),
+            130..255 => {
+                let mut put = self.put();
+                // Here etcd 3.5.1 gives the previous value to a user who may not read it.
+                put.prev_kv &= !self.is_guarded;
+                put.into()
+            }
             _ => self.delete().into(),
         }
     }
@@ -221,7 +239,8 @@ impl Dice {
                         .resize(count, crate::server::get("a").into()),
                 }
             }
-            if !hides_duplicate(&request) {
+            let has_key = request.compare.len() + request.success.len() + request.failure.len() > 0;
+            if !hides_duplicate(&request) && (has_key || !self.is_guarded) {
                 return request;
             }
         }

@@ -8,7 +8,7 @@ mod watches;
 
 use crate::server::{Program, ask, get};
 use dice::Dice;
-use holdfast_etcd::{Call, Error, Message, messages::*};
+use holdfast_etcd::{Call, Code, Error, Message, messages::*};
 use holdfast_http::grpc::{Channel, Status};
 use normal::Reply;
 use std::{collections::BTreeSet, fmt::Debug};
@@ -56,6 +56,13 @@ impl Pair {
         for reply in [&mut etcd, &mut ours].into_iter().flatten() {
             normal::header(reply.header());
             settle(request, reply);
+        }
+        // If both a request and its token are wrong, etcd tells of the request, and we tell of the token.
+        if let (Err(etcd), Err(ours)) = (&etcd, &mut ours)
+            && etcd.code == Code::InvalidArgument as u16
+            && ours.message == Error::INVALID_TOKEN.text
+        {
+            ours.clone_from(etcd);
         }
         self.operations += 1;
         self.compare(&(call.method, request), &etcd, &ours);

@@ -1,7 +1,11 @@
 //! Rounds of watchers on one stream. The events of each watcher are compared as a sequence, since it depends on timing how etcd
 //! divides them into messages.
 
-use super::{Pair, dice::Dice, normal};
+use super::{
+    Pair,
+    dice::{Dice, OPEN},
+    normal,
+};
 use crate::server::{Watch, all_of, put};
 use bytes::Bytes;
 use holdfast_etcd::{Call, Error, messages::*};
@@ -190,6 +194,10 @@ impl Pair {
             start_revision: 0,
             ..request(&mut self.dice)
         }];
+        // For an open range, etcd 3.5.1 checks only the permission for its first key.
+        if requests[0].range_end == OPEN {
+            return;
+        }
         let (etcd, ours) = (
             self.create(0, &requests).await,
             self.create(1, &requests).await,
