@@ -150,7 +150,6 @@ impl Pair {
 }
 
 /// Returns the texts of the errors that etcd gave.
-#[tokio::main(flavor = "current_thread")]
 async fn run_pair(programs: &[Program; 2], seed: u64) -> BTreeSet<String> {
     let (etcd, ours) = tokio::join!(biased; programs[0].start(1), programs[1].start(1));
     let mut pair = Pair {
@@ -182,7 +181,16 @@ fn a_hundred_thousand_random_operations_get_etcds_replies() {
     let first: u64 = first.map_or(0, |seed| seed.parse().expect("a number"));
     let errors: BTreeSet<String> = std::thread::scope(|scope| {
         let programs = &programs;
-        let spawn = |seed| scope.spawn(move || run_pair(programs, seed));
+        let spawn = |seed| {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build();
+            scope.spawn(move || {
+                runtime
+                    .expect("a runtime")
+                    .block_on(run_pair(programs, seed))
+            })
+        };
         let pairs: Vec<_> = (first..).take(PAIRS).map(spawn).collect();
         let ended = pairs.into_iter().map(|pair| pair.join());
         ended
