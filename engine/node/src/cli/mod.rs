@@ -220,9 +220,25 @@ impl Connection {
         self.client_for(host, None).await
     }
 
+    /// Like [`Self::client`], for requests that must soon go to another node if one hangs. --timeout does not change that.
+    async fn client_within(&self, host: &Host, attempt: Duration) -> Result<Client, Failure> {
+        let mut config = self.client_config(host, None).await?;
+        config.attempt_timeout = config.attempt_timeout.min(attempt);
+        config.connect_timeout = config.connect_timeout.min(attempt);
+        Ok(Client::new(host, config))
+    }
+
     /// Like [`Self::client`], for a request that may take up to `patience` after a node has accepted it. --timeout
     /// overrides it.
     async fn client_for(&self, host: &Host, patience: Option<Duration>) -> Result<Client, Failure> {
+        Ok(Client::new(host, self.client_config(host, patience).await?))
+    }
+
+    async fn client_config(
+        &self,
+        host: &Host,
+        patience: Option<Duration>,
+    ) -> Result<ClientConfig, Failure> {
         let mut endpoints = self.endpoints.clone();
         if endpoints.is_empty() {
             let listed = environment("HOLDFAST_ENDPOINT").unwrap_or_else(|| ENDPOINT.to_owned());
@@ -257,7 +273,7 @@ impl Connection {
             let fault = |error| Failure::Credential(format!("{}: {error}", file.display()));
             config.tls = Some(tls.map_err(fault)?);
         }
-        Ok(Client::new(host, config))
+        Ok(config)
     }
 
     /// Never an argument of the command line, which every user of the machine can read.

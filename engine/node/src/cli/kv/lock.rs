@@ -12,6 +12,7 @@ use holdfast_node::{
     config::parse_duration,
     http::ProblemKind,
     race::{First, first},
+    wire::Consistency,
 };
 use std::{ffi::OsString, time::Duration};
 
@@ -19,24 +20,36 @@ use std::{ffi::OsString, time::Duration};
 const TURN: Duration = Duration::from_secs(1);
 /// The pause between two looks at the command.
 const LOOK: Duration = Duration::from_millis(20);
+/// The pause between two looks at the key of the lock.
+const KEY_LOOK: Duration = Duration::from_millis(250);
 
 /// Wait for a lock, and hold it while a command runs, or until Ctrl-C.
 ///
 /// The command gets HOLDFAST_LOCK_KEY, and HOLDFAST_LOCK_FENCE: a number that is higher for each later holder. It is killed if the
-/// lease cannot be renewed in time. `etcdctl lock NAME` takes the same lock.
+/// lock is lost, or if this process dies; so are its children, unless standard input is a terminal. `etcdctl lock NAME` takes the same lock.
 #[derive(Debug, Args)]
 pub struct Lock {
     /// The lock's name
     name: String,
     /// The time after which others get the lock if this process dies
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_time)]
     ttl: Duration,
     /// Fail if the lock is not free within this time
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_time)]
     wait: Option<Duration>,
     /// The command and its arguments. Its exit code becomes this one's
     #[arg(trailing_var_arg = true)]
     command: Vec<OsString>,
+}
+
+/// Reads a time such as `10s`. A number alone counts seconds, as in etcdctl.
+fn parse_time(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().map(Duration::from_secs);
+    seconds.or_else(|_| parse_duration(text))
+}
+
+fn lost(why: &str) -> Failure {
+    Failure::Incomplete(format!("the lock is lost: {why}"))
 }
 
 impl Lock {
@@ -49,15 +62,16 @@ impl Lock {
         let lease = LeaseRequest {
             lease: granted.lease,
         };
-        let renewing = keep_alive(host, &client, &lease, ttl, asked_at);
+        // A node that hangs must leave time to ask the others.
+        let renewer = connection.client_within(host, ttl / 5).await?;
+        let renewing = keep_alive(host, &renewer, &lease, ttl, asked_at);
         let ended = match first(self.hold(host, &client, &lease), renewing).await {
             First::One(ended) => ended,
-            First::Other(()) => {
-                let lost = "the lease could not be renewed in time, so the lock is lost";
-                return Err(Failure::Incomplete(lost.to_owned()));
-            }
+            First::Other(why) => return Err(lost(why)),
         };
-        if let Ok(Err(error)) = host.timeout(ttl, client.ask::<Revoke>(&lease)).await {
+        if let Ok(Err(error)) = host.timeout(ttl, renewer.ask::<Revoke>(&lease)).await
+            && error.refusal() != Some(ProblemKind::NotFound)
+        {
             eprintln!("warning: the lock stays until its lease ends: {error}");
         }
         ended
@@ -78,6 +92,18 @@ impl Lock {
                 )));
             }
         };
+        match first(self.work(host, &held, stop), deletion(host, client, &held)).await {
+            First::One(ended) => ended,
+            First::Other(()) => Err(lost("its key was deleted, or its lease was revoked")),
+        }
+    }
+
+    async fn work(
+        &self,
+        host: &Host,
+        held: &LockReply,
+        mut stop: impl Future + Unpin,
+    ) -> Result<u8, Failure> {
         let key = String::from_utf8_lossy(&held.key.0).into_owned();
         let Some((program, arguments)) = self.command.split_first() else {
             println!("{key}");
@@ -99,7 +125,7 @@ impl Lock {
                 host.sleep(LOOK).await;
             } else if host.timeout(LOOK, &mut stop).await.is_ok() {
                 is_stopping = true;
-                child.terminate();
+                child.terminate()?;
             }
         }
     }
@@ -138,14 +164,28 @@ impl Lock {
     }
 }
 
-/// Renews a lease. Completes when it may have ended: `ttl` after the last request that has succeeded was sent.
+/// Completes when the key of a lock is gone.
+async fn deletion(host: &Host, client: &Client, held: &LockReply) {
+    loop {
+        host.sleep(KEY_LOOK).await;
+        let found = client.get(&held.key.0, None, Consistency::Linearizable);
+        // Without an answer, the lease decides.
+        if let Ok(found) = found.await
+            && found.is_none_or(|found| found.pair.create_revision != held.fence)
+        {
+            return;
+        }
+    }
+}
+
+/// Renews a lease. Completes, with the reason, when it may have ended: `ttl` after the last request that has succeeded was sent.
 async fn keep_alive(
     host: &Host,
     client: &Client,
     lease: &LeaseRequest,
     ttl: Duration,
     mut sent: Moment,
-) {
+) -> &'static str {
     loop {
         host.clock.sleep_until(sent.saturating_add(ttl / 3)).await;
         let now = host.now();
@@ -157,12 +197,11 @@ async fn keep_alive(
             .await
         {
             Ok(Ok(_)) => sent = now,
-            Ok(Err(error))
-                if error.refusal() != Some(ProblemKind::NotFound) && now.since(sent) < ttl =>
-            {
-                host.sleep(LOOK).await;
+            Ok(Err(error)) if error.refusal() == Some(ProblemKind::NotFound) => {
+                return "its lease was revoked, or has expired";
             }
-            _ => return,
+            Ok(Err(_)) if now.since(sent) < ttl => host.sleep(LOOK).await,
+            _ => return "its lease could not be renewed in time",
         }
     }
 }

@@ -78,10 +78,10 @@ fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Time {
-    /// Seconds.
-    Seconds(u64),
     /// With its unit.
     Text(String),
+    /// Seconds.
+    Seconds(u64),
 }
 
 impl Time {
@@ -384,9 +384,10 @@ impl Typed for Lock {
             };
             let won = etcd.win(&caller, campaign, wait).await;
             let (_, won) = won.map_err(|error| match error.code {
-                Code::DeadlineExceeded => {
-                    Problem::new(P::WrongStatus, "another lease holds the lock")
-                }
+                Code::DeadlineExceeded => Problem::new(
+                    P::WrongStatus,
+                    "the lock is held: there is an older key that begins with its name and `/`",
+                ),
                 _ => refusal(error),
             })?;
             let (key, fence) = (Key(won.key), won.rev as u64);
