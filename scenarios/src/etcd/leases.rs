@@ -144,7 +144,8 @@ async fn queue<Q: holdfast_etcd::Message, A: holdfast_etcd::Message + Default>(
             Some(answer)
         }
         Err(error) => {
-            let gone = [Error::LEASE_NOT_FOUND, Error::SESSION_EXPIRED];
+            let unknown = Error::new(holdfast_etcd::Code::Unknown, Error::LEASE_NOT_FOUND.text);
+            let gone = [unknown, Error::SESSION_EXPIRED];
             client.tolerate(&error, &gone);
             if gone.contains(&error) {
                 client.book.open().leases.get_mut(&lease)?.released_at = None;

@@ -17,8 +17,8 @@ const EXPIRIES: usize = 256;
 /// The time between two checkpoints of the leases that have more than this left, and the most in one command.
 const CHECKPOINT: Duration = Duration::from_secs(300);
 const CHECKPOINTS: usize = 1024;
-/// The changes that one step of a sweep looks at, and the pause after it. All other commands wait for a step.
-const SWEEP_CHANGES: u64 = 256;
+/// The changes that one step of a sweep looks at, and the least pause after it. All other commands wait for a step.
+const SWEEP_CHANGES: u64 = 64;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
 
 impl Etcd {
@@ -136,9 +136,8 @@ impl Etcd {
             // Watchers that are current get the compacted revisions meanwhile.
             self.host.sleep(BUSY_PAUSE).await;
             let mut revision = self.parts.pulse.revision();
-            while self.look().await.is_sweeping() {
-                let before = std::mem::replace(&mut revision, self.parts.pulse.revision());
-                if self.leads().is_none() || self.sweep(revision - before).await.is_err() {
+            while let Some(written) = self.written_since(&mut revision).await {
+                if self.leads().is_none() || self.sweep(written).await.is_err() {
                     self.host.sleep(QUIET_PAUSE).await;
                 }
             }
@@ -146,12 +145,22 @@ impl Etcd {
         }
     }
 
-    /// Takes one step of a sweep. It outruns clients that have made `written` revisions since the last.
+    /// Counts the changes after `revision`, and moves that to the present. `None` if there is nothing to sweep.
+    async fn written_since(&self, revision: &mut u64) -> Option<u64> {
+        let store = self.look().await;
+        let new = store.changes_from(std::mem::replace(revision, store.revision()) + 1);
+        let written = new.map(|(_, changes)| changes.len() as u64).sum();
+        store.is_sweeping().then_some(written)
+    }
+
+    /// Takes one step of a sweep, and rests as long as that took. It outruns clients that have made `written` changes since the last.
     pub(super) async fn sweep(&self, written: u64) -> Result<(), Error> {
-        let changes = (SWEEP_CHANGES + 2 * written).min(64 * SWEEP_CHANGES) as u32;
+        let changes = (SWEEP_CHANGES + 2 * written).min(256 * SWEEP_CHANGES) as u32;
+        let began = self.host.now();
         self.order(&Who::Node, Action::Sweep { changes }, &[])
             .await?;
-        self.host.sleep(SWEEP_PAUSE).await;
+        let took = self.host.now().since(began);
+        self.host.sleep(took.clamp(SWEEP_PAUSE, QUIET_PAUSE)).await;
         Ok(())
     }
 }
