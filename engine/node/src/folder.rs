@@ -26,6 +26,8 @@ use std::{
 
 /// The folder's layout. Format 1 did not say who the members are.
 const FORMAT: u32 = 2;
+/// The same layout, once the store has data of version 14. Older programs would pass over its commands, so they must refuse the folder.
+const SEALED: u32 = 3;
 /// Largest identity file that is read.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the file with the tables.
@@ -185,6 +187,20 @@ impl Identity {
         })
     }
 
+    /// Closes `folder` to programs before data version 14. It waits for the birth mark, which another task writes into the same file.
+    pub(crate) fn seal(disk: &mut dyn Disk, folder: &Path) {
+        let sealed = Identity::find(disk, folder).and_then(|found| match found {
+            Some(own) if own.format == FORMAT && own.birth() != 0 => {
+                let format = SEALED;
+                Identity { format, ..own }.write(disk, folder)
+            }
+            _ => Ok(()),
+        });
+        if let Err(error) = sealed {
+            tracing::warn!(%error, "the data folder cannot be closed to older programs");
+        }
+    }
+
     /// The cluster's identity.
     pub(crate) fn cluster_number(&self) -> u64 {
         u64::from_str_radix(&self.cluster_id, 16).unwrap_or(0)
@@ -254,7 +270,9 @@ pub enum FolderError {
         expected: u64,
     },
     /// Written by another version of this program.
-    #[error("the data folder {folder} has format {found}; this program knows format {FORMAT}")]
+    #[error(
+        "the data folder {folder} has format {found}; this program knows formats {FORMAT} and {SEALED}"
+    )]
     OtherFormat {
         /// The folder.
         folder: PathBuf,
@@ -483,7 +501,7 @@ fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, 
             file: folder.join("identity"),
         });
     };
-    if found.format != FORMAT {
+    if ![FORMAT, SEALED].contains(&found.format) {
         return Err(FolderError::OtherFormat {
             folder,
             found: found.format,

@@ -314,17 +314,22 @@ impl Node {
     }
 
     /// Completes when the data folder is no longer there, because it was removed, moved or covered by another disk. The open
-    /// files still take writes then, but no later start would find them.
+    /// files still take writes then, but no later start would find them. Meanwhile it closes the folder to older
+    /// programs, once they could not read it.
     pub fn folder_lost(&self) -> BoxFuture<'static, String> {
         let (host, path) = (self.host.clone(), self.folder.path().to_owned());
-        let id = self.folder.identity().folder_id();
+        let (id, etcd) = (self.folder.identity().folder_id(), self.etcd());
         Box::pin(async move {
             loop {
                 host.sleep(FOLDER_CHECK).await;
-                let folder = path.clone();
-                let found = host
-                    .blocking(move |disk| Identity::find(disk, &folder))
-                    .await;
+                let (folder, is_used) = (path.clone(), etcd.is_used());
+                let found = host.blocking(move |disk| {
+                    if is_used {
+                        Identity::seal(disk, &folder);
+                    }
+                    Identity::find(disk, &folder)
+                });
+                let found = found.await;
                 // A disk that fails is noticed by those who write.
                 if found.is_ok_and(|found| found.is_none_or(|found| found.folder_id() != id)) {
                     return format!("the data folder {} is gone", path.display());
@@ -346,6 +351,7 @@ impl Node {
     }
 
     async fn stop(self, drain: Duration) {
+        let etcd = self.etcd();
         self.api.begin_drain();
         self.host.sleep(self.lame_duck.min(drain)).await;
         let columns = async {
@@ -370,7 +376,13 @@ impl Node {
         // Only now, so that it could give its lease back to whoever leads next.
         drop(self.links);
         let folder = self.folder;
-        self.host.blocking(move |disk| folder.close(disk)).await;
+        let closed = self.host.blocking(move |disk| {
+            if etcd.is_used() {
+                Identity::seal(disk, folder.path());
+            }
+            folder.close(disk);
+        });
+        closed.await;
     }
 }
 

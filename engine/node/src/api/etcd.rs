@@ -6,7 +6,6 @@ use crate::{
     http::{Backend, Planted, auth::Actor},
 };
 use holdfast_kv::etcd::{Etcd, EtcdParts, Pulse};
-use holdfast_replica::Consistency;
 use std::{net::SocketAddr, sync::Arc};
 
 pub(super) fn start(
@@ -36,9 +35,8 @@ pub(super) fn start(
         election_timeout: config.raft.election_timeout,
         drift_ppm: config.raft.max_clock_drift_ppm,
         request_timeout: config.limits.request_timeout,
-        backups: Box::new(move || {
+        backups: Box::new(move |consistency| {
             let backups = backups.clone();
-            let consistency = Consistency::Linearizable;
             Box::pin(async move { backups.begin(Actor::Anonymous, consistency, None).await })
         }),
         mutant: planted.get(),

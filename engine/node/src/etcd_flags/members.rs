@@ -21,6 +21,11 @@ pub fn resume(flags: &Flags, config: &mut NodeConfig, folder: Remembered) -> Res
     let own = advertised(flags)?.map(|url| url.address);
     let own = own.or_else(|| cluster.peers.remove(&node));
     let own = own.unwrap_or_else(|| listened(config));
+    if cluster.peers.keys().all(|known| *known == node) {
+        // If each of them was restored, they are several clusters. The node must know their addresses to raise its alarm.
+        let others = listed(flags, config).unwrap_or_default().into_values();
+        cluster.peers.extend(others.map(|at| (member_id(&at), at)));
+    }
     cluster.peers.retain(|_, address| *address != own);
     cluster.peers.insert(node, own);
     cluster.peers.append(&mut config.cluster.peers);

@@ -229,7 +229,7 @@ impl Settings {
 }
 
 /// etcd's defaults, as a configuration file. Whoever asks for etcd does not expect a crawler on its port, so the services that
-/// have a switch are off.
+/// have a switch are off. The REST interface gets its widest limits, so that `engine kv import` takes what etcd has taken.
 fn defaults(name: &str, quota: u64) -> String {
     let (data, name) = (
         toml::Value::from(format!("{name}.etcd")),
@@ -240,6 +240,7 @@ fn defaults(name: &str, quota: u64) -> String {
          cluster.name = 'etcd-cluster'
          etcd.name = {name}
          kv = {{ history_versions = 0, history_bytes = {quota} }}
+         limits = {{ key_bytes = '64KiB', value_bytes = '4MiB', command_bytes = '8MiB', body_bytes = '8MiB', head_bytes = '256KiB' }}
          links.enabled = false
          crawl.enabled = false
          search.enabled = false

@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 /// The paths that an address for metrics answers.
-const PROBES: [&str; 4] = ["/metrics", "/health", "/healthz", "/readyz"];
+const PROBES: [&str; 5] = ["/metrics", "/health", "/livez", "/healthz", "/readyz"];
 /// The most connections to an address for metrics. They come on top of `limits.connections`.
 const PROBE_CONNECTIONS: usize = 64;
 

@@ -10,7 +10,7 @@ use std::{
     io::{Read, Write},
     net::TcpStream,
     path::PathBuf,
-    process::{Child, Command},
+    process::{Child, Command, Stdio},
 };
 use tempfile::TempDir;
 
@@ -327,4 +327,40 @@ fn a_snapshot_as_etcdctl_saves_it_is_restored() {
     let _member = Member::start(&folder, &mut etcd(&format!("{flags} --data-dir restored")));
     assert_has(ports[0], "saved");
     assert_eq!(members(ports[0])[0]["ID"], id);
+}
+
+#[test]
+fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_programs() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (client, peer) = (url(ports[0]), url(ports[1]));
+    let flags = format!(
+        "--listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer}"
+    );
+    let mut member = Member::start(&folder, &mut etcd(&flags));
+    member.await_line(READY);
+    let kv = |arguments: &[&str]| {
+        let mut command = Command::new(ENGINE);
+        command.current_dir(&folder).stdin(Stdio::null());
+        command.args(["--endpoint", &client, "kv"]).args(arguments);
+        command
+    };
+    succeed(&mut kv(&["grant", "30s"]));
+    let ended = kv(&["lock", "job", "--ttl", "10", "--", "sh", "-c", "exit 7"]).status();
+    assert_eq!(ended.expect("it runs").code(), Some(7));
+
+    // The child of the command keeps the pipe open as long as it lives.
+    let script = "sleep 600 & touch begun; wait";
+    let mut holder = kv(&["lock", "job", "--", "sh", "-c", script]);
+    let holder = holder.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    wait_for("the command", || folder.path().join("begun").exists());
+    let second = kv(&["lock", "job", "--wait", "50ms", "--", "true"]).output();
+    assert_eq!(second.expect("it runs").status.code(), Some(1));
+    succeed(&mut kv(&["delete", "job/", "--prefix"]));
+    let told = holder.and_then(Child::wait_with_output).expect("it ends");
+    assert!(String::from_utf8_lossy(&told.stderr).contains("the lock is lost"));
+
+    member.stop();
+    let identity = fs::read_to_string(folder.path().join("default.etcd/identity"));
+    assert!(identity.expect("it is there").contains("format = 3"));
+    Member::start(&folder, &mut etcd(&flags)).await_line(READY);
 }

@@ -1,6 +1,6 @@
 //! The service Cluster, on the members of the replica's group.
 
-use super::{Caller, Etcd, RETRY, unanswered};
+use super::{Caller, Etcd, RETRY, VERSION_PATIENCE, unanswered};
 use crate::{
     Kv,
     etcd::{
@@ -12,8 +12,8 @@ use crate::{
     store::Card,
 };
 use bytes::Bytes;
-use holdfast_etcd::{Error, Method, messages::*};
-use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus};
+use holdfast_etcd::{Code, Error, Method, messages::*};
+use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus, meet};
 
 /// The number of times that a request looks whether something that it has begun is over, [`RETRY`] apart.
 const LOOKS: usize = 40;
@@ -43,6 +43,7 @@ impl Etcd {
             Method::MemberAdd => added = Some(self.add_member(read(request)?).await?),
             Method::MemberRemove => {
                 let MemberId { id: node } = read(request)?;
+                self.check_quorum_without(node).await?;
                 self.regroup(GroupCommand::Remove { node }).await?;
             }
             Method::MemberUpdate => self.move_member(read(request)?).await?,
@@ -138,6 +139,36 @@ impl Etcd {
             .await?;
         self.regroup(GroupCommand::Add { node, address }).await?;
         Ok(node)
+    }
+
+    /// Refuses to remove a member unless a majority of the other voters answers. The removal would wait for that, while its client
+    /// takes it for done and stops the member.
+    async fn check_quorum_without(&self, node: u64) -> Result<(), Error> {
+        let (own, host, mut voters) = (
+            self.parts.node,
+            self.parts.replica.host(),
+            self.members().await?,
+        );
+        voters.retain(|member| member.role == MemberRole::Voter);
+        if !voters.iter().any(|member| member.id == node) {
+            return Ok(());
+        }
+        let mut answering = 0;
+        for member in voters.iter().filter(|member| member.id != node) {
+            let met = host.timeout(
+                VERSION_PATIENCE,
+                meet(host, own, member.id, &member.address),
+            );
+            answering += usize::from(member.id == own || matches!(met.await, Ok(Ok(_))));
+        }
+        match voters.len() {
+            1 => Err(Error::NOT_ENOUGH_STARTED),
+            all if 2 * answering < all => Err(Error::new(
+                Code::Unavailable,
+                "etcdserver: unhealthy cluster",
+            )),
+            _ => Ok(()),
+        }
     }
 
     async fn move_member(&self, request: MemberUpdateRequest) -> Result<(), Error> {

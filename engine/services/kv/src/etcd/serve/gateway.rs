@@ -1,4 +1,4 @@
-//! etcd's routes over HTTP: the JSON gateway, `/health` and `/version`.
+//! etcd's routes over HTTP: the JSON gateway, `/health`, `/livez` and `/version`.
 
 use super::{Etcd, Reply, grpc::Requests};
 use crate::etcd::VERSION;
@@ -33,6 +33,7 @@ pub const PATHS: &[Path] = &[
     path("/v3/{+method}", &[GATEWAY]),
     path("/v3beta/{+method}", &[GATEWAY]),
     path("/health", &[HEALTH]),
+    path("/livez", &[LIVE]),
     path("/version", &[ABOUT]),
 ];
 
@@ -57,6 +58,15 @@ const ABOUT: Operation = Operation {
 const HEALTH: Operation = Operation {
     id: "etcdHealth",
     run: |call| Box::pin(async move { Ok(etcd(&call).health(call.head.uri.query()).await) }),
+    ..ABOUT
+};
+
+const LIVE: Operation = Operation {
+    id: "etcdLive",
+    run: |call| {
+        let alone = Some("serializable=true&exclude=NOSPACE&exclude=CORRUPT");
+        Box::pin(async move { Ok(etcd(&call).health(alone).await) })
+    },
     ..ABOUT
 };
 

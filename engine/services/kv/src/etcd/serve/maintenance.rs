@@ -13,7 +13,7 @@ use holdfast_api::{BrokenOff, Problem};
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
 use holdfast_host::BoxFuture;
 use holdfast_http::grpc::framed;
-use holdfast_replica::MemberRole;
+use holdfast_replica::{Consistency, MemberRole};
 use ring::digest;
 use tokio::sync::mpsc;
 
@@ -21,7 +21,8 @@ use tokio::sync::mpsc;
 type Pieces = mpsc::Receiver<Result<Bytes, BrokenOff>>;
 
 /// Begins a backup of the node.
-pub type Backups = Box<dyn Fn() -> BoxFuture<'static, Result<Pieces, Problem>> + Send + Sync>;
+pub type Backups =
+    Box<dyn Fn(Consistency) -> BoxFuture<'static, Result<Pieces, Problem>> + Send + Sync>;
 
 /// etcd's clients take a snapshot only if it is a multiple of this, and a hash.
 const BLOCK_BYTES: usize = 512;
@@ -160,8 +161,21 @@ impl Etcd {
     }
 
     pub(super) async fn snapshot(&self, caller: &Caller) -> Result<Reply, Error> {
-        caller.check_admin(&self.current().await?.annex.users)?;
-        let pieces = (self.parts.backups)().await;
+        // A snapshot is needed most when the quorum is lost.
+        let current = self
+            .host
+            .timeout(2 * self.parts.election_timeout, self.current());
+        let consistency = match current.await {
+            Ok(Ok(_)) => Consistency::Linearizable,
+            _ => {
+                tracing::warn!(
+                    "no quorum answers, so the snapshot has only what this member has applied"
+                );
+                Consistency::Stale
+            }
+        };
+        caller.check_admin(&self.parts.pulse.users())?;
+        let pieces = (self.parts.backups)(consistency).await;
         let pieces = pieces.map_err(|problem| Error::new(Code::Unavailable, problem.detail))?;
         self.stream("etcd-snapshot", caller.clone(), async |_, _, out| {
             send_snapshot(pieces, &out).await

@@ -205,6 +205,11 @@ impl Etcd {
         }
     }
 
+    /// Whether the store has data of version 14, which older programs would misread.
+    pub fn is_used(&self) -> bool {
+        self.parts.pulse.is_extended()
+    }
+
     fn plants(&self, mutant: EtcdMutant) -> bool {
         mutant.is_in(self.parts.mutant)
     }
