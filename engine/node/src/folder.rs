@@ -28,6 +28,8 @@ use std::{
 const FORMAT: u32 = 2;
 /// The same layout, once the store has data of version 14. Older programs would pass over its commands, so they must refuse the folder.
 const SEALED: u32 = 3;
+/// Held while a running node changes its identity file. Two of its tasks do that.
+static AMENDING: std::sync::Mutex<()> = std::sync::Mutex::new(());
 /// Largest identity file that is read.
 const MAX_IDENTITY_BYTES: u64 = 64 << 10;
 /// The name of the file with the tables.
@@ -187,10 +189,17 @@ impl Identity {
         })
     }
 
-    /// Closes `folder` to programs before data version 14. It waits for the birth mark, which another task writes into the same file.
+    /// Writes the identity file while the node runs.
+    pub(crate) fn amend(&self, disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+        let _alone = AMENDING.lock();
+        self.write(disk, folder)
+    }
+
+    /// Closes `folder` to programs before data version 14. Call it now and then: the birth mark may come later, and undo it.
     pub(crate) fn seal(disk: &mut dyn Disk, folder: &Path) {
+        let _alone = AMENDING.lock();
         let sealed = Identity::find(disk, folder).and_then(|found| match found {
-            Some(own) if own.format == FORMAT && own.birth() != 0 => {
+            Some(own) if own.format == FORMAT => {
                 let format = SEALED;
                 Identity { format, ..own }.write(disk, folder)
             }

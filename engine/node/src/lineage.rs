@@ -187,7 +187,7 @@ pub(crate) fn keep_birth(
         };
         if birth != identity.birth() {
             let identity = identity.born(birth);
-            let written = inner.blocking(move |disk| identity.write(disk, &path));
+            let written = inner.blocking(move |disk| identity.amend(disk, &path));
             if let Err(error) = written.await {
                 tracing::warn!(%error, "the folder's identity cannot be completed");
             }

@@ -7,8 +7,9 @@ use std::process::Command;
 /// The checks on every answer.
 const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,\
                       response_schema_conformance";
-/// Paths that are not called: streams do not end, and the node would connect to the made-up addresses of members.
-const LEFT_OUT: &str = "/(watch|events|members)";
+/// Paths that are not called: streams do not end, a lock waits for its holder, and the node would connect to the made-up addresses
+/// of members.
+const LEFT_OUT: &str = "/(watch|events|members|kv/lock)";
 
 #[test]
 fn schemathesis_finds_the_document_to_be_true() {

@@ -74,9 +74,9 @@ fn a_snapshot_cut_anywhere_is_corrupt() {
 fn a_snapshot_of_a_later_version_is_refused_by_name() {
     let kv = filled();
     let mut bytes = snapshot(&kv);
-    bytes[0] = 2;
+    bytes[0] = 3;
     let error = kv.read_snapshot(&mut &bytes[..]).unwrap_err().to_string();
-    assert!(error.contains("version 2"), "{error}");
+    assert!(error.contains("version 3"), "{error}");
 }
 
 #[test]
