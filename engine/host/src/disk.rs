@@ -1,5 +1,5 @@
 use crate::UnixTime;
-use std::{ffi::OsString, io, path::Path};
+use std::{ffi::OsString, io, path::Path, sync::Arc};
 
 /// An open file: a small number, so that structures which hold one stay plain data that can be cloned.
 ///
@@ -35,6 +35,27 @@ pub enum Entry {
     Directory,
     /// A symbolic link, a pipe, a device or a socket.
     Other,
+}
+
+/// A file that never changes again. Any thread reads it without a [`Disk`], also after its name is removed, as it would read a file
+/// that is mapped into memory. A read may wait for the device.
+pub trait FrozenFile: Send + Sync {
+    /// The file's length.
+    fn bytes(&self) -> u64;
+
+    /// Fills `buffer` from byte `offset`. `UnexpectedEof` when the file ends first.
+    fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+}
+
+impl FrozenFile for Vec<u8> {
+    fn bytes(&self) -> u64 {
+        self.len() as u64
+    }
+
+    fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let rest = usize::try_from(offset).ok().and_then(|at| self.get(at..));
+        io::Read::read_exact(&mut rest.unwrap_or_default(), buffer)
+    }
 }
 
 /// Bytes that can outlive the process: synchronous, positioned file I/O.
@@ -108,6 +129,24 @@ pub trait Disk: Send {
             .into_iter()
             .map(OsString::from)
             .collect())
+    }
+
+    /// Opens a file that nobody writes any more. Unless a host knows better, all of it is read at once.
+    fn freeze(&mut self, path: &Path) -> io::Result<Arc<dyn FrozenFile>> {
+        let file = self.open(path, OpenMode::Read)?;
+        let read = (|| {
+            let mut bytes = vec![0; self.len(file)? as usize];
+            let mut filled = 0;
+            while filled < bytes.len() {
+                match self.read_at(file, filled as u64, &mut bytes[filled..])? {
+                    0 => return Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
+                    read => filled += read,
+                }
+            }
+            Ok(bytes)
+        })();
+        self.close(file);
+        Ok(Arc::new(read?))
     }
 
     /// Tells what `path` names, without following a symbolic link at its end. `NotFound` when it is not there.

@@ -23,7 +23,8 @@ pub mod tokio_host;
 pub use clock::{Clock, Elapsed, Moment, Sleep, UnixTime};
 pub use contain::{contained, is_contained};
 pub use disk::{
-    Disk, Entry, FileId, OpenMode, read_exact_at, read_file, write_all_at, write_durably,
+    Disk, Entry, FileId, FrozenFile, OpenMode, read_exact_at, read_file, write_all_at,
+    write_durably,
 };
 pub use entropy::Entropy;
 pub use network::{

@@ -18,6 +18,7 @@ table! { "files":
     synced_bytes_are_there,
     files_behave_like_byte_vectors,
     whole_files_are_read_up_to_a_limit,
+    a_frozen_file_outlives_its_name,
 }
 
 /// Runs `job` with an empty file at a new path.
@@ -247,6 +248,22 @@ async fn whole_files_are_read_up_to_a_limit(site: Site) {
         assert!(read_file(disk, path, 5000).expect("read_file") == pattern_from(0, 5000));
         let long = read_file(disk, path, 4999).expect_err("longer than the limit");
         assert_eq!(long.kind(), io::ErrorKind::FileTooLarge);
+    })
+    .await;
+}
+
+async fn a_frozen_file_outlives_its_name(site: Site) {
+    with_file(site, "frozen", |disk, file, path| {
+        write_all_at(disk, file, 0, b"0123456789").expect("write_at");
+        let frozen = disk.freeze(path).expect("freeze");
+        disk.remove(path).expect("remove");
+        let mut part = [0; 4];
+        frozen.read_exact_at(6, &mut part).expect("read_exact_at");
+        assert_eq!((frozen.bytes(), &part), (10, b"6789"));
+        let beyond = frozen.read_exact_at(7, &mut part).map_err(|e| e.kind());
+        assert_eq!(beyond, Err(io::ErrorKind::UnexpectedEof));
+        let gone = disk.freeze(path).map(drop).map_err(|e| e.kind());
+        assert_eq!(gone, Err(io::ErrorKind::NotFound));
     })
     .await;
 }

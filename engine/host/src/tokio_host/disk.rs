@@ -1,4 +1,4 @@
-use crate::{Disk, Entry, FileId, OpenMode, UnixTime};
+use crate::{Disk, Entry, FileId, FrozenFile, OpenMode, UnixTime};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::OsString,
@@ -130,7 +130,26 @@ impl OsDisk {
     }
 }
 
+/// An open file and its length. The system caches its pages, and takes them back when memory is short.
+struct OsFrozenFile(File, u64);
+
+impl FrozenFile for OsFrozenFile {
+    fn bytes(&self) -> u64 {
+        self.1
+    }
+
+    fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.0.read_exact_at(buffer, offset)
+    }
+}
+
 impl Disk for OsDisk {
+    fn freeze(&mut self, path: &Path) -> io::Result<Arc<dyn FrozenFile>> {
+        let file = File::open(self.files.locate(path)?)?;
+        let bytes = file.metadata()?.len();
+        Ok(Arc::new(OsFrozenFile(file, bytes)))
+    }
+
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId> {
         let mut options = OpenOptions::new();
         options.read(true);
