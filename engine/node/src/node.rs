@@ -448,6 +448,7 @@ async fn serve(
     };
     let store = Kv::new().with_mutant(rig.kv_mutant);
     let store = store.with_etcd_mutant(rig.planted.get());
+    let store = store.with_memory(config.kv.memory_bytes);
     let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
     if let Ok(status) = replica.status().await {
         let is_member = |node: &&u64| status.members.iter().any(|member| member.id == **node);

@@ -160,7 +160,7 @@ impl State {
 }
 
 fn write_store(page: &mut Page, store: &Kv, quota: u64) {
-    let size = store.size();
+    let (size, (files, file_bytes)) = (store.size(), store.file_sizes());
     let gauges = [
         (
             "holdfast_kv_revision",
@@ -193,6 +193,12 @@ fn write_store(page: &mut Page, store: &Kv, quota: u64) {
             "What they weigh.",
             size.old_bytes,
         ),
+        (
+            "holdfast_kv_files",
+            "The store's files; 0 while all of it is in memory.",
+            files,
+        ),
+        ("holdfast_kv_file_bytes", "Their size.", file_bytes),
     ];
     for (name, help, value) in gauges {
         page.gauge(name, help, value as f64);

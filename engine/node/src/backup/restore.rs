@@ -12,8 +12,10 @@ use crate::{
 use bytes::Bytes;
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
-use holdfast_kv::Kv;
-use holdfast_replica::{DiskMachine, Founding, Restored, SegmentFiles, StateMachine};
+use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
+use holdfast_replica::{
+    DiskMachine, Founding, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
+};
 use holdfast_tables::{Tables, TablesOptions};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use sha2::{Digest, Sha256};
@@ -212,7 +214,11 @@ fn copy_parts(
             .strip_prefix(BLOB)
             .and_then(|id| id.parse::<BlobId>().ok());
         let (directory, file) = match (&name[..], group, blob) {
-            (KEYS, ..) => return Ok(Kv::new().read_snapshot(reader)?),
+            (KEYS, ..) => {
+                let files = state_folder(&replica_of(&target.folder));
+                let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
+                return Ok(store.read_with_files(reader, &files, 0)?);
+            }
             (TABLES, ..) => (replica_of(&target.folder), ARRIVED.to_owned()),
             (_, Some(_), _) => (target.folder.join(&name), ARRIVED.to_owned()),
             (_, _, Some(id)) => (target.folder.join(BLOB), id.to_string()),
@@ -352,6 +358,12 @@ impl Reader<'_> {
                 Ok(None)
             }
         }
+    }
+}
+
+impl SnapshotSource for Reader<'_> {
+    fn disk(&mut self) -> &mut dyn Disk {
+        self.disk
     }
 }
 

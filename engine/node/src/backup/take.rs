@@ -17,7 +17,7 @@ use holdfast_blobs::StoreError;
 use holdfast_host::{Host, OpenMode, read_exact_at};
 use holdfast_kv::Kv;
 use holdfast_replica::{
-    Consistency, DATA_VERSION, HeldFile, HeldPart, ReplicaHandle, StateMachine,
+    Consistency, DATA_VERSION, HeldFile, HeldPart, ReplicaHandle, StateFiles, StateMachine,
 };
 use std::{collections::BTreeMap, io, path::PathBuf};
 use tokio::sync::mpsc;
@@ -169,9 +169,7 @@ impl Backup {
             out.send_blobs(blobs).await?;
         }
         out.send(Frame::Part(KEYS.to_owned())).await?;
-        for piece in self.keys.snapshot_pieces() {
-            out.send_bytes(piece.into()).await?;
-        }
+        out.send_keys(&self.keys).await?;
         out.send(Frame::End).await?;
         Ok(out.sent)
     }
@@ -202,6 +200,21 @@ impl Out<'_> {
             self.send(Frame::Data(bytes.slice_ref(piece))).await?;
         }
         Ok(())
+    }
+
+    async fn send_keys(&mut self, keys: &Kv) -> io::Result<()> {
+        let mut pieces = keys.snapshot_pieces();
+        loop {
+            let piece;
+            (piece, pieces) = match keys.has_files() {
+                true => self.host.blocking(move |_| (pieces.next(), pieces)).await,
+                false => (pieces.next(), pieces),
+            };
+            match piece {
+                Some(piece) => self.send_bytes(piece.into()).await?,
+                None => return Ok(()),
+            }
+        }
     }
 
     async fn send_held(&mut self, name: String, file: HeldFile) -> io::Result<()> {

@@ -1,12 +1,15 @@
 //! The settings that a running node can reload.
 
-use super::NodeConfig;
+use super::{KvSection, NodeConfig};
 
 impl NodeConfig {
-    /// Takes over from `newer` what [`Node::reload`](crate::Node::reload) can change: the bounds of the key-value store, and the
+    /// Takes over from `newer` what [`Node::reload`](crate::Node::reload) can change: the bounds of the key-value store except that on its memory, and the
     /// files for ports that have TLS.
     pub fn take_over(&mut self, newer: NodeConfig) {
-        self.kv = newer.kv;
+        self.kv = KvSection {
+            memory_bytes: self.kv.memory_bytes,
+            ..newer.kv
+        };
         if self.tls.is_on() && newer.tls.is_on() {
             self.tls = newer.tls;
         }

@@ -67,7 +67,8 @@ impl<S: StateMachine> Restored<S> {
     ) -> Result<(), StoreError> {
         let (group, node, on_disk) = (options.group, options.node, self.on_disk);
         let (mut store, _) = Store::open(disk, directory, options, self.machine.clone())?;
-        let state = State::restored(self, node);
+        let mut state = State::restored(self, node);
+        state.seal();
         let meta = state.meta();
         disk.rename(file, &directory.join(snapshot::machine_name(&meta)))?;
         snapshot::write(disk, directory, group, &meta, &state, on_disk, None)?;

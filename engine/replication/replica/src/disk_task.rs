@@ -140,6 +140,16 @@ pub(crate) struct OnDisk {
     pub held: Option<HeldFile>,
 }
 
+impl OnDisk {
+    /// The part of a snapshot that is to be sent, in a replica without a disk machine.
+    pub fn held_without_machine() -> Self {
+        OnDisk {
+            applied: 0,
+            held: Some(HeldFile::joined(Vec::new())),
+        }
+    }
+}
+
 /// Has the disk machine, and does with it what it is asked for.
 pub(crate) struct DiskTask<S> {
     pub host: Host,

@@ -1,4 +1,5 @@
 mod cluster;
+mod files;
 mod handle;
 mod outputs;
 mod propose;
@@ -24,6 +25,7 @@ use crate::{
 use bytes::Bytes;
 pub use cluster::Cluster;
 use cluster::{Followed, tell_of_cluster};
+use files::FileWork;
 use holdfast_host::{Host, Moment, Sleep, TaskHandle};
 use holdfast_raft::{Configuration, Index, NodeId};
 use propose::Proposed;
@@ -247,6 +249,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let now = host.now();
         let settings = config.settings.clone();
         let (arrival_send, arrivals) = mpsc::channel(ARRIVALS);
+        let durable = (recovered.state.applied(), recovered.state.machine().clone());
         let mut replica = Replica::new(settings, recovered, origin, rng, now.as_nanos())?;
         let mut others: Vec<_> = config.peers.keys().copied().collect();
         others.retain(|peer| *peer != config.settings.raft.id);
@@ -380,7 +383,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let (applied_send, applied) = watch::channel(replica.state().applied());
         let (failed_send, failed) = watch::channel(None);
         let (cluster_send, cluster) = watch::channel(Arc::default());
-        let driver = Driver {
+        let mut driver = Driver {
             cluster: cluster_send,
             told_cluster: None,
             port: port.clone(),
@@ -396,6 +399,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             disk_requests: disk_queue,
             disk_task,
             whole: None,
+            files: FileWork::default(),
             standing: standing_send,
             arrivals,
             done,
@@ -425,6 +429,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             is_new,
             starts_again: starts_again.clone(),
         };
+        driver.note_durable(durable.0, durable.1);
         host.spawn("replica", driver.run());
         Ok(ReplicaHandle {
             host,
@@ -470,6 +475,7 @@ struct Driver<S> {
     disk_task: Option<(mpsc::UnboundedSender<Work<S>>, TaskHandle)>,
     /// The snapshot that is kept for followers, if the machine on the disk is a part of it.
     whole: Option<Arc<WholeSnapshot>>,
+    files: FileWork<S>,
     standing: watch::Sender<Standing>,
     arrivals: mpsc::Receiver<Arrival>,
     /// Not bounded by itself: one message for each batch of commands, and those are bounded by what Raft lets be in
@@ -549,6 +555,7 @@ impl<S: StateMachine> Driver<S> {
             Some(acceptor) => acceptor.abort(),
             None => self.port.close(self.number),
         }
+        self.end_file_work().await;
         match fatal {
             Some(error) => self.fail(error).await,
             None => self.close().await,
@@ -668,7 +675,7 @@ impl<S: StateMachine> Driver<S> {
             }) => {
                 self.note_sync(commands, took);
                 for done in done {
-                    self.replica.handle_stored(now, done);
+                    self.handle_stored(now, done);
                 }
             }
             Input::Stored(Done::Beside(done)) => self.replica.handle_stored(now, done),
@@ -679,6 +686,9 @@ impl<S: StateMachine> Driver<S> {
                     .handle_whole_snapshot(now, whole.file().clone());
                 self.whole = Some(whole);
             }
+            Input::Stored(Done::Sealed(file, machine)) => self.handle_sealed(now, file, machine),
+            Input::Stored(Done::NotWhole) => self.replica.handle_no_whole_snapshot(),
+            Input::Stored(Done::Tidied) => self.refresh(),
             Input::Request(request) => self.handle_request(now, request, proposals),
             Input::DiskRequest(request) => self.handle_disk_request(now, request, proposals),
         }

@@ -26,6 +26,7 @@ mod snapshot;
 mod stall;
 mod start;
 mod state;
+mod state_files;
 mod state_machine;
 mod status;
 mod storage;
@@ -57,6 +58,7 @@ pub use settings::{Consistency, Rejection, Settings};
 pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
 pub use start::{Extras, Kin, ReplicaConfig, StartError};
 pub use state::{Applied, Outcome, State};
+pub use state_files::{ReadError, SnapshotSource, StateFiles, state_folder};
 pub use state_machine::{Command, CorruptSnapshot, StateMachine};
 pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
 pub use store::{

@@ -13,7 +13,8 @@
 //! ```
 //!
 //! A replica's own snapshots leave the disk machine's file out, because the machine is durable by itself. A snapshot that is
-//! sent holds it ([`WholeSnapshot`]); the receiver stores it as a file of its own ([`Incoming`]).
+//! sent holds it ([`WholeSnapshot`]); the receiver stores it as a file of its own ([`Incoming`]). Likewise, own snapshots only name the
+//! [files of a state machine](crate::StateFiles), and one that is sent holds all of its state.
 //!
 //! A file is written under a name ending in `.tmp` (its own snapshot) or in its length, its checksum and `.part` (one
 //! that the leader sends), synced, renamed to `snapshot-<index>-<term>` in 16 hexadecimal digits each, and the directory
@@ -22,6 +23,7 @@
 
 mod head;
 mod incoming;
+mod made;
 mod own;
 mod whole;
 
@@ -29,7 +31,11 @@ use head::Head;
 pub use incoming::Incoming;
 pub use whole::WholeSnapshot;
 
-use crate::{CorruptSnapshot, Mutant, StateMachine, StoreError, state::State};
+use crate::{
+    CorruptSnapshot, Mutant, ReadError, SnapshotSource, StateMachine, StoreError,
+    state::State,
+    state_files::{FOLDER, state_folder},
+};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
 use holdfast_raft::{Index, SnapshotMeta};
 use std::{
@@ -114,6 +120,9 @@ pub fn write<S: StateMachine>(
     on_disk: Index,
     mutant: Option<Mutant>,
 ) -> Result<SnapshotFile, StoreError> {
+    let write_files =
+        |files: &dyn crate::StateFiles| files.write_files(disk, &state_folder(directory));
+    let in_files = state.files().map(write_files).transpose()?;
     let temporary = directory.join(format!("{}.tmp", file_name(meta)));
     let file = disk.open(&temporary, OpenMode::Create)?;
     let result = (|| {
@@ -132,7 +141,11 @@ pub fn write<S: StateMachine>(
             buffer: Vec::new(),
         };
         sink.write_all(&head.encode()?)?;
-        state.write(&mut sink, mutant)?;
+        state.write_prelude(&mut sink, mutant)?;
+        match &in_files {
+            Some(named) => sink.write_all(named)?,
+            None => state.machine().write_snapshot(&mut sink)?,
+        }
         let checksum = sink.checksum;
         sink.write_all(&checksum.to_le_bytes())?;
         sink.flush()?;
@@ -142,7 +155,7 @@ pub fn write<S: StateMachine>(
             meta: meta.clone(),
             bytes,
             checksum,
-            is_whole: on_disk == 0,
+            is_whole: on_disk == 0 && in_files.is_none(),
         })
     })();
     disk.close(file);
@@ -252,15 +265,14 @@ fn publish(
     disk.sync_dir(directory)
 }
 
-/// Clears `directory` up and lists its snapshots, oldest first; leftovers of interrupted writes are removed. What has
-/// come of a snapshot that was being received stays: [`Incoming`] goes on from there.
-pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<Vec<(u64, u64)>> {
-    for name in disk.list(directory)? {
-        if name.ends_with(".tmp") {
-            disk.remove(&directory.join(&name))?;
-        }
+/// Clears `directory` up: leftovers of interrupted writes are removed. What has come of a snapshot that was being received stays:
+/// [`Incoming`] goes on from there. Returns true if the state machine has a folder there.
+pub fn tidy(disk: &mut dyn Disk, directory: &Path) -> io::Result<bool> {
+    let names = disk.list(directory)?;
+    for name in names.iter().filter(|name| name.ends_with(".tmp")) {
+        disk.remove(&directory.join(name))?;
     }
-    list_names(disk, directory)
+    Ok(names.iter().any(|name| name == FOLDER))
 }
 
 /// The snapshots in `directory` by (index, term), oldest first.
@@ -294,7 +306,7 @@ pub fn load<S: StateMachine>(
 ) -> Result<(SnapshotFile, State<S>), StoreError> {
     let name = format!("snapshot-{index:016x}-{term:016x}");
     let file = disk.open(&directory.join(&name), OpenMode::Read)?;
-    let result = read(disk, file, identity, template, |found| {
+    let result = read(disk, file, identity, (template, directory), |found| {
         let meta = &found.meta;
         if (meta.index, meta.term) == (index, term) {
             return Ok(());
@@ -306,18 +318,6 @@ pub fn load<S: StateMachine>(
     });
     disk.close(file);
     result.map_err(|error| error.of(&name))
-}
-
-/// Why an open snapshot cannot be used.
-enum ReadError {
-    Disk(io::Error),
-    Corrupt(CorruptSnapshot),
-}
-
-impl From<io::Error> for ReadError {
-    fn from(error: io::Error) -> Self {
-        ReadError::Disk(error)
-    }
 }
 
 impl ReadError {
@@ -341,26 +341,25 @@ fn read<S: StateMachine>(
     disk: &mut dyn Disk,
     file: FileId,
     identity: u64,
-    template: &S,
+    (template, directory): (&S, &Path),
     is_expected: impl FnOnce(&SnapshotFile) -> Result<(), CorruptSnapshot>,
 ) -> Result<(SnapshotFile, State<S>), ReadError> {
-    let (found, body) = verify(disk, file, identity)?;
-    is_expected(&found).map_err(ReadError::Corrupt)?;
-    Ok((found, read_state(disk, file, template, body)?))
+    let (mut found, body) = verify(disk, file, identity)?;
+    is_expected(&found)?;
+    let state = read_state(disk, file, (template, directory), body)?;
+    found.is_whole &= state.files().is_none();
+    Ok((found, state))
 }
 
 fn read_state<S: StateMachine>(
     disk: &mut dyn Disk,
     file: FileId,
-    template: &S,
+    (template, directory): (&S, &Path),
     body: Range<u64>,
 ) -> Result<State<S>, ReadError> {
     let mut source = Source::new(disk, file, body);
-    let state = State::read(template, &mut source);
-    match source.failed {
-        Some(error) => Err(error.into()),
-        None => state.map_err(ReadError::Corrupt),
-    }
+    let state = State::read_with_files(template, &mut source, &state_folder(directory));
+    source.failed.map_or(state, |error| Err(error.into()))
 }
 
 /// Checks magic, identity and checksum; the file's facts and where its body is.
@@ -467,6 +466,12 @@ impl BufRead for Source<'_> {
 
     fn consume(&mut self, amount: usize) {
         self.used += amount;
+    }
+}
+
+impl SnapshotSource for Source<'_> {
+    fn disk(&mut self) -> &mut dyn Disk {
+        self.disk
     }
 }
 

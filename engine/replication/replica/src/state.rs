@@ -1,6 +1,6 @@
 use crate::{
-    Command, CorruptSnapshot, DiskCommand, Envelope, GroupRefusal, Members, Mutant, RequestId,
-    Restored, StateMachine, Target,
+    Command, CorruptSnapshot, DiskCommand, Envelope, GroupRefusal, Members, Mutant, ReadError,
+    RequestId, Restored, SnapshotSource, StateFiles, StateMachine, Target,
     recovery::ALONE,
     sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},
 };
@@ -11,6 +11,7 @@ use holdfast_raft::{
 use serde::{Deserialize, Serialize};
 use std::{
     io::{self, Read, Write},
+    path::Path,
     sync::Arc,
 };
 
@@ -115,6 +116,24 @@ impl<S: StateMachine> State<S> {
     /// The state machine.
     pub fn machine(&self) -> &S {
         &self.machine
+    }
+
+    /// The machine's files, if a part of it is in files.
+    pub(crate) fn files(&self) -> Option<&dyn StateFiles> {
+        self.machine.files().filter(|files| files.has_files())
+    }
+
+    /// Prepares the machine for a snapshot of this state.
+    pub(crate) fn seal(&mut self) {
+        if let Some(files) = self.machine.files_mut() {
+            files.seal(self.applied);
+        }
+    }
+
+    pub(crate) fn refresh_files(&mut self) {
+        if let Some(files) = self.machine.files_mut() {
+            files.refresh();
+        }
     }
 
     /// The wanted members and their addresses.
@@ -261,6 +280,16 @@ impl<S: StateMachine> State<S> {
 
     /// Writes sessions, applied index and machine.
     pub fn write(&self, sink: &mut dyn Write, mutant: Option<Mutant>) -> io::Result<()> {
+        self.write_prelude(sink, mutant)?;
+        self.machine.write_snapshot(sink)
+    }
+
+    /// Writes what comes before the machine.
+    pub(crate) fn write_prelude(
+        &self,
+        sink: &mut dyn Write,
+        mutant: Option<Mutant>,
+    ) -> io::Result<()> {
         let forget_sessions =
             cfg!(debug_assertions) && mutant == Some(Mutant::SessionsNotInSnapshot);
         let prelude = Prelude {
@@ -277,12 +306,29 @@ impl<S: StateMachine> State<S> {
         let prelude = self.members.encode(prelude).map_err(io::Error::other)?;
         let len = u32::try_from(prelude.len()).map_err(io::Error::other)?;
         sink.write_all(&len.to_le_bytes())?;
-        sink.write_all(&prelude)?;
-        self.machine.write_snapshot(sink)
+        sink.write_all(&prelude)
     }
 
     /// Reads what [`write`](State::write) wrote; `template` knows the machine's type and settings.
     pub fn read(template: &S, source: &mut dyn Read) -> Result<Self, CorruptSnapshot> {
+        let mut state = State::read_prelude(template, source)?;
+        state.machine = template.read_snapshot(source)?;
+        Ok(state)
+    }
+
+    /// The same for a machine that may have files in `folder`.
+    pub(crate) fn read_with_files(
+        template: &S,
+        source: &mut dyn SnapshotSource,
+        folder: &Path,
+    ) -> Result<Self, ReadError> {
+        let mut state = State::read_prelude(template, source)?;
+        state.machine = template.read_with_files(source, folder, state.applied)?;
+        Ok(state)
+    }
+
+    /// Reads what comes before the machine, for which the template stands in.
+    fn read_prelude(template: &S, source: &mut dyn Read) -> Result<Self, CorruptSnapshot> {
         let corrupt = |error: &dyn std::fmt::Display| CorruptSnapshot(error.to_string());
         let mut len = [0; 4];
         source.read_exact(&mut len).map_err(|e| corrupt(&e))?;
@@ -299,7 +345,7 @@ impl<S: StateMachine> State<S> {
             postcard::take_from_bytes(&prelude).map_err(|e| corrupt(&e))?;
         let members = Members::decode(rest).map_err(|e| corrupt(&e))?;
         Ok(State {
-            machine: template.read_snapshot(source)?,
+            machine: template.clone(),
             sessions: prelude.sessions,
             members,
             group: Arc::default(),

@@ -1,5 +1,5 @@
 use crate::{
-    DiskApplied, StateMachine, Store, StoreCommand, StoreDone, StoreError,
+    DiskApplied, SnapshotFile, StateMachine, Store, StoreCommand, StoreDone, StoreError,
     disk_task::{Due, OnDisk},
     snapshot::WholeSnapshot,
     stall::Writes,
@@ -43,6 +43,12 @@ pub(crate) enum Done<S> {
     Covered(Due<S>, OnDisk),
     /// A snapshot can be sent.
     Whole(Arc<WholeSnapshot>),
+    /// The replica's own snapshot of a state with files is durable.
+    Sealed(SnapshotFile, S),
+    /// A snapshot of such a state could not be made ready for sending.
+    NotWhole,
+    /// The state machine's files have changed.
+    Tidied,
     Failed(StoreError),
 }
 

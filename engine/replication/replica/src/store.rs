@@ -552,13 +552,25 @@ fn newest_snapshot<S: StateMachine>(
     options: &StoreOptions,
     template: &S,
 ) -> Result<(Option<SnapshotFile>, State<S>), StoreError> {
-    let names = snapshot::tidy(disk, directory)?;
-    let Some(&newest) = names.last() else {
-        return Ok((None, State::new(template.clone())));
+    let has_folder = snapshot::tidy(disk, directory)?;
+    let (file, state) = match snapshot::list_names(disk, directory)?.pop() {
+        None => (None, State::new(template.clone())),
+        // No falling back to an older one: the log may have been cut up to the newest.
+        Some(newest) => {
+            let (file, state) = snapshot::load(disk, directory, options.group, newest, template)?;
+            (Some(file), state)
+        }
     };
-    // No falling back to an older one: the log may have been cut up to the newest.
-    let (file, state) = snapshot::load(disk, directory, options.group, newest, template)?;
-    Ok((Some(file), state))
+    // Without a snapshot, a restore is writing the files that its first one will name.
+    if let Some(files) = state.machine().files()
+        && has_folder
+        && (file.is_some() || !files.has_files())
+    {
+        // The snapshot may have got its name just before a process ended.
+        disk.sync_dir(directory)?;
+        files.clear_up(disk, &crate::state_folder(directory))?;
+    }
+    Ok((file, state))
 }
 
 /// A crash may fall between installing a snapshot and dropping the log that it replaces.

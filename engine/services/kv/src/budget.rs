@@ -1,5 +1,10 @@
-use crate::{KeyValue, KvError, MAX_COMMAND_KEYS, MAX_DELETED_BYTES, MAX_OUTCOME_BYTES};
+use crate::{
+    KeyValue, KvError, MAX_COMMAND_KEYS, MAX_DELETED_BYTES, MAX_OUTCOME_BYTES, VERSION_BYTES,
+};
 use bytes::Bytes;
+
+/// The bytes that the numbers of one of etcd's pairs count in the outcome of a command.
+const NUMBERS_BYTES: u64 = 32;
 
 /// What is left of the work that one command may make: the same on every replica, for the same command and store.
 #[derive(Debug)]
@@ -7,6 +12,8 @@ pub struct Budget {
     keys: u64,
     outcome: u64,
     deleted: u64,
+    /// The bytes that each of etcd's pairs counts beside its key and value.
+    overhead: u64,
 }
 
 impl Budget {
@@ -16,30 +23,31 @@ impl Budget {
             keys: MAX_COMMAND_KEYS,
             outcome: MAX_OUTCOME_BYTES,
             deleted: MAX_DELETED_BYTES,
+            overhead: NUMBERS_BYTES,
         }
     }
 
     /// The same for a command of etcd's interface, whose clients know no bound.
     pub fn of_order() -> Self {
-        Budget::within(1_000_000, 64 << 20)
+        Budget {
+            overhead: NUMBERS_BYTES,
+            ..Budget::within(1_000_000, 64 << 20)
+        }
     }
 
-    /// For so many keys, and so many bytes of an answer.
+    /// For a read of so many keys, whose answer takes so many bytes of memory.
     pub fn within(keys: u64, outcome: u64) -> Self {
         Budget {
             keys,
             outcome,
             deleted: u64::MAX,
+            overhead: VERSION_BYTES,
         }
     }
 
     /// For a read outside of commands, which nobody else waits for.
     pub fn unlimited() -> Self {
-        Budget {
-            keys: u64::MAX,
-            outcome: u64::MAX,
-            deleted: u64::MAX,
-        }
+        Budget::within(u64::MAX, u64::MAX)
     }
 
     /// A key of a range is looked at.
@@ -53,12 +61,14 @@ impl Budget {
         self.spend(pair.key.len() + pair.value.len())
     }
 
-    /// The same for one of etcd's, whose numbers count, too.
-    pub fn tell_message(
-        &mut self,
-        pair: &holdfast_etcd::messages::KeyValue,
-    ) -> Result<(), KvError> {
-        self.spend(pair.key.len() + pair.value.len() + 32)
+    /// The same for one of etcd's, whose key and value have so many bytes.
+    pub fn tell_message(&mut self, bytes: usize) -> Result<(), KvError> {
+        self.spend(bytes + self.overhead as usize)
+    }
+
+    /// Returns false if so many of etcd's pairs are too much, however small they are.
+    pub fn has_room_for(&self, pairs: usize) -> bool {
+        pairs as u64 * self.overhead <= self.outcome
     }
 
     fn spend(&mut self, bytes: usize) -> Result<(), KvError> {

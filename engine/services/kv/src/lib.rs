@@ -2,7 +2,8 @@
 //! change raises; reads of the past down to the last compaction; compare-and-set transactions; watches that begin at
 //! any revision still kept.
 //!
-//! [`Kv`] is the store: a pure state machine without network, clock or disk, whose clones are snapshots. A replica
+//! [`Kv`] is the store: a pure state machine without network, clock or disk, whose clones are snapshots. A large one also reads
+//! immutable files, which its replica has it write. A replica
 //! (`holdfast-replica`) applies committed [`KvCommand`]s to it. [`api`] has the operations for clients, and [`etcd`] has
 //! etcd's interface.
 
@@ -28,6 +29,6 @@ pub use range::KeyRange;
 pub use retention::{KvSection, Retention};
 pub use snapshot::SnapshotPieces;
 pub use store::{
-    Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_ANSWER_BYTES, RangeLimits, RangeResult, Size,
-    VERSION_BYTES,
+    DEFAULT_MEMORY_BYTES, Event, Events, KeyValue, Kv, MAX_COUNTED, MAX_TXN_ANSWER_BYTES,
+    RangeLimits, RangeResult, Size, VERSION_BYTES,
 };

@@ -64,6 +64,16 @@ pub enum EtcdMutant {
     LockWaitsOnce,
     /// E16: catching up cuts a revision into two answers.
     RevisionSplit,
+    /// E17: a file of keys leaves out a compacted deletion although an older file has the key.
+    DeletionMergedAway,
+    /// E18: merging files of history drops versions that are replaced, but not compacted.
+    ReadableVersionMergedAway,
+    /// E19: a snapshot names a file that was not synced.
+    FileUnsynced,
+    /// E20: a snapshot names files whose names were not synced.
+    FolderUnsynced,
+    /// E21: a snapshot that names files lacks the keys of the leases.
+    LeaseKeysNotSaved,
 }
 
 impl EtcdMutant {

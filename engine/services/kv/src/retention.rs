@@ -7,7 +7,7 @@ use serde::Deserialize;
 use std::{collections::VecDeque, time::Duration};
 
 /// The number of changes that one compaction looks at, about. All other commands wait for it.
-const STEP_CHANGES: usize = 10_000;
+pub(crate) const STEP_CHANGES: usize = 10_000;
 /// The number of times within `history_age` at which the revision is noted.
 const NOTES: u32 = 64;
 
@@ -26,6 +26,9 @@ pub struct KvSection {
     /// The weight of the present keys from which puts are refused.
     #[serde(deserialize_with = "units::bytes")]
     pub quota_bytes: u64,
+    /// The memory for the latest changes and for the cache of the files. A store that weighs half of it moves into files.
+    #[serde(deserialize_with = "units::bytes")]
+    pub memory_bytes: u64,
 }
 
 impl Default for KvSection {
@@ -35,6 +38,7 @@ impl Default for KvSection {
             history_bytes: 32 << 20,
             history_age: Duration::ZERO,
             quota_bytes: 2 << 30,
+            memory_bytes: crate::DEFAULT_MEMORY_BYTES,
         }
     }
 }

@@ -7,20 +7,25 @@
 //! ```
 //! A length of 0 ends the changes. Integers are little-endian. The index is not written: replaying the changes makes it. A store
 //! whose annex was never used writes version 1, which every program reads.
+//!
+//! Version 3 is only in the own snapshots of a replica whose store has files. It has one part with a length, which names them.
 
 use crate::{
     EtcdMutant, Kv,
     store::{Annex, Change},
 };
 use fnv::FnvHasher;
-use holdfast_replica::CorruptSnapshot;
+use holdfast_replica::{CorruptSnapshot, ReadError, SnapshotSource};
 use std::{
+    fmt::Display,
     hash::Hasher,
     io::{self, Read, Write},
+    path::Path,
 };
 
 const PLAIN: u8 = 1;
 const WITH_ANNEX: u8 = 2;
+const IN_FILES: u8 = 3;
 /// Bytes after which a piece ends.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -46,33 +51,45 @@ impl Iterator for SnapshotPieces {
     type Item = Vec<u8>;
 
     fn next(&mut self) -> Option<Vec<u8>> {
-        let (from, mut piece) = (self.next.take()?, Vec::new());
-        if from == 0 {
-            let annex = &self.kv.annex;
-            piece.push(if annex.is_used { WITH_ANNEX } else { PLAIN });
-            piece.extend(self.kv.revision().to_le_bytes());
-            piece.extend(self.kv.swept_revision().to_le_bytes());
-            if annex.is_used {
-                put_part(&mut piece, |part| encode(annex, part));
-            }
-        }
-        for entry in self.kv.changes_from(from) {
-            if piece.len() >= PIECE_BYTES {
-                self.next = Some(entry.0);
-                return Some(piece);
-            }
-            put_part(&mut piece, |part| {
-                encode(&entry, part);
-                let leases = entry.1.iter().flat_map(|change| &change.stored);
-                let leases = leases.map(|stored| stored.lease);
-                if leases.clone().any(|lease| lease != 0) {
-                    encode(&leases.collect::<Vec<_>>(), part);
-                }
-            });
-        }
-        piece.extend(0_u64.to_le_bytes());
-        Some(piece)
+        let made;
+        (made, self.next) = piece(&self.kv, self.next?, PIECE_BYTES);
+        Some(made)
     }
+}
+
+/// About `bytes` of a snapshot from a revision on, 0 for its beginning. Returns the revision of the next piece, too.
+pub fn piece(kv: &Kv, from: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
+    let mut piece = Vec::new();
+    if from == 0 {
+        piece.push(if kv.annex.is_used { WITH_ANNEX } else { PLAIN });
+        piece.extend(kv.revision().to_le_bytes());
+        piece.extend(kv.swept_revision().to_le_bytes());
+        if kv.annex.is_used {
+            put_part(&mut piece, |part| encode(&kv.annex, part));
+        }
+    }
+    for (at, changes) in kv.changes_from(from) {
+        put_part(&mut piece, |part| {
+            encode(&(at, &changes[..]), part);
+            let leases = changes.iter().flat_map(|change| &change.stored);
+            let leases = leases.map(|stored| stored.lease);
+            if leases.clone().any(|lease| lease != 0) {
+                encode(&leases.collect::<Vec<_>>(), part);
+            }
+        });
+        if piece.len() >= bytes {
+            return (piece, Some(at + 1));
+        }
+    }
+    piece.extend(0_u64.to_le_bytes());
+    (piece, None)
+}
+
+/// The own snapshot of a store with files, which `saved` describes.
+pub fn naming_files(saved: &impl serde::Serialize) -> Vec<u8> {
+    let mut bytes = vec![IN_FILES];
+    put_part(&mut bytes, |part| encode(saved, part));
+    bytes
 }
 
 fn encode(value: &impl serde::Serialize, out: &mut Vec<u8>) {
@@ -90,12 +107,12 @@ fn put_part(piece: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
 
 fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     let len = u64::from_le_bytes(take(source)?);
-    // Not allocated before it is there: the length may be a lie.
-    let mut bytes = Vec::new();
+    // Not all is allocated before it is there: the length may be a lie.
+    let mut bytes = Vec::with_capacity(PIECE_BYTES.min(len as usize));
     match source.take(len).read_to_end(&mut bytes) {
         Ok(read) if read as u64 == len => Ok(bytes),
-        Ok(_) => Err(corrupt("it ends too early".to_owned())),
-        Err(error) => Err(corrupt(error.to_string())),
+        Ok(_) => Err(corrupt("it ends too early")),
+        Err(error) => Err(corrupt(error)),
     }
 }
 
@@ -115,9 +132,35 @@ pub fn write(kv: &Kv, sink: &mut dyn Write) -> io::Result<()> {
         .try_for_each(|piece| sink.write_all(&piece))
 }
 
-/// Reads a snapshot. The store gets the planted bugs of `template`.
+/// Reads a snapshot into memory. The store gets the settings and the planted bugs of `template`.
 pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     let [version] = take(source)?;
+    let (mut kv, mut last) = (read_head(source, version, template)?, 1);
+    while read_revision(source, &mut kv, &mut last)? {}
+    Ok(kv)
+}
+
+/// Reads the snapshot of entry `index`, which may name files in `folder`. What is too much for memory goes into new files there.
+pub fn read_with_files(
+    source: &mut dyn SnapshotSource,
+    template: &Kv,
+    folder: &Path,
+    index: u64,
+) -> Result<Kv, ReadError> {
+    let [version] = take(source)?;
+    if version == IN_FILES {
+        return template.open_saved(&take_part(source)?, source.disk(), folder);
+    }
+    let (mut kv, mut last) = (read_head(source, version, template)?, 1);
+    while read_revision(source, &mut kv, &mut last)? {
+        kv.make_room(source.disk(), folder, (last, index))?;
+    }
+    kv.make_room(source.disk(), folder, (kv.revision(), index))?;
+    Ok(kv)
+}
+
+/// Reads what is between the version and the changes.
+fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     if ![PLAIN, WITH_ANNEX].contains(&version) {
         return Err(corrupt(format!("version {version} is not known here")));
     }
@@ -128,11 +171,10 @@ pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot>
             "compacted at {compact_revision} of {revision}"
         )));
     }
-    let mut kv = Kv::with_revisions(revision, compact_revision);
-    (kv.mutant, kv.etcd_mutant) = (template.mutant, template.etcd_mutant);
+    let mut kv = template.empty_at(revision, compact_revision);
     if version == WITH_ANNEX {
         let annex = postcard::from_bytes::<Annex>(&take_part(source)?);
-        kv.annex = annex.map_err(|error| corrupt(error.to_string()))?;
+        kv.annex = annex.map_err(corrupt)?;
         if kv.compact_revision() > revision {
             return Err(corrupt(format!("compacted beyond revision {revision}")));
         }
@@ -140,20 +182,26 @@ pub fn read(source: &mut dyn Read, template: &Kv) -> Result<Kv, CorruptSnapshot>
             std::sync::Arc::make_mut(&mut kv.annex.users).is_on = false;
         }
     }
-    let mut last = 1;
-    loop {
-        let part = take_part(source)?;
-        if part.is_empty() {
-            return Ok(kv);
-        }
-        let decoded = decode_changes(&part, &kv);
-        let (at, changes) = decoded.map_err(|error| corrupt(error.to_string()))?;
-        if at <= last || at > revision || changes.is_empty() {
-            return Err(corrupt(format!("revision {at} after {last} of {revision}")));
-        }
-        last = at;
-        kv.restore(at, changes);
+    Ok(kv)
+}
+
+/// Reads the changes of the revision after `last`. Returns false at the end.
+fn read_revision(
+    source: &mut dyn Read,
+    kv: &mut Kv,
+    last: &mut u64,
+) -> Result<bool, CorruptSnapshot> {
+    let (part, revision) = (take_part(source)?, kv.revision());
+    if part.is_empty() {
+        return Ok(false);
     }
+    let (at, changes) = decode_changes(&part, kv).map_err(corrupt)?;
+    if at <= *last || at > revision || changes.is_empty() {
+        return Err(corrupt(format!("revision {at} after {last} of {revision}")));
+    }
+    *last = at;
+    kv.restore(at, changes);
+    Ok(true)
 }
 
 /// A hash over the bytes of the snapshot.
@@ -179,12 +227,10 @@ impl Write for Hash {
 
 fn take<const N: usize>(source: &mut dyn Read) -> Result<[u8; N], CorruptSnapshot> {
     let mut bytes = [0; N];
-    source
-        .read_exact(&mut bytes)
-        .map_err(|error| corrupt(error.to_string()))?;
+    source.read_exact(&mut bytes).map_err(corrupt)?;
     Ok(bytes)
 }
 
-fn corrupt(what: String) -> CorruptSnapshot {
+pub fn corrupt(what: impl Display) -> CorruptSnapshot {
     CorruptSnapshot(format!("key-value store: {what}"))
 }

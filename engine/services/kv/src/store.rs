@@ -1,9 +1,16 @@
 mod annex;
+mod events;
+mod files;
 mod history;
 mod leases;
+mod lookup;
+mod memory;
 mod reads;
+mod version;
 mod writes;
 
+pub use events::{Event, Events};
+pub use files::DEFAULT_MEMORY_BYTES;
 pub use history::{Size, VERSION_BYTES};
 pub(crate) use {
     annex::{Annex, Card},
@@ -16,10 +23,16 @@ use crate::{
     Mutant, Put, Step, StepOutcome, Txn, budget::Budget, etcd::order::Order,
 };
 use bytes::Bytes;
-use holdfast_replica::{Command, CorruptSnapshot, StateMachine};
-use imbl::{OrdMap, Vector};
+use events::Lent;
+use files::{Older, Room};
+use holdfast_replica::{
+    Command, CorruptSnapshot, ReadError, SnapshotSource, StateFiles, StateMachine,
+};
+use lookup::NOW;
+use memory::{Index, Memory};
 use serde::{Deserialize, Serialize};
-use std::{cmp::Ordering, io, sync::Arc};
+use std::{borrow::Cow, cmp::Ordering, io, path::Path, sync::Arc};
+use version::{Facts, Replaced};
 
 /// Most bytes of keys and values that one range read inside a transaction returns: its answer is part of the
 /// replicated outcome. What is beyond is left out, and the result says so.
@@ -71,38 +84,9 @@ impl Stored {
 pub(crate) struct Change {
     pub key: Bytes,
     pub stored: Option<Stored>,
-}
-
-/// Where a key's versions are.
-#[derive(Clone, Debug)]
-struct Index {
-    /// The revision of the last change.
-    modified: u64,
-    /// What that left; `None` for a deleted key whose past is still kept.
-    stored: Option<Stored>,
-    /// The revisions of the changes before, ascending, as far as they are kept.
-    past: Vector<u64>,
-}
-
-/// What a watch or a subscriber sees of one change.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Event {
-    /// The key was set.
-    Put(KeyValue),
-    /// The key was removed.
-    Delete {
-        /// Which.
-        key: Bytes,
-    },
-}
-
-/// Changes in the order in which they happened.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Events {
-    /// Each revision that changed a watched key, with all its changes of watched keys.
-    pub revisions: Vec<(u64, Vec<Event>)>,
-    /// The revision to go on from: all events before it have been told.
-    pub next: u64,
+    /// Known only in memory. Reading a snapshot finds it again, and files have it in their marks.
+    #[serde(skip)]
+    pub replaced: Option<Replaced>,
 }
 
 /// How much of a range is read.
@@ -140,7 +124,7 @@ pub struct RangeResult {
 #[derive(Clone, Debug)]
 pub struct Kv {
     revision: u64,
-    /// The versions before this revision are gone from memory. Readers may be refused up to the annex's floor.
+    /// The versions before this revision are forgotten. Readers may be refused up to the annex's floor.
     compact_revision: u64,
     live: u64,
     /// The weight of the keys' present versions.
@@ -148,10 +132,14 @@ pub struct Kv {
     /// The number and weight of all changes that are kept.
     versions: u64,
     version_bytes: u64,
-    /// Every key that has a version: where it stands and where it stood.
-    keys: OrdMap<Bytes, Index>,
-    /// Every change that is kept, by its revision. Revisions below `compact_revision` lack what was superseded since.
-    changes: OrdMap<u64, Arc<[Change]>>,
+    /// The latest changes; all that are kept, while there are no older ones.
+    memory: Memory,
+    /// The weight of the changes that have come into `memory`.
+    fresh_bytes: u64,
+    older: Option<Older>,
+    /// The bound on its memory, if it has one.
+    room: Option<Arc<Room>>,
+    lent: Lent,
     pub(crate) annex: Annex,
     pub(crate) mutant: Option<Mutant>,
     pub(crate) etcd_mutant: Option<EtcdMutant>,
@@ -166,8 +154,11 @@ impl Default for Kv {
             live_bytes: 0,
             versions: 0,
             version_bytes: 0,
-            keys: OrdMap::new(),
-            changes: OrdMap::new(),
+            memory: Memory::default(),
+            fresh_bytes: 0,
+            older: None,
+            room: None,
+            lent: Lent::default(),
             annex: Annex::default(),
             mutant: None,
             etcd_mutant: None,
@@ -208,20 +199,19 @@ impl Kv {
 
     /// A key's present version.
     pub fn get(&self, key: &[u8]) -> Option<KeyValue> {
-        let (key, index) = self.keys.get_key_value(key)?;
-        let stored = index.stored.as_ref()?;
-        Some(stored.pair(key, index.modified))
+        self.key_value_at(key, NOW)
     }
 
     /// A key's version as of `revision`.
     pub fn get_at(&self, key: &[u8], revision: u64) -> Result<Option<KeyValue>, KvError> {
         self.check_revision(revision)?;
-        let Some((key, index)) = self.keys.get_key_value(key) else {
-            return Ok(None);
-        };
-        Ok(self
-            .version_at(key, index, revision)
-            .map(|(stored, modified)| stored.pair(key, modified)))
+        Ok(self.key_value_at(key, revision))
+    }
+
+    fn key_value_at(&self, key: &[u8], revision: u64) -> Option<KeyValue> {
+        let version = self.find(key, revision)?;
+        let pair = version.of(Cow::Owned(Bytes::copy_from_slice(key)))?;
+        Some(self.key_value(pair))
     }
 
     /// The pairs in a range, as of `revision` or now.
@@ -248,23 +238,20 @@ impl Kv {
             count: 0,
             more: false,
         };
-        if range.is_empty() {
-            return Ok(result);
-        }
         let mut bytes = 0_usize;
-        for (key, index) in self.keys.range::<_, Bytes>(range.bounds()) {
+        for pair in self.walk(range, revision) {
             if result.more && (result.count >= MAX_COUNTED || self.has(Mutant::CountStopsAtLimit)) {
                 break;
             }
             budget.look()?;
-            let Some((stored, modified)) = self.version_at(key, index, revision) else {
+            let Some(pair) = pair else {
                 continue;
             };
             result.count += 1;
-            bytes = bytes.saturating_add(key.len() + stored.value.len());
+            bytes = bytes.saturating_add(pair.bytes());
             let has_room = result.pairs.is_empty() || bytes <= limits.bytes;
             if !result.more && has_room && result.pairs.len() < limits.keys {
-                let pair = stored.pair(key, modified);
+                let pair = self.key_value(pair);
                 budget.tell(&pair)?;
                 result.pairs.push(pair);
             } else {
@@ -272,72 +259,6 @@ impl Kv {
             }
         }
         Ok(result)
-    }
-
-    /// What happened to the keys of a range at revision `from` and after it, up to about `limit` events (a revision is
-    /// never split).
-    pub fn events(&self, range: &KeyRange, from: u64, limit: usize) -> Result<Events, KvError> {
-        let mut revisions: Vec<(u64, Vec<Event>)> = Vec::new();
-        let next = self.tell(range, from, limit, |revision, change| {
-            let event = match &change.stored {
-                Some(stored) => Event::Put(stored.pair(&change.key, revision)),
-                None => Event::Delete {
-                    key: change.key.clone(),
-                },
-            };
-            match revisions.last_mut() {
-                Some((last, events)) if *last == revision => events.push(event),
-                _ => revisions.push((revision, vec![event])),
-            }
-        })?;
-        Ok(Events { revisions, next })
-    }
-
-    /// Tells of the same events one by one, without making anything of them: revision, key, and the value that it was
-    /// set to (`None`: removed). Returns the revision to go on from.
-    pub fn visit_events<'a>(
-        &'a self,
-        range: &KeyRange,
-        from: u64,
-        limit: usize,
-        mut tell: impl FnMut(u64, &'a Bytes, Option<&'a Bytes>),
-    ) -> Result<u64, KvError> {
-        self.tell(range, from, limit, |revision, change| {
-            let value = change.stored.as_ref().map(|stored| &stored.value);
-            tell(revision, &change.key, value);
-        })
-    }
-
-    fn tell<'a>(
-        &'a self,
-        range: &KeyRange,
-        from: u64,
-        limit: usize,
-        mut tell: impl FnMut(u64, &'a Change),
-    ) -> Result<u64, KvError> {
-        if from < self.compact_revision() {
-            return Err(KvError::Compacted {
-                asked: from,
-                compact_revision: self.compact_revision(),
-            });
-        }
-        let mut told = 0;
-        for (revision, changes) in self.changes.range(from..) {
-            if told >= limit {
-                return Ok(*revision);
-            }
-            for change in changes.iter().filter(|c| range.contains(&c.key)) {
-                if told >= limit && self.has(Mutant::RevisionCut) {
-                    return Ok(revision + 1);
-                }
-                told += 1;
-                tell(*revision, change);
-            }
-        }
-        if self.has(Mutant::FutureWatchGoesBack) {
-            return Ok(self.revision + 1);
-        }
-        Ok(from.max(self.revision + 1))
     }
 
     /// Carries out a command: all of it, or nothing with [`KvOutcome::Refused`].
@@ -426,19 +347,17 @@ impl Kv {
     }
 
     fn holds(&self, compare: &Compare) -> bool {
-        let present = self
-            .keys
-            .get(&compare.key)
-            .and_then(|index| Some((index.stored.as_ref()?, index.modified)));
-        let (create, modified, version) = present.map_or((0, 0, 0), |(stored, modified)| {
-            (stored.create_revision, modified, stored.version)
+        let present = self.pair_at(&compare.key, NOW);
+        let (create, modified, version) = present.as_ref().map_or((0, 0, 0), |pair| {
+            let facts = pair.facts;
+            (facts.create_revision, pair.modified, facts.version)
         });
         let ordering = match &compare.with {
             CompareWith::CreateRevision(given) => create.cmp(given),
             CompareWith::ModRevision(given) => modified.cmp(given),
             CompareWith::Version(given) => version.cmp(given),
             CompareWith::Value(given) => match present {
-                Some((stored, _)) => stored.value.cmp(given),
+                Some(pair) => self.value_of(&pair).cmp(given),
                 None if self.has(Mutant::MissingNeverDiffers) => return false,
                 None if given.is_empty() && self.has(Mutant::MissingIsEmpty) => Ordering::Equal,
                 // No value relates to any, except that it is not equal to it.
@@ -465,53 +384,61 @@ impl Kv {
         Ok(previous)
     }
 
-    /// Makes a key's next version. The key is copied only if it is new: all its versions share one.
+    /// Makes a key's next version.
     fn set(&mut self, key: &[u8], value: Bytes, lease: i64, batch: &mut Batch) {
-        let mut stored = Stored {
-            value,
-            create_revision: batch.revision,
-            version: 1,
-            lease,
-        };
-        let (key, old) = match self.keys.get_key_value_mut(key) {
-            None => {
-                let index = Index {
-                    modified: batch.revision,
-                    stored: Some(stored.clone()),
-                    past: Vector::new(),
-                };
-                let key = Bytes::copy_from_slice(key);
-                self.keys.insert(key.clone(), index);
-                (key, None)
-            }
-            Some((key, index)) => {
-                if let Some(old) = &index.stored {
-                    (stored.create_revision, stored.version) =
-                        (old.create_revision, old.version + 1);
-                }
-                index.past.push_back(index.modified);
-                index.modified = batch.revision;
-                (key.clone(), index.stored.replace(stored.clone()))
-            }
-        };
-        let stored = Some(stored);
-        let change = Change { key, stored };
-        self.count(&change, old.as_ref());
+        let change = self.record(key, batch.revision, Look::Everywhere, |old| {
+            Some(Stored {
+                value,
+                create_revision: old.map_or(batch.revision, |old| old.create_revision),
+                version: old.map_or(1, |old| old.version + 1),
+                lease,
+            })
+        });
         batch.changes.push(change);
     }
 
     /// Deletes a key that exists.
-    fn remove(&mut self, key: &Bytes, batch: &mut Batch) {
-        let index = self.keys.get_mut(key).expect("it exists");
-        let old = index.stored.take();
-        index.past.push_back(index.modified);
-        index.modified = batch.revision;
-        let change = Change {
-            key: key.clone(),
-            stored: None,
-        };
-        self.count(&change, old.as_ref());
+    fn remove(&mut self, key: &[u8], batch: &mut Batch) {
+        let change = self.record(key, batch.revision, Look::Everywhere, |_| None);
         batch.changes.push(change);
+    }
+
+    /// Enters and counts a change, which `make` makes of the key's present facts. The key is copied only if it is new in memory: all
+    /// its versions there share one.
+    fn record(
+        &mut self,
+        key: &[u8],
+        revision: u64,
+        look: Look,
+        make: impl FnOnce(Option<Facts>) -> Option<Stored>,
+    ) -> Change {
+        let (key, old, stored) = match self.memory.keys.get_key_value_mut(key) {
+            Some((key, index)) => {
+                let old = index.latest().facts.map(|facts| (index.modified, facts));
+                let stored = make(old.map(|(_, facts)| facts));
+                index.push(revision, stored.clone());
+                (key.clone(), old, stored)
+            }
+            None => {
+                let older = self.older.as_ref().filter(|_| look == Look::Everywhere);
+                let old = older.and_then(|older| older.find(key, NOW));
+                let old = old.and_then(|old| Some((old.modified, old.facts?)));
+                let (key, stored) = (Bytes::copy_from_slice(key), make(old.map(|old| old.1)));
+                let index = Index::new(revision, stored.clone());
+                self.memory.keys.insert(key.clone(), index);
+                (key, old, stored)
+            }
+        };
+        let change = Change {
+            key,
+            stored,
+            replaced: old.map(|(revision, facts)| Replaced {
+                revision,
+                value_bytes: facts.value_bytes,
+            }),
+        };
+        self.count(&change, old.map(|(_, facts)| facts));
+        change
     }
 
     /// Deletes all keys of a range, or none when they are too many.
@@ -520,20 +447,17 @@ impl Kv {
         delete: &Delete,
         batch: &mut Batch,
     ) -> Result<(u64, Vec<KeyValue>), KvError> {
-        if delete.keys.is_empty() {
-            return Ok((0, Vec::new()));
-        }
         let mut doomed = Vec::new();
         let mut previous = Vec::new();
-        for (key, index) in self.keys.range::<_, Bytes>(delete.keys.bounds()) {
+        for pair in self.walk(&delete.keys, NOW) {
             batch.budget.look()?;
-            let Some(stored) = &index.stored else {
+            let Some(pair) = pair else {
                 continue;
             };
-            batch.budget.delete(key)?;
-            doomed.push(key.clone());
+            batch.budget.delete(&pair.key)?;
+            doomed.push(pair.key.clone().into_owned());
             if delete.return_previous {
-                let pair = stored.pair(key, index.modified);
+                let pair = self.key_value(pair);
                 batch.budget.tell(&pair)?;
                 previous.push(pair);
             }
@@ -548,7 +472,8 @@ impl Kv {
     fn commit(&mut self, batch: Batch) -> u64 {
         if !batch.changes.is_empty() {
             self.revision = batch.revision;
-            self.changes.insert(batch.revision, batch.changes.into());
+            let changes = batch.changes.into();
+            self.memory.changes.insert(batch.revision, changes);
         }
         self.revision
     }
@@ -569,37 +494,14 @@ impl Kv {
         Ok(())
     }
 
-    fn version_at<'a>(
-        &'a self,
-        key: &Bytes,
-        index: &'a Index,
-        revision: u64,
-    ) -> Option<(&'a Stored, u64)> {
-        if index.modified <= revision {
-            return index.stored.as_ref().map(|stored| (stored, index.modified));
-        }
-        let newer = match index.past.binary_search(&revision) {
-            Ok(exact) => exact + 1,
-            Err(place) => place,
-        };
-        let at = *index.past.get(newer.checked_sub(1)?)?;
-        let changes = self.changes.get(&at).expect("an indexed version is kept");
-        let change = changes.iter().find(|change| change.key == *key);
-        let stored = &change.expect("an indexed version is kept").stored;
-        stored.as_ref().map(|stored| (stored, at))
-    }
-
-    /// The changes that are kept, in order, from a revision on.
-    pub(crate) fn changes_from(&self, revision: u64) -> impl Iterator<Item = (u64, &[Change])> {
-        let changes = self.changes.range(revision..);
-        changes.map(|(at, changes)| (*at, &changes[..]))
-    }
-
-    /// A store at `revision` without any change yet; [`restore`](Kv::restore) adds them.
-    pub(crate) fn with_revisions(revision: u64, compact_revision: u64) -> Self {
+    /// A store with the settings of this one at `revision`, without any change yet; [`restore`](Kv::restore) adds them.
+    pub(crate) fn empty_at(&self, revision: u64, compact_revision: u64) -> Self {
         Kv {
             revision,
             compact_revision,
+            room: self.room.clone(),
+            mutant: self.mutant,
+            etcd_mutant: self.etcd_mutant,
             ..Kv::default()
         }
     }
@@ -607,29 +509,25 @@ impl Kv {
     /// Adds a revision's changes, later than all added before.
     pub(crate) fn restore(&mut self, at: u64, mut changes: Vec<Change>) {
         if self.has(Mutant::LoneTombstoneDropped) {
-            changes.retain(|change| change.stored.is_some() || self.keys.contains_key(&change.key));
+            changes
+                .retain(|change| change.stored.is_some() || self.find(&change.key, NOW).is_some());
         }
-        for change in &changes {
-            let old = match self.keys.get_mut(&change.key) {
-                None => {
-                    let index = Index {
-                        modified: at,
-                        stored: change.stored.clone(),
-                        past: Vector::new(),
-                    };
-                    self.keys.insert(change.key.clone(), index);
-                    None
-                }
-                Some(index) => {
-                    index.past.push_back(index.modified);
-                    index.modified = at;
-                    std::mem::replace(&mut index.stored, change.stored.clone())
-                }
-            };
-            self.count(change, old.as_ref());
-        }
-        self.changes.insert(at, changes.into());
+        // A snapshot has nothing that was replaced at its compaction or before.
+        let look = match at > self.compact_revision {
+            true => Look::Everywhere,
+            false => Look::InMemory,
+        };
+        let record = |change: Change| self.record(&change.key, at, look, |_| change.stored);
+        let changes = changes.into_iter().map(record).collect();
+        self.memory.changes.insert(at, changes);
     }
+}
+
+/// The places in which a change looks for the version that it replaces.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Look {
+    InMemory,
+    Everywhere,
 }
 
 /// The changes of one revision in the making, and what its command may still cost. The index is changed as steps go.
@@ -674,5 +572,22 @@ impl StateMachine for Kv {
 
     fn read_snapshot(&self, source: &mut dyn io::Read) -> Result<Self, CorruptSnapshot> {
         crate::snapshot::read(source, self)
+    }
+
+    fn read_with_files(
+        &self,
+        source: &mut dyn SnapshotSource,
+        folder: &Path,
+        index: u64,
+    ) -> Result<Self, ReadError> {
+        crate::snapshot::read_with_files(source, self, folder, index)
+    }
+
+    fn files(&self) -> Option<&dyn StateFiles> {
+        Some(self)
+    }
+
+    fn files_mut(&mut self) -> Option<&mut dyn StateFiles> {
+        Some(self)
     }
 }

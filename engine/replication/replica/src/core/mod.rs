@@ -151,6 +151,8 @@ pub struct Replica<S> {
     snapshot: Option<SnapshotFile>,
     taking_snapshot: bool,
     lent: Option<Lent>,
+    /// A snapshot of a state with files is being made ready for sending.
+    is_lending: bool,
     /// A member waits for a snapshot, and there is none.
     wants_snapshot: bool,
     /// Peers that know changes of the group.
@@ -224,6 +226,7 @@ impl<S: StateMachine> Replica<S> {
             snapshot,
             taking_snapshot: false,
             lent: None,
+            is_lending: false,
             wants_snapshot: false,
             met: BTreeSet::new(),
             told_able: 0,
@@ -344,12 +347,7 @@ impl<S: StateMachine> Replica<S> {
                     self.send_raft(now, message);
                 }
             }
-            StoreDone::SnapshotTaken(file) => {
-                self.taking_snapshot = false;
-                // Also when Raft has not been told yet: see `held`.
-                self.raft.handle_applied(now, file.meta.index);
-                self.adopt_snapshot(file);
-            }
+            StoreDone::SnapshotTaken(file) => self.snapshot_taken(now, file),
             StoreDone::Chunk {
                 to,
                 file,

@@ -1,7 +1,9 @@
 //! Taking, sending, receiving and installing snapshots.
 
 use super::{Event, Output, Replica};
-use crate::{Message, Mutant, SnapshotFile, State, StateMachine, StoreCommand, transfer::Piece};
+use crate::{
+    Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand, transfer::Piece,
+};
 use bytes::Bytes;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
 use std::sync::Arc;
@@ -28,6 +30,7 @@ impl<S: StateMachine> Replica<S> {
         // A large state would otherwise be written again and again.
         let enough = self.settings.snapshot_bytes.max(bytes);
         let due = self.wants_snapshot
+            || self.machine_wants_snapshot()
             || self
                 .state
                 .applied()
@@ -39,6 +42,7 @@ impl<S: StateMachine> Replica<S> {
         self.taking_snapshot = true;
         self.wants_snapshot = false;
         self.bytes_since_snapshot = 0;
+        self.state.seal();
         let mut state = Box::new(self.state.clone());
         let planted = cfg!(debug_assertions)
             && self.settings.mutant == Some(Mutant::AppliedIndexBehindState)
@@ -55,6 +59,27 @@ impl<S: StateMachine> Replica<S> {
             .push_back(Output::Store(StoreCommand::TakeSnapshot { meta, state }));
     }
 
+    fn machine_wants_snapshot(&self) -> bool {
+        let files = self.state.machine().files();
+        files.is_some_and(StateFiles::wants_snapshot)
+    }
+
+    pub(super) fn snapshot_taken(&mut self, now: Nanos, file: SnapshotFile) {
+        self.taking_snapshot = false;
+        self.refresh_files();
+        // Also when Raft has not been told yet: see `held`.
+        self.raft.handle_applied(now, file.meta.index);
+        self.adopt_snapshot(file);
+        if self.machine_wants_snapshot() {
+            self.take_snapshot_if_due();
+        }
+    }
+
+    /// Has the state machine [take up](StateFiles::refresh) the files that were written for it.
+    pub fn refresh_files(&mut self) {
+        self.state.refresh_files();
+    }
+
     /// A follower needs a snapshot, and there is none that can be sent.
     pub(super) fn want_snapshot(&mut self) {
         if self.snapshot.as_ref().is_none_or(|own| own.is_whole) {
@@ -62,8 +87,10 @@ impl<S: StateMachine> Replica<S> {
             return self.take_snapshot_if_due();
         }
         // Another follower may still be sent an earlier one.
-        if !self.taking_snapshot && self.lent.is_none() {
+        if !self.taking_snapshot && !self.is_lending && self.lent.is_none() {
             self.taking_snapshot = true;
+            self.state.seal();
+            self.is_lending = self.state.files().is_some();
             let state = Box::new(self.state.clone());
             self.outputs.push_back(Output::TakeWholeSnapshot {
                 meta: state.meta(),
@@ -72,8 +99,14 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// A snapshot of a state with files could not be made ready for sending. The next follower that needs one has another made.
+    pub fn handle_no_whole_snapshot(&mut self) {
+        self.is_lending = false;
+    }
+
     /// A snapshot is there that can be sent: see [`Output::TakeWholeSnapshot`].
     pub fn handle_whole_snapshot(&mut self, now: Nanos, file: SnapshotFile) {
+        self.is_lending = false;
         self.lent = Some(Lent {
             file,
             needed_at: now,

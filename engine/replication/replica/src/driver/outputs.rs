@@ -32,7 +32,11 @@ impl<S: StateMachine> Driver<S> {
                     }
                 }
                 Output::TakeWholeSnapshot { meta, state } => {
-                    self.on_disk(Work::Hold(Due { meta, state }));
+                    let due = Due { meta, state };
+                    match self.disk_task {
+                        Some(_) => self.on_disk(Work::Hold(due)),
+                        None => self.take_snapshot(due, OnDisk::held_without_machine()),
+                    }
                 }
                 Output::DropWholeSnapshot => {
                     self.whole = None;

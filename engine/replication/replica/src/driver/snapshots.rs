@@ -13,7 +13,10 @@ use std::{io, sync::Arc};
 
 impl<S: StateMachine> Driver<S> {
     /// Writes a snapshot. If the disk machine holds a file for it, the snapshot is also put together for other replicas.
-    pub(super) fn take_snapshot(&self, due: Due<S>, on_disk: OnDisk) {
+    pub(super) fn take_snapshot(&mut self, due: Due<S>, on_disk: OnDisk) {
+        if due.state.files().is_some() {
+            return self.take_snapshot_of_files(due, on_disk);
+        }
         let (directory, group) = (self.directory.clone(), self.group);
         let mutant = self.replica.settings().mutant;
         let Due { meta, state } = due;
@@ -26,6 +29,40 @@ impl<S: StateMachine> Driver<S> {
             };
             Ok((StoreDone::SnapshotTaken(own), whole))
         });
+    }
+
+    /// The same for a state with files. Putting it together reads all of them, and the next own snapshots must not wait for that.
+    fn take_snapshot_of_files(&mut self, due: Due<S>, on_disk: OnDisk) {
+        let (host, done) = (self.host.clone(), self.done_sender.clone());
+        let (directory, group) = (self.directory.clone(), self.group);
+        let (stop, mutant) = (self.files.stop.clone(), self.replica.settings().mutant);
+        let piece_bytes = self.snapshot_chunk_bytes / 4;
+        let (Due { meta, mut state }, OnDisk { applied, held }) = (due, on_disk);
+        let work = async move {
+            let written = host.blocking(move |disk| {
+                let own = snapshot::write(disk, &directory, group, &meta, &state, applied, mutant)?;
+                state.refresh_files();
+                Ok::<_, StoreError>((own, state))
+            });
+            let (own, state) = written.await?;
+            let name = (group, own.meta.clone());
+            let _ = done.send(Done::Sealed(own, state.machine().clone()));
+            if let Some(held) = held {
+                let whole = host.blocking(move |disk| {
+                    WholeSnapshot::of_files(disk, name, &state, (applied, held), piece_bytes, &stop)
+                });
+                let whole = whole.await?.map(Arc::new);
+                let _ = done.send(whole.map_or(Done::NotWhole, Done::Whole));
+            }
+            Ok(())
+        };
+        let done = self.done_sender.clone();
+        let task = self.host.spawn("replica-snapshot", async move {
+            if let Err(error) = work.await {
+                let _ = done.send(Done::Failed(error));
+            }
+        });
+        self.files.writer = Some(task);
     }
 
     /// Reads a piece of the snapshot that is kept for followers.

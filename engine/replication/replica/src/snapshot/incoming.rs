@@ -307,12 +307,16 @@ impl Incoming {
         assert!(self.is_complete());
         self.sync(disk)?;
         let result = match &self.machine {
-            None => read(disk, self.handle, identity, template, |found| {
-                match *found == self.file {
+            None => read(
+                disk,
+                self.handle,
+                identity,
+                (template, &self.directory),
+                |found| match *found == self.file {
                     true => Ok(()),
                     false => Err(not_announced()),
-                }
-            })
+                },
+            )
             .map(|(_, state)| (0, state)),
             Some(machine) => self.read_beside(disk, machine, identity, template),
         };
@@ -346,7 +350,8 @@ impl Incoming {
         if head.identity != identity || head.meta != self.file.meta || end < state_at {
             return Err(ReadError::Corrupt(not_announced()));
         }
-        let state = read_state(disk, self.handle, template, state_at..end)?;
+        let body = state_at..end;
+        let state = read_state(disk, self.handle, (template, &self.directory), body)?;
         Ok((head.on_disk, state))
     }
 
@@ -361,13 +366,14 @@ impl Incoming {
     ) -> Result<SnapshotFile, StoreError> {
         let (directory, meta) = (&self.directory, &self.file.meta);
         disk.close(self.handle);
-        let Some(machine) = &self.machine else {
+        if let Some(machine) = &self.machine {
+            disk.close(machine.handle);
+            disk.rename(&machine.path, &directory.join(machine_name(meta)))?;
+            disk.sync_dir(directory)?;
+        } else if state.files().is_none() {
             publish(disk, directory, &self.path, meta)?;
             return Ok(self.file.clone());
-        };
-        disk.close(machine.handle);
-        disk.rename(&machine.path, &directory.join(machine_name(meta)))?;
-        disk.sync_dir(directory)?;
+        }
         let file = write(disk, directory, identity, meta, state, on_disk, mutant)?;
         disk.remove(&self.path)?;
         Ok(file)

@@ -1,12 +1,18 @@
-//! A snapshot that can be sent although the disk machine's file is no part of it on the disk.
+//! A snapshot that can be sent although the disk machine's file, or the state machine's files, are no part of it on the disk.
 
-use super::{ReadError, SnapshotFile, Source, file_name, head};
-use crate::{HeldFile, HeldPart, StoreError};
+use super::{
+    ReadError, SnapshotFile, Source, file_name,
+    head::{self, Head},
+    made::Made,
+};
+use crate::{HeldFile, HeldPart, State, StateMachine, StoreError};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at};
+use holdfast_raft::{Index, SnapshotMeta};
 use std::{
     io,
     ops::Range,
     path::{Path, PathBuf},
+    sync::atomic::AtomicBool,
 };
 
 /// A snapshot put together from the replica's own one and the file that its disk machine holds for it. Nothing is copied:
@@ -23,6 +29,7 @@ pub struct WholeSnapshot {
 enum Part {
     Bytes(Vec<u8>),
     File(PathBuf, Range<u64>),
+    Made(Made),
 }
 
 impl Part {
@@ -30,6 +37,7 @@ impl Part {
         match self {
             Part::Bytes(bytes) => bytes.len() as u64,
             Part::File(_, range) => range.end - range.start,
+            Part::Made(made) => made.bytes(),
         }
     }
 }
@@ -43,27 +51,61 @@ impl WholeSnapshot {
         own: &SnapshotFile,
         held: HeldFile,
     ) -> Result<Option<Self>, StoreError> {
+        WholeSnapshot::while_held(disk, held, |disk, held| {
+            let name = file_name(&own.meta);
+            let path = directory.join(&name);
+            let head = with_file(disk, &path, |disk, file| Ok(head::load(disk, file)))?
+                .map_err(|error: ReadError| error.of(&name))?;
+            let state = Part::File(path, head.file.end..own.bytes - 4);
+            WholeSnapshot::join(disk, head, held, vec![state]).map(Some)
+        })
+    }
+
+    /// The same for a state with files, whose bytes are made when they are sent, in pieces of about `piece_bytes`. `beside` is the
+    /// disk machine's last index and its file. Returns `None` also if `stop` is set meanwhile.
+    pub fn of_files<S: StateMachine>(
+        disk: &mut dyn Disk,
+        (identity, meta): (u64, SnapshotMeta),
+        state: &State<S>,
+        (on_disk, held): (Index, HeldFile),
+        piece_bytes: usize,
+        stop: &AtomicBool,
+    ) -> Result<Option<Self>, StoreError> {
+        WholeSnapshot::while_held(disk, held, |disk, held| {
+            let Some(made) = Made::of(state.machine().clone(), piece_bytes, stop) else {
+                return Ok(None);
+            };
+            let mut prelude = Vec::new();
+            state.write_prelude(&mut prelude, None)?;
+            let head = Head {
+                identity,
+                meta,
+                on_disk,
+                file: 0..0,
+            };
+            let state = vec![Part::Bytes(prelude), Part::Made(made)];
+            WholeSnapshot::join(disk, head, held, state).map(Some)
+        })
+    }
+
+    fn while_held(
+        disk: &mut dyn Disk,
+        held: HeldFile,
+        make: impl FnOnce(&mut dyn Disk, HeldFile) -> Result<Option<Self>, StoreError>,
+    ) -> Result<Option<Self>, StoreError> {
         if !held.is_whole(disk) {
             return Ok(None);
         }
-        let made = WholeSnapshot::join(disk, directory, own, held.clone());
-        match held.is_held() {
-            true => made.map(Some),
-            false => Ok(None),
-        }
+        let made = make(disk, held.clone());
+        if held.is_held() { made } else { Ok(None) }
     }
 
     fn join(
         disk: &mut dyn Disk,
-        directory: &Path,
-        own: &SnapshotFile,
+        mut head: Head,
         held: HeldFile,
+        state: Vec<Part>,
     ) -> Result<Self, StoreError> {
-        let name = file_name(&own.meta);
-        let path = directory.join(&name);
-        let mut head = with_file(disk, &path, |disk, file| Ok(head::load(disk, file)))?
-            .map_err(|error: ReadError| error.of(&name))?;
-        let state = head.file.end..own.bytes - 4;
         let mut of_machine = Vec::new();
         for part in held.parts() {
             of_machine.push(match part {
@@ -77,7 +119,7 @@ impl WholeSnapshot {
         head.file.end = head.file.start + of_machine.iter().map(Part::bytes).sum::<u64>();
         let mut parts = vec![Part::Bytes(head.encode()?)];
         parts.extend(of_machine);
-        parts.push(Part::File(path, state));
+        parts.extend(state);
         let mut checksum = 0;
         for part in &parts {
             match part {
@@ -88,12 +130,13 @@ impl WholeSnapshot {
                         Ok(())
                     })
                 })?,
+                Part::Made(made) => checksum = made.append_to(checksum),
             }
         }
         parts.push(Part::Bytes(checksum.to_le_bytes().to_vec()));
         Ok(WholeSnapshot {
             file: SnapshotFile {
-                meta: own.meta.clone(),
+                meta: head.meta,
                 bytes: parts.iter().map(Part::bytes).sum(),
                 checksum,
                 is_whole: true,
@@ -134,6 +177,7 @@ impl WholeSnapshot {
             }
             match part {
                 Part::Bytes(bytes) => read.extend(&bytes[from as usize..to as usize]),
+                Part::Made(made) => made.read(from..to, &mut read),
                 Part::File(path, range) => {
                     let known = read.len();
                     read.resize(known + (to - from) as usize, 0);

@@ -1,6 +1,6 @@
 //! Keeps the store within its bounds: compacts old versions, and refuses puts beyond the quota.
 
-use crate::{Kv, KvCommand, KvSection, Put, Retention, Step};
+use crate::{Kv, KvCommand, KvSection, Put, Retention, Step, retention::STEP_CHANGES};
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind, backend::unread, units::format_bytes};
 use holdfast_host::{BoxFuture, Host};
@@ -27,6 +27,8 @@ pub struct Keeper {
     bounds: Arc<Mutex<KvSection>>,
     /// The weight of the keys at the last look.
     seen: Arc<AtomicU64>,
+    /// The revisions and old versions that a compaction would have had to look at then.
+    uncompacted: Arc<AtomicU64>,
 }
 
 impl Keeper {
@@ -37,6 +39,7 @@ impl Keeper {
             replica,
             bounds: Arc::new(Mutex::new(bounds)),
             seen: Arc::default(),
+            uncompacted: Arc::default(),
         }
     }
 
@@ -70,6 +73,8 @@ impl Keeper {
     async fn look(&self, retention: &mut Retention) -> Result<bool, RequestError> {
         let store = self.replica.read(Consistency::Stale).await?;
         self.seen.store(store.size().bytes, Ordering::Relaxed);
+        let uncompacted = store.revision() - store.compact_revision() + store.size().old_versions;
+        self.uncompacted.store(uncompacted, Ordering::Relaxed);
         let now = Duration::from_nanos(self.host.now().as_nanos());
         let due = retention.due(&self.bounds(), &store, now);
         // A state that is held makes every change copy what it shares.
@@ -82,6 +87,24 @@ impl Keeper {
         self.replica.propose(None, command).await?;
         tracing::debug!(revision, "compacted");
         Ok(true)
+    }
+
+    /// Compacts a long history in steps until `revision` is near, since all other commands wait for a compaction.
+    pub(super) async fn approach(&self, revision: u64) -> Result<(), RequestError> {
+        if self.uncompacted.load(Ordering::Relaxed) <= STEP_CHANGES as u64 {
+            return Ok(());
+        }
+        loop {
+            let store = self.replica.read(Consistency::Stale).await?;
+            let step = store.revision_freeing(u64::MAX, 0, STEP_CHANGES);
+            // With an annex, a compaction only raises the floor.
+            if store.annex.is_used || step >= revision || revision > store.revision() {
+                return Ok(());
+            }
+            drop(store);
+            let command = KvCommand::Compact { revision: step }.encode();
+            self.replica.propose(None, command).await?;
+        }
     }
 
     /// Refuses a command that may add a key or make a value longer while the store is full.

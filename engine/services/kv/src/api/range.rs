@@ -150,6 +150,10 @@ impl KvApi {
         check_scope(&call, Scope::KV_WRITE, &KeyRange::all())?;
         let session = session(&call.head.headers)?;
         let CompactRequest { revision } = call.json().await?;
+        if let Some(keeper) = &self.keeper {
+            // What stops the steps stops the compaction itself, which then tells why.
+            let _ = keeper.approach(revision).await;
+        }
         match self
             .carry_out(session, &KvCommand::Compact { revision })
             .await?

@@ -4,7 +4,7 @@
 //! store, which keeps every change down to the last compaction. What waits for a slow client is a few encoded pieces.
 
 use super::{KvApi, check_scope, convert, types::WatchLine};
-use crate::{KeyRange, Kv, KvError};
+use crate::{Events, KeyRange, Kv, KvError};
 use bytes::Bytes;
 use holdfast_api::{
     Consistency, Listener, Listeners, Problem, Query, ReplyBody, Scope,
@@ -326,11 +326,23 @@ impl Watcher {
         }
     }
 
+    /// The next page of events. Files are read where that holds up nobody else.
+    async fn events(&self, store: &Kv) -> Result<Events, KvError> {
+        if !store.is_in_file(self.next) {
+            return store.events(&self.keys, self.next, EVENTS);
+        }
+        let (store, keys, next) = (store.clone(), self.keys.clone(), self.next);
+        let read = self
+            .host
+            .blocking(move |_| store.events(&keys, next, EVENTS));
+        read.await
+    }
+
     /// Tells everything that `store` knows and the client does not.
     async fn catch_up(&mut self, store: Kv) -> Result<(), End> {
         let mut piece = Vec::new();
         while self.next <= store.revision() {
-            let found = store.events(&self.keys, self.next, EVENTS).map_err(|_| {
+            let found = self.events(&store).await.map_err(|_| {
                 End::Told(WatchLine::Compacted {
                     compact_revision: store.compact_revision(),
                 })

@@ -24,6 +24,9 @@ pub struct EtcdSection {
     /// The largest request that changes something.
     #[serde(deserialize_with = "units::bytes")]
     pub request_bytes: u64,
+    /// The largest answer to a read. Each pair counts 256 bytes more, for the memory that it takes.
+    #[serde(deserialize_with = "units::bytes")]
+    pub answer_bytes: u64,
     /// The time between two notifications of a quiet watcher that has asked for them.
     #[serde(deserialize_with = "units::duration")]
     pub progress_interval: Duration,
@@ -49,6 +52,7 @@ impl Default for EtcdSection {
             publish: false,
             max_txn_ops: 128,
             request_bytes: 3 << 19,
+            answer_bytes: 256 << 20,
             progress_interval: Duration::from_secs(600),
             token_ttl: Duration::from_secs(300),
             password_rounds: 100_000,
@@ -64,6 +68,7 @@ impl EtcdSection {
         let ranges = [
             ("max_txn_ops", self.max_txn_ops as u64, 1, 1 << 16),
             ("request_bytes", self.request_bytes, 1 << 10, 7 << 20),
+            ("answer_bytes", self.answer_bytes, 1 << 10, 2 << 30),
             ("password_rounds", self.password_rounds.into(), 1, 1 << 24),
             ("watchers", self.watchers as u64, 1, 1 << 24),
             ("stream_bytes", self.stream_bytes, 1, 1 << 30),

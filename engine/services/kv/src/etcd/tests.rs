@@ -1,5 +1,7 @@
 //! Orders on a store, and the deadlines of leases.
 
+mod files;
+
 use super::{
     lessor::Lessor,
     order::{Action, Applied, Order},

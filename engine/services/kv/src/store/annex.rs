@@ -55,7 +55,7 @@ impl Kv {
         }
     }
 
-    /// The oldest revision whose changes are all still in memory.
+    /// The oldest revision whose changes are all still kept.
     pub(crate) fn swept_revision(&self) -> u64 {
         self.compact_revision
     }

@@ -1,9 +1,11 @@
 //! Counts the size of the store, and compacts its history.
 
-use super::{Change, Kv, Stored};
+use super::{
+    Change, Kv,
+    version::{Facts, weight},
+};
 use crate::{EtcdMutant, KvError, Mutant};
-use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 
 /// The overhead in bytes that each version counts beside its key and value.
 pub const VERSION_BYTES: u64 = 256;
@@ -17,11 +19,6 @@ pub struct Size {
     pub old_versions: u64,
     /// Their weight.
     pub old_bytes: u64,
-}
-
-fn weight(key: &Bytes, stored: Option<&Stored>) -> u64 {
-    let value = stored.map_or(0, |stored| stored.value.len());
-    (key.len() + value) as u64 + VERSION_BYTES
 }
 
 impl Kv {
@@ -46,41 +43,57 @@ impl Kv {
     /// The first revision whose compaction forgets at least `versions` old versions and everything before `least`. Stops short
     /// after about `changes` changes, which a compaction has to look at.
     pub(crate) fn revision_freeing(&self, versions: u64, least: u64, changes: usize) -> u64 {
-        let (mut freed, mut seen) = (0, 0);
-        for (at, all) in self.changes_from(self.compact_revision) {
+        let (mut freed, mut seen, mut found) = (0, 0, self.revision);
+        self.visit_marks(self.compact_revision, |at, marks| {
             if at > self.compact_revision {
-                let replaces =
-                    |change: &&Change| change.stored.as_ref().is_none_or(|s| s.version > 1);
-                freed += all.iter().filter(replaces).count() as u64;
+                freed += marks.iter().filter(|mark| mark.replaced.is_some()).count() as u64;
                 if freed >= versions && at >= least || seen >= changes {
-                    return at;
+                    found = at;
+                    return ControlFlow::Break(());
                 }
             }
             // A deletion stays until its own revision is gone.
-            freed += all.iter().filter(|change| change.stored.is_none()).count() as u64;
-            seen += all.len();
-        }
-        self.revision
+            freed += marks.iter().filter(|mark| mark.is_deletion).count() as u64;
+            seen += marks.len();
+            ControlFlow::Continue(())
+        });
+        found
+    }
+
+    /// Counts the changes after a revision, and stops at about `most`.
+    pub(crate) fn changes_after(&self, revision: u64, most: u64) -> u64 {
+        let mut count = 0;
+        self.visit_marks(self.compact_revision.max(revision + 1), |_, marks| {
+            count += marks.len() as u64;
+            match count < most {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        });
+        count
     }
 
     /// Counts a change that takes the place of `old`, and moves the key to its new lease.
-    pub(super) fn count(&mut self, change: &Change, old: Option<&Stored>) {
-        let [from, to] = [old, change.stored.as_ref()].map(|one| one.map_or(0, |one| one.lease));
+    pub(super) fn count(&mut self, change: &Change, old: Option<Facts>) {
+        let from = old.map_or(0, |old| old.lease);
+        let to = change.stored.as_ref().map_or(0, |new| new.lease);
         self.annex.leases.move_key(&change.key, from, to);
-        let bytes = weight(&change.key, change.stored.as_ref());
+        let bytes = weight(change.bytes());
         self.versions += 1;
         self.version_bytes += bytes;
+        self.fresh_bytes += bytes;
         if change.stored.is_some() {
             self.live += 1;
             self.live_bytes += bytes;
         }
-        if old.is_some() {
+        if let Some(old) = old {
             self.live -= 1;
-            self.live_bytes -= weight(&change.key, old);
+            self.live_bytes -= weight(change.key.len() + old.value_bytes);
         }
     }
 
-    /// Forgets what was before a revision. The work follows the changes since the last compaction, not the number of keys.
+    /// Forgets what was before a revision. The work follows the changes since the last compaction, not the number of keys. A store with
+    /// files only counts what it forgets, and leaves it out of the files that it writes later.
     pub(super) fn compact(&mut self, revision: u64) -> Result<(), KvError> {
         if revision > self.revision {
             return Err(KvError::Future {
@@ -94,77 +107,35 @@ impl Kv {
                 compact_revision: self.compact_revision,
             });
         }
-        let before = std::mem::replace(&mut self.compact_revision, revision);
-        let end =
-            match self.has(Mutant::TombstoneCompacted) || self.plants(EtcdMutant::TombstoneSwept) {
-                true => revision + 1,
-                false => revision,
-            };
-        // Versions that outlived the last compaction, and whose keys have changed since.
-        let mut replaced: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
-        for (_, changes) in self.changes.range(before..=revision) {
-            for change in changes.iter() {
-                let index = self.keys.get(&change.key);
-                let oldest = index.and_then(|index| index.past.front());
-                if let Some(at) = oldest.filter(|at| **at < before) {
-                    replaced.entry(*at).or_default().insert(change.key.clone());
+        let before = self.compact_revision;
+        let (mut versions, mut bytes, mut older) = (0, 0, self.older.clone());
+        let mut forget = |at: u64, weight: u64| {
+            (versions, bytes) = (versions + 1, bytes + weight);
+            older.iter_mut().for_each(|older| older.forget(at, weight));
+        };
+        let is_eager =
+            self.has(Mutant::TombstoneCompacted) || self.plants(EtcdMutant::TombstoneSwept);
+        let deletions = before..revision + u64::from(is_eager);
+        self.visit_marks(before, |at, marks| {
+            if at > revision {
+                return ControlFlow::Break(());
+            }
+            for mark in marks {
+                if let Some(old) = mark.replaced.filter(|_| at > before) {
+                    forget(old.revision, weight(mark.key_bytes + old.value_bytes));
+                }
+                if mark.is_deletion && deletions.contains(&at) {
+                    forget(at, weight(mark.key_bytes));
                 }
             }
-        }
-        for (at, keys) in replaced {
-            self.sift(at, |key| keys.contains(key));
-        }
-        let recent: Vec<u64> = self.changes.range(before..end).map(|(at, _)| *at).collect();
-        for at in recent {
-            self.sift(at, |_| true);
+            ControlFlow::Continue(())
+        });
+        self.versions -= versions;
+        self.version_bytes -= bytes;
+        (self.compact_revision, self.older) = (revision, older);
+        if self.older.is_none() {
+            self.memory.forget(revision, deletions);
         }
         Ok(())
-    }
-
-    /// Drops the changes of a revision that nobody can read any more. Looks only at keys that `may_go`.
-    fn sift(&mut self, at: u64, may_go: impl Fn(&Bytes) -> bool) {
-        let changes = self
-            .changes
-            .get(&at)
-            .expect("an indexed version is kept")
-            .clone();
-        let mut kept = Vec::new();
-        for change in changes.iter() {
-            if !may_go(&change.key) || self.outlives(change, at) {
-                kept.push(change);
-            } else {
-                self.versions -= 1;
-                self.version_bytes -= weight(&change.key, change.stored.as_ref());
-            }
-        }
-        if kept.is_empty() {
-            self.changes.remove(&at);
-        } else if kept.len() < changes.len() {
-            self.changes.insert(at, kept.into_iter().cloned().collect());
-        }
-    }
-
-    /// Whether a change of revision `at`, below the compaction's, is still what a readable revision shows. If not, it
-    /// is dropped from its key's index; changes come here in ascending order.
-    fn outlives(&mut self, change: &Change, at: u64) -> bool {
-        let index = self.keys.get_mut(&change.key);
-        let index = index.expect("a kept change has an index");
-        let oldest = index.past.front().copied().unwrap_or(index.modified);
-        assert_eq!(oldest, at, "changes and index name the same versions");
-        let next = match index.past.len() {
-            0 => None,
-            1 => Some(index.modified),
-            _ => index.past.get(1).copied(),
-        };
-        let is_superseded = next.is_some_and(|next| next <= self.compact_revision);
-        if !is_superseded && change.stored.is_some() {
-            return true;
-        }
-        if next.is_none() {
-            self.keys.remove(&change.key);
-        } else {
-            index.past.pop_front();
-        }
-        false
     }
 }

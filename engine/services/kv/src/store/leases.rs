@@ -1,6 +1,6 @@
 //! Leases as replicated state. It has no time: the [`Lessor`](crate::etcd::lessor::Lessor) of each node counts that.
 
-use super::{Batch, Kv};
+use super::{Batch, Kv, lookup::NOW};
 use crate::EtcdMutant;
 use bytes::Bytes;
 use holdfast_etcd::Error;
@@ -85,6 +85,20 @@ impl Leases {
         }
     }
 
+    /// The keys of each lease.
+    pub(super) fn all_keys(&self) -> Vec<(i64, OrdSet<Bytes>)> {
+        Vec::from_iter(self.all.iter().map(|(id, lease)| (*id, lease.keys.clone())))
+    }
+
+    /// Gives leases their keys back.
+    pub(super) fn attach(&mut self, keys: Vec<(i64, OrdSet<Bytes>)>) {
+        for (id, keys) in keys {
+            if let Some(lease) = self.all.get_mut(&id) {
+                lease.keys = keys;
+            }
+        }
+    }
+
     /// Moves a key from one lease to another. 0 is none.
     pub(super) fn move_key(&mut self, key: &Bytes, from: i64, to: i64) {
         if from == to {
@@ -102,7 +116,7 @@ impl Leases {
 impl Kv {
     /// The lease of a key, if it has one.
     pub fn lease_of(&self, key: &[u8]) -> Option<i64> {
-        let lease = self.keys.get(key)?.stored.as_ref()?.lease;
+        let lease = self.find(key, NOW)?.facts?.lease;
         (lease != 0).then_some(lease)
     }
 

@@ -1,20 +1,27 @@
 //! Ranges, comparisons, events and hashes, as etcd answers them.
 
-use super::{Change, Index, Kv, Stored};
+use super::{
+    Change, Kv,
+    lookup::NOW,
+    version::{Pair, Version},
+};
 use crate::{budget::Budget, etcd::check::span};
 use bytes::Bytes;
 use holdfast_etcd::{Code, Error, messages::*};
-use std::cmp::Ordering;
+use std::{borrow::Cow, cmp::Ordering};
 
-impl Stored {
-    pub(super) fn message(&self, key: &Bytes, modified: u64) -> KeyValue {
+/// The pairs beyond twice its limit at which a sorted range drops those that it will not tell.
+const SPARE_PAIRS: usize = 64;
+
+impl Pair<'_> {
+    fn message(self, value: Bytes) -> KeyValue {
         KeyValue {
-            key: key.clone(),
-            create_revision: self.create_revision as i64,
-            mod_revision: modified as i64,
-            version: self.version as i64,
-            value: self.value.clone(),
-            lease: self.lease,
+            key: self.key.into_owned(),
+            create_revision: self.facts.create_revision as i64,
+            mod_revision: self.modified as i64,
+            version: self.facts.version as i64,
+            value,
+            lease: self.facts.lease,
         }
     }
 }
@@ -22,7 +29,7 @@ impl Stored {
 /// The error of a request that has used up its [`Budget`].
 pub(crate) const TOO_MUCH: Error = Error {
     code: Code::ResourceExhausted,
-    text: std::borrow::Cow::Borrowed(
+    text: Cow::Borrowed(
         "etcdserver: the request looks at too many keys, or its answer is too large; take smaller ranges",
     ),
 };
@@ -34,28 +41,16 @@ pub(super) fn header(revision: u64) -> Option<ResponseHeader> {
     })
 }
 
-fn passes(request: &RangeRequest, stored: &Stored, modified: u64) -> bool {
+fn passes(request: &RangeRequest, pair: &Pair<'_>) -> bool {
     let within = |revision: u64, least: i64, most: i64| {
         revision as i64 >= least && (most == 0 || revision as i64 <= most)
     };
     let created = (request.min_create_revision, request.max_create_revision);
-    within(modified, request.min_mod_revision, request.max_mod_revision)
-        && within(stored.create_revision, created.0, created.1)
-}
-
-fn sort(request: &RangeRequest, pairs: &mut [KeyValue]) {
-    let ascending = |a: &KeyValue, b: &KeyValue| match request.sort_target {
-        SortTarget::VERSION => a.version.cmp(&b.version),
-        SortTarget::CREATE => a.create_revision.cmp(&b.create_revision),
-        SortTarget::MOD => a.mod_revision.cmp(&b.mod_revision),
-        SortTarget::VALUE => a.value.cmp(&b.value),
-        _ => a.key.cmp(&b.key),
-    };
-    match request.sort_order {
-        SortOrder::DESCEND => pairs.sort_by(|a, b| ascending(b, a)),
-        _ if request.sort_target == SortTarget::KEY => {}
-        _ => pairs.sort_by(ascending),
-    }
+    within(
+        pair.modified,
+        request.min_mod_revision,
+        request.max_mod_revision,
+    ) && within(pair.facts.create_revision, created.0, created.1)
 }
 
 /// The number of pairs that a range needs before it is sorted and cut. Like etcd, it takes only the first ones in the order of
@@ -97,26 +92,45 @@ fn relates(compare: &Compare, pair: &KeyValue) -> bool {
 
 impl Kv {
     /// Visits the keys of a range that exist at a revision.
-    pub(super) fn each(
-        &self,
-        (key, end): (&Bytes, &Bytes),
+    pub(super) fn each<'a>(
+        &'a self,
+        (key, end): (&'a Bytes, &Bytes),
         revision: u64,
         budget: &mut Budget,
-        mut visit: impl FnMut(&Bytes, &Stored, u64),
+        mut visit: impl FnMut(Pair<'a>, &mut Budget) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut look = |(key, index): (&Bytes, &Index)| {
+        let mut look = |pair: Option<Pair<'a>>| {
             budget.look().map_err(|_| TOO_MUCH)?;
-            if let Some((stored, modified)) = self.version_at(key, index, revision) {
-                visit(key, stored, modified);
-            }
-            Ok(())
+            pair.map_or(Ok(()), |pair| visit(pair, budget))
         };
-        if end.is_empty() {
-            return self.keys.get_key_value(key).map_or(Ok(()), look);
+        if !end.is_empty() {
+            return self.walk(&span(key, end), revision).try_for_each(look);
         }
-        match span(key, end) {
-            keys if keys.is_empty() => Ok(()),
-            keys => (self.keys.range::<_, Bytes>(keys.bounds())).try_for_each(&mut look),
+        match self.find(key, NOW).filter(|last| self.is_known(last)) {
+            Some(last) if last.modified <= revision => look(last.of(Cow::Borrowed(key))),
+            Some(_) => look(self.pair_at(key, revision)),
+            None => Ok(()),
+        }
+    }
+
+    /// Reads a pair's value, and describes it.
+    pub(super) fn message(&self, pair: Pair<'_>) -> KeyValue {
+        let value = self.value_of(&pair);
+        pair.message(value)
+    }
+
+    fn sort(&self, request: &RangeRequest, pairs: &mut [Pair<'_>]) {
+        let ascending = |a: &Pair<'_>, b: &Pair<'_>| match request.sort_target {
+            SortTarget::VERSION => a.facts.version.cmp(&b.facts.version),
+            SortTarget::CREATE => a.facts.create_revision.cmp(&b.facts.create_revision),
+            SortTarget::MOD => a.modified.cmp(&b.modified),
+            SortTarget::VALUE => self.value_of(a).cmp(&self.value_of(b)),
+            _ => a.key.cmp(&b.key),
+        };
+        match request.sort_order {
+            SortOrder::DESCEND => pairs.sort_by(|a, b| ascending(b, a)),
+            _ if request.sort_target == SortTarget::KEY => {}
+            _ => pairs.sort_by(ascending),
         }
     }
 
@@ -129,7 +143,7 @@ impl Kv {
         }
     }
 
-    /// Answers a range request, without a header.
+    /// Answers a range request, without a header. It reads no value before it knows that the answer is within the budget.
     pub(crate) fn answer_range(
         &self,
         request: &RangeRequest,
@@ -138,37 +152,56 @@ impl Kv {
         self.check_readable(request.revision.max(0))?;
         // In a transaction, the index stands where its earlier steps have left it.
         let revision = match request.revision {
-            ..=0 => u64::MAX,
+            ..=0 => NOW,
             asked => asked as u64,
         };
+        let limit = Some(request.limit).filter(|limit| *limit > 0);
+        let limit = limit.map_or(usize::MAX, |limit| limit as usize);
         let (needed, mut answer) = (needed(request), RangeResponse::default());
-        let keys = (&request.key, &request.range_end);
-        self.each(keys, revision, budget, |key, stored, modified| {
+        let (keys, mut pairs) = ((&request.key, &request.range_end), Vec::new());
+        self.each(keys, revision, budget, |pair, budget| {
             answer.count += 1;
-            if answer.kvs.len() < needed && passes(request, stored, modified) {
-                answer.kvs.push(stored.message(key, modified));
+            if pairs.len() < needed && passes(request, &pair) {
+                pairs.push(pair);
             }
+            if pairs.len() >= limit.saturating_mul(2).saturating_add(SPARE_PAIRS) {
+                self.sort(request, &mut pairs);
+                pairs.truncate(limit + 1);
+            }
+            let has_room = budget.has_room_for(pairs.len().min(limit));
+            has_room.then_some(()).ok_or(TOO_MUCH)
         })?;
-        sort(request, &mut answer.kvs);
-        if request.limit > 0 && answer.kvs.len() > request.limit as usize {
-            answer.kvs.truncate(request.limit as usize);
-            answer.more = true;
+        self.sort(request, &mut pairs);
+        answer.more = pairs.len() > limit;
+        pairs.truncate(limit);
+        for pair in &pairs {
+            let bytes = if request.keys_only {
+                pair.key.len()
+            } else {
+                pair.bytes()
+            };
+            budget.tell_message(bytes).map_err(|_| TOO_MUCH)?;
         }
-        for pair in &mut answer.kvs {
-            if request.keys_only {
-                pair.value = Bytes::new();
-            }
-            budget.tell_message(pair).map_err(|_| TOO_MUCH)?;
-        }
+        let message = |pair: Pair<'_>| match request.keys_only {
+            true => pair.message(Bytes::new()),
+            false => self.message(pair),
+        };
+        answer.kvs = pairs.into_iter().map(message).collect();
         Ok(answer)
     }
 
     /// Whether a comparison holds for all its keys. If there is none, it is made with zeros, and no value relates to any.
     pub(super) fn is_true(&self, compare: &Compare, budget: &mut Budget) -> Result<bool, Error> {
         let (keys, mut holds) = ((&compare.key, &compare.range_end), None);
-        self.each(keys, u64::MAX, budget, |key, stored, modified| {
-            let is_so = holds != Some(false) && relates(compare, &stored.message(key, modified));
-            holds = Some(is_so);
+        self.each(keys, NOW, budget, |pair, _| {
+            if holds != Some(false) {
+                let pair = match compare.target {
+                    CompareTarget::VALUE => self.message(pair),
+                    _ => pair.message(Bytes::new()),
+                };
+                holds = Some(relates(compare, &pair));
+            }
+            Ok(())
         })?;
         Ok(holds.unwrap_or_else(|| {
             compare.target != CompareTarget::VALUE && relates(compare, &KeyValue::default())
@@ -177,8 +210,10 @@ impl Kv {
 
     /// Describes a change for a watcher, without what was before.
     pub(crate) fn event(change: &Change, revision: u64) -> Event {
-        let (kind, pair) = match &change.stored {
-            Some(stored) => (EventType::PUT, stored.message(&change.key, revision)),
+        let version = Version::in_memory(revision, change.stored.as_ref());
+        let value = version.value.cloned().unwrap_or_default();
+        let (kind, pair) = match version.of(Cow::Borrowed(&change.key)) {
+            Some(pair) => (EventType::PUT, pair.message(value)),
             None => {
                 let deleted = KeyValue {
                     key: change.key.clone(),
@@ -195,10 +230,11 @@ impl Kv {
         }
     }
 
-    /// The version that a key had before a revision, as long as it is in memory.
+    /// The version that a key had before a revision, unless it is swept.
     pub(crate) fn before(&self, key: &Bytes, revision: u64) -> Option<KeyValue> {
-        let (stored, modified) = self.version_at(key, self.keys.get(key)?, revision - 1)?;
-        Some(stored.message(key, modified))
+        let pair =
+            (revision > self.compact_revision).then(|| self.pair_at(key, revision - 1))??;
+        Some(self.message(pair))
     }
 
     /// Hashes all versions up to a revision that the last compaction has left. It does not matter how far they are swept.
@@ -210,13 +246,12 @@ impl Kv {
             u64::MAX
         };
         let (floor, mut hash) = (self.compact_revision(), 0);
-        for (at, changes) in self.changes.range(..=last) {
+        for (at, changes) in self.changes_from(0).take_while(|(at, _)| *at <= last) {
             for change in changes.iter() {
-                let shown = || self.version_at(&change.key, self.keys.get(&change.key)?, floor);
-                if *at < floor && shown().is_none_or(|(_, modified)| modified != *at) {
+                if self.is_sweeping() && at < floor && !self.is_shown(change, at, floor) {
                     continue;
                 }
-                let event = holdfast_etcd::Message::encode_to_vec(&Kv::event(change, *at));
+                let event = holdfast_etcd::Message::encode_to_vec(&Kv::event(change, at));
                 hash = crc32c::crc32c_append(hash, &event);
             }
         }

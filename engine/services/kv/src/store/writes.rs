@@ -2,6 +2,7 @@
 
 use super::{
     Batch, Kv,
+    lookup::NOW,
     reads::{TOO_MUCH, header},
 };
 use crate::{
@@ -173,7 +174,7 @@ impl Kv {
     }
 
     fn check_present(&self, put: &PutRequest) -> Result<(), Error> {
-        match (put.ignore_value || put.ignore_lease) && self.get(&put.key).is_none() {
+        match (put.ignore_value || put.ignore_lease) && self.pair_at(&put.key, NOW).is_none() {
             true => Err(Error::KEY_NOT_FOUND),
             false => Ok(()),
         }
@@ -187,7 +188,7 @@ impl Kv {
     ) -> Result<PutResponse, Error> {
         let (mut lease, mut answer) = (put.lease, PutResponse::default());
         let looks_back = put.prev_kv || put.ignore_value || put.ignore_lease;
-        if looks_back && let Some(old) = self.before(&put.key, u64::MAX) {
+        if looks_back && let Some(old) = self.before(&put.key, NOW) {
             if put.ignore_value {
                 value = old.value.clone();
             }
@@ -195,7 +196,8 @@ impl Kv {
                 lease = old.lease;
             }
             if put.prev_kv {
-                batch.budget.tell_message(&old).map_err(|_| TOO_MUCH)?;
+                let bytes = old.key.len() + old.value.len();
+                batch.budget.tell_message(bytes).map_err(|_| TOO_MUCH)?;
                 answer.prev_kv = Some(old);
             }
         }
@@ -210,20 +212,14 @@ impl Kv {
     ) -> Result<DeleteRangeResponse, Error> {
         let (mut doomed, mut answer) = (Vec::new(), DeleteRangeResponse::default());
         let keys = (&delete.key, &delete.range_end);
-        self.each(
-            keys,
-            u64::MAX,
-            &mut batch.budget,
-            |key, stored, modified| {
-                doomed.push(key.clone());
-                if delete.prev_kv {
-                    answer.prev_kvs.push(stored.message(key, modified));
-                }
-            },
-        )?;
-        for pair in &answer.prev_kvs {
-            batch.budget.tell_message(pair).map_err(|_| TOO_MUCH)?;
-        }
+        self.each(keys, NOW, &mut batch.budget, |pair, budget| {
+            doomed.push(pair.key.clone().into_owned());
+            if delete.prev_kv {
+                budget.tell_message(pair.bytes()).map_err(|_| TOO_MUCH)?;
+                answer.prev_kvs.push(self.message(pair));
+            }
+            Ok(())
+        })?;
         for key in &doomed {
             self.remove(key, batch);
         }

@@ -9,6 +9,7 @@ const NO_BOUNDS: KvSection = KvSection {
     history_bytes: 0,
     history_age: Duration::ZERO,
     quota_bytes: 0,
+    memory_bytes: 0,
 };
 
 fn put(kv: &mut Kv, key: String) {

@@ -7,6 +7,7 @@ use crate::{
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
+use holdfast_replica::StateFiles;
 use std::time::Duration;
 
 /// The pause between two looks at the leases while they change, and while they do not.
@@ -19,7 +20,18 @@ const CHECKPOINT: Duration = Duration::from_secs(300);
 const CHECKPOINTS: usize = 1024;
 /// The changes that one step of a sweep looks at, and the least pause after it. All other commands wait for a step.
 const SWEEP_CHANGES: u64 = 64;
+/// A store with files only counts what it forgets, so its steps are larger.
+const SWEEP_CHANGES_IN_FILES: u64 = 1024;
+const MOST_SWEEP_CHANGES: u64 = 256 * SWEEP_CHANGES;
 const SWEEP_PAUSE: Duration = Duration::from_millis(2);
+
+/// The changes of one step of a sweep while nobody writes.
+pub(super) fn least_step(store: &Kv) -> u64 {
+    match store.has_files() {
+        true => SWEEP_CHANGES_IN_FILES,
+        false => SWEEP_CHANGES,
+    }
+}
 
 impl Etcd {
     /// Does the work in the background, and never completes. It rests until etcd's interface or a lease is first used.
@@ -136,8 +148,8 @@ impl Etcd {
             // Watchers that are current get the compacted revisions meanwhile.
             self.host.sleep(BUSY_PAUSE).await;
             let mut revision = self.parts.pulse.revision();
-            while let Some(written) = self.written_since(&mut revision).await {
-                if self.leads().is_none() || self.sweep(written).await.is_err() {
+            while let Some(changes) = self.next_step(&mut revision).await {
+                if self.leads().is_none() || self.sweep(changes).await.is_err() {
                     self.host.sleep(QUIET_PAUSE).await;
                 }
             }
@@ -145,17 +157,20 @@ impl Etcd {
         }
     }
 
-    /// Counts the changes after `revision`, and moves that to the present. `None` if there is nothing to sweep.
-    async fn written_since(&self, revision: &mut u64) -> Option<u64> {
+    /// The size of the sweep's next step, which outruns the changes after `revision`. Moves that to the present. `None` if there is
+    /// nothing to sweep.
+    async fn next_step(&self, revision: &mut u64) -> Option<u64> {
         let store = self.look().await;
-        let new = store.changes_from(std::mem::replace(revision, store.revision()) + 1);
-        let written = new.map(|(_, changes)| changes.len() as u64).sum();
-        store.is_sweeping().then_some(written)
+        let since = std::mem::replace(revision, store.revision());
+        let written = store.changes_after(since, MOST_SWEEP_CHANGES);
+        store
+            .is_sweeping()
+            .then(|| least_step(&store) + 2 * written)
     }
 
-    /// Takes one step of a sweep, and rests as long as that took. It outruns clients that have made `written` changes since the last.
-    pub(super) async fn sweep(&self, written: u64) -> Result<(), Error> {
-        let changes = (SWEEP_CHANGES + 2 * written).min(256 * SWEEP_CHANGES) as u32;
+    /// Takes one step of a sweep, and rests as long as that took.
+    pub(super) async fn sweep(&self, changes: u64) -> Result<(), Error> {
+        let changes = changes.min(MOST_SWEEP_CHANGES) as u32;
         let began = self.host.now();
         self.order(&Who::Node, Action::Sweep { changes }, &[])
             .await?;

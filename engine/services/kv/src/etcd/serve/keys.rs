@@ -1,6 +1,6 @@
 //! The service KV.
 
-use super::{Caller, Etcd};
+use super::{Caller, Etcd, chores::least_step};
 use crate::{
     EtcdMutant, Kv,
     budget::Budget,
@@ -14,32 +14,50 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::ProblemKind;
 use holdfast_etcd::{Error, Message, Method, messages::*};
-use holdfast_replica::Consistency;
+use holdfast_replica::{Consistency, StateFiles};
+use std::sync::Arc;
 
 /// A read of more keys or bytes than these runs where it holds up no other request.
 const SHORT_KEYS: u64 = 1_000;
 const SHORT_BYTES: u64 = 2 << 20;
-/// The largest answer to a read.
-const ANSWER_BYTES: u64 = 1 << 30;
+/// The same in a store with files, where each key may wait for the disk.
+const SHORT_KEYS_IN_FILES: u64 = 8;
+/// Answers above this size are made one at a time.
+const LARGE_BYTES: u64 = 16 << 20;
 
 impl Etcd {
     /// Answers a read from a store: at once if it is short, else on a thread for blocking work.
     async fn look_up<A: Message>(
         &self,
-        store: Kv,
-        answer: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + 'static,
+        mut store: Kv,
+        answer: impl Fn(&mut Kv, Budget) -> Result<A, Error> + Send + Sync + 'static,
     ) -> Result<Bytes, Error> {
-        let (mut store, etcd) = (store, self);
-        match answer(&mut store, Budget::within(SHORT_KEYS, SHORT_BYTES)) {
+        let most = self.parts.config.answer_bytes;
+        let keys = match store.has_files() {
+            true => SHORT_KEYS_IN_FILES,
+            false => SHORT_KEYS,
+        };
+        match answer(&mut store, Budget::within(keys, SHORT_BYTES.min(most))) {
             Err(error) if error == TOO_MUCH => {}
-            short => return Ok(etcd.reply(store.revision(), &short?)),
+            short => return Ok(self.reply(store.revision(), &short?)),
         }
-        let etcd = etcd.clone();
-        let long = self.host.blocking(move |_| {
-            let long = answer(&mut store, Budget::within(u64::MAX, ANSWER_BYTES))?;
-            Ok(etcd.reply(store.revision(), &long))
-        });
-        long.await
+        let answer = Arc::new(answer);
+        let within = |bytes: u64| {
+            let (etcd, mut store, answer) = (self.clone(), store.clone(), answer.clone());
+            self.host.blocking(move |_| {
+                let long = answer(&mut store, Budget::within(u64::MAX, bytes))?;
+                Ok(etcd.reply(store.revision(), &long))
+            })
+        };
+        match within(LARGE_BYTES.min(most)).await {
+            Err(error) if error == TOO_MUCH => {}
+            long => return long,
+        }
+        let _turn = self.large_reads.acquire().await;
+        within(most).await.map_err(|error| match error == TOO_MUCH {
+            true => too_large(most),
+            false => error,
+        })
     }
 
     /// The store for a request that only reads, after its checks.
@@ -168,9 +186,22 @@ impl Etcd {
         let applied = self
             .order(&caller.who, Action::Compact { revision }, &[])
             .await?;
-        while physical && self.local().await?.swept_revision() < revision as u64 {
-            self.sweep(0).await?;
+        let step =
+            |store: Kv| (store.swept_revision() < revision as u64).then(|| least_step(&store));
+        while physical && let Some(changes) = step(self.local().await?) {
+            self.sweep(changes).await?;
         }
         Ok(self.reply_applied(&applied))
+    }
+}
+
+fn too_large(most: u64) -> Error {
+    let most = holdfast_api::units::format_bytes(most);
+    let text = format!(
+        "etcdserver: the answer is larger than {most}; read in pages with a limit, or raise etcd.answer_bytes"
+    );
+    Error {
+        text: text.into(),
+        ..TOO_MUCH
     }
 }

@@ -54,7 +54,7 @@ impl Etcd {
             _ => {
                 let HashKvRequest { revision: asked } = read(request)?;
                 let compact_revision = store.compacted_at();
-                let _one_at_a_time = self.hashing.acquire().await;
+                let _one_at_a_time = self.large_reads.acquire().await;
                 let hash = self.host.blocking(move |_| store.hash_up_to(asked)).await?;
                 let answer = HashResponse {
                     header: None,

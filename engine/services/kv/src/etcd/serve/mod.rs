@@ -98,6 +98,8 @@ pub struct Shared {
     tokens: Mutex<caller::Tokens>,
     /// Each hash of a password takes a core for a while.
     hashing: tokio::sync::Semaphore,
+    /// Lets one read at a time make a large answer, or hash the whole store.
+    large_reads: tokio::sync::Semaphore,
     /// Held while the members are asked for their versions.
     meeting: tokio::sync::Mutex<()>,
     calls: metrics::Calls,
@@ -152,6 +154,7 @@ impl Etcd {
             lessor: Mutex::default(),
             tokens: Mutex::default(),
             hashing: tokio::sync::Semaphore::new(1),
+            large_reads: tokio::sync::Semaphore::new(1),
             meeting: tokio::sync::Mutex::default(),
             calls: metrics::Calls::default(),
             host,

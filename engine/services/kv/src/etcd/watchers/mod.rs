@@ -26,6 +26,8 @@ use tokio::sync::Notify;
 const NOBODY: i64 = -1;
 /// The most changes that one turn of catching up looks at.
 const TURN_CHANGES: usize = 4096;
+/// A large change counts once more for so many bytes, since it may have to be read from a file.
+const CHANGE_BYTES: usize = 4096;
 
 /// Bounds on the watchers of a node.
 #[derive(Clone, Copy, Debug)]
@@ -292,7 +294,8 @@ impl Watchers {
             return;
         }
         let first = self.revision + 1;
-        if first < store.swept_revision() {
+        // After a snapshot from another member, the new revisions may be gigabytes.
+        if first < store.swept_revision() || store.is_in_file(first) {
             for stream in self.streams.values_mut() {
                 let starts = stream.watchers.iter().map(|(id, one)| (*id, one.next));
                 for (id, start) in starts.collect::<Vec<_>>() {
@@ -301,7 +304,7 @@ impl Watchers {
             }
         } else {
             for (revision, changes) in store.changes_from(first) {
-                self.spread(store, revision, changes);
+                self.spread(store, revision, &changes);
             }
         }
         self.revision = store.revision();
@@ -405,7 +408,10 @@ impl Watchers {
                 next = revision;
                 break;
             }
-            *left = left.saturating_sub(changes.len());
+            let cost = changes
+                .iter()
+                .map(|change| 1 + change.bytes() / CHANGE_BYTES);
+            *left = left.saturating_sub(cost.sum());
             let is_wanted = |c: &&Change| watcher.keys.contains(&c.key) && watcher.wants(c);
             let wanted = changes.iter().filter(is_wanted);
             let told = wanted.map(|change| describe(store, watcher, change, revision, floor));

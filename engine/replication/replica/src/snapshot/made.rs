@@ -1,0 +1,72 @@
+//! The bytes of a state with files. They are made again whenever they are read, so sending them needs no room on the disk.
+
+use crate::StateMachine;
+use std::{
+    fmt,
+    ops::Range,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+/// Makes the piece at a cursor, and tells the cursor of the next.
+type Piece = Box<dyn Fn(u64) -> (Vec<u8>, Option<u64>) + Send + Sync>;
+
+pub struct Made {
+    piece: Piece,
+    /// The place at which each piece begins, and its cursor.
+    starts: Vec<(u64, u64)>,
+    bytes: u64,
+    checksum: u32,
+}
+
+impl fmt::Debug for Made {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Made").field(&self.bytes).finish()
+    }
+}
+
+impl Made {
+    /// Makes all pieces once, for their places and their checksum. Returns `None` if `stop` is set meanwhile.
+    pub fn of(machine: impl StateMachine, piece_bytes: usize, stop: &AtomicBool) -> Option<Made> {
+        let piece = move |cursor| {
+            let files = machine.files().expect("it has files");
+            files.piece(cursor, piece_bytes)
+        };
+        let (mut starts, mut bytes, mut checksum, mut next) = (Vec::new(), 0, 0, Some(0));
+        while let Some(cursor) = next {
+            if stop.load(Ordering::Relaxed) {
+                return None;
+            }
+            starts.push((bytes, cursor));
+            let made;
+            (made, next) = piece(cursor);
+            bytes += made.len() as u64;
+            checksum = crc32c::crc32c_append(checksum, &made);
+        }
+        Some(Made {
+            piece: Box::new(piece),
+            starts,
+            bytes,
+            checksum,
+        })
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The checksum of some bytes and of these behind them.
+    pub fn append_to(&self, checksum: u32) -> u32 {
+        crc32c::crc32c_combine(checksum, self.checksum, self.bytes as usize)
+    }
+
+    /// Appends a range of the bytes to `out`.
+    pub fn read(&self, range: Range<u64>, out: &mut Vec<u8>) {
+        let first = self.starts.partition_point(|(at, _)| *at <= range.start) - 1;
+        let pieces = self.starts[first..].iter();
+        for (at, cursor) in pieces.take_while(|(at, _)| *at < range.end) {
+            let (piece, _) = (self.piece)(*cursor);
+            let cut = |place: u64| piece.len().min(place.saturating_sub(*at) as usize);
+            out.extend_from_slice(&piece[cut(range.start)..cut(range.end)]);
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Pages of events for watches over REST, and for programs that use the store directly.
+
+use super::{Change, KeyValue, Kv, lookup::Revision, version};
+use crate::{KeyRange, KvError, Mutant};
+use bytes::Bytes;
+use std::{
+    borrow::Borrow,
+    sync::{Arc, OnceLock},
+};
+
+/// The weight of the changes in files after which a look for events ends, whatever it has found.
+const SCANNED_BYTES: u64 = 4 << 20;
+
+/// What a watch or a subscriber sees of one change.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Event {
+    /// The key was set.
+    Put(KeyValue),
+    /// The key was removed.
+    Delete {
+        /// Which.
+        key: Bytes,
+    },
+}
+
+/// Changes in the order in which they happened.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Events {
+    /// Each revision that changed a watched key, with all its changes of watched keys.
+    pub revisions: Vec<(u64, Vec<Event>)>,
+    /// The revision to go on from: all events before it have been told.
+    pub next: u64,
+}
+
+/// The changes to which [`Kv::visit_events`] has given out references: a list that only grows. A clone begins without any.
+#[derive(Debug, Default)]
+pub(super) struct Lent(OnceLock<Box<(Vec<Revision>, Lent)>>);
+
+impl Clone for Lent {
+    fn clone(&self) -> Self {
+        Lent::default()
+    }
+}
+
+impl Lent {
+    fn keep(&self, revisions: Vec<Revision>) -> &[Revision] {
+        let (mut end, mut new) = (self, Box::new((revisions, Lent::default())));
+        loop {
+            let set = end.0.set(new);
+            let (kept, next) = &**end.0.get().expect("it is set");
+            match set {
+                Ok(()) => return kept,
+                Err(refused) => (end, new) = (next, refused),
+            }
+        }
+    }
+}
+
+impl Kv {
+    /// What happened to the keys of a range at revision `from` and after it, up to about `limit` events (a revision is
+    /// never split). It may end earlier if it has to read files.
+    pub fn events(&self, range: &KeyRange, from: u64, limit: usize) -> Result<Events, KvError> {
+        let mut revisions: Vec<(u64, Vec<Event>)> = Vec::new();
+        let next = self.tell(range, from, limit, |revision, change| {
+            let event = match &change.stored {
+                Some(stored) => Event::Put(stored.pair(&change.key, revision)),
+                None => Event::Delete {
+                    key: change.key.clone(),
+                },
+            };
+            match revisions.last_mut() {
+                Some((last, events)) if *last == revision => events.push(event),
+                _ => revisions.push((revision, vec![event])),
+            }
+        })?;
+        Ok(Events { revisions, next })
+    }
+
+    /// Tells of the same events one by one, without making anything of them: revision, key, and the value that it was
+    /// set to (`None`: removed). Returns the revision to go on from. What it reads from files stays in memory as long as this clone.
+    pub fn visit_events<'a>(
+        &'a self,
+        range: &KeyRange,
+        from: u64,
+        limit: usize,
+        mut tell: impl FnMut(u64, &'a Bytes, Option<&'a Bytes>),
+    ) -> Result<u64, KvError> {
+        let mut tell = |revision, change: &'a Change| {
+            let value = change.stored.as_ref().map(|stored| &stored.value);
+            tell(revision, &change.key, value);
+        };
+        if self.older.as_ref().is_none_or(|older| from > older.end()) {
+            let changes = self.memory.changes.range(from..);
+            let changes = changes.map(|(at, changes)| (*at, changes.iter()));
+            return self.select(changes, range, (from, limit), tell);
+        }
+        let mut read = Vec::new();
+        let next = self.tell(range, from, limit, |at, change| {
+            read.push((at, Arc::from([change.clone()])));
+        })?;
+        let read = self.lent.keep(read).iter();
+        read.for_each(|(at, changes)| tell(*at, &changes[0]));
+        Ok(next)
+    }
+
+    fn tell(
+        &self,
+        range: &KeyRange,
+        from: u64,
+        limit: usize,
+        mut tell: impl FnMut(u64, &Change),
+    ) -> Result<u64, KvError> {
+        let changes = self.changes_from(from.max(self.compact_revision()));
+        let changes = changes.map(|(at, all)| (at, (0..all.len()).map(move |n| all[n].clone())));
+        self.select(changes, range, (from, limit), |at, change| {
+            tell(at, &change)
+        })
+    }
+
+    /// Tells of those changes that belong to a page of events, and returns the revision to go on from.
+    fn select<C: Borrow<Change>>(
+        &self,
+        changes: impl Iterator<Item = (u64, impl Iterator<Item = C>)>,
+        range: &KeyRange,
+        (from, limit): (u64, usize),
+        mut tell: impl FnMut(u64, C),
+    ) -> Result<u64, KvError> {
+        if from < self.compact_revision() {
+            return Err(KvError::Compacted {
+                asked: from,
+                compact_revision: self.compact_revision(),
+            });
+        }
+        let (mut told, mut scanned) = (0, 0);
+        for (revision, changes) in changes {
+            if told >= limit || scanned >= SCANNED_BYTES {
+                return Ok(revision);
+            }
+            for change in changes {
+                if self.is_in_file(revision) {
+                    scanned += version::weight(change.borrow().bytes());
+                }
+                if !range.contains(&change.borrow().key) {
+                    continue;
+                }
+                if told >= limit && self.has(Mutant::RevisionCut) {
+                    return Ok(revision + 1);
+                }
+                told += 1;
+                tell(revision, change);
+            }
+        }
+        if self.has(Mutant::FutureWatchGoesBack) {
+            return Ok(self.revision + 1);
+        }
+        Ok(from.max(self.revision + 1))
+    }
+}

@@ -1,0 +1,151 @@
+//! Writes sealed changes into files.
+
+use super::{
+    Older, Sealed, Shelf,
+    run::{Draft, Kind, Run, Span, names_in},
+};
+use crate::{
+    EtcdMutant, Kv,
+    store::{
+        Change,
+        lookup::Revision,
+        version::{Mark, weight},
+    },
+};
+use holdfast_host::Disk;
+use std::{cmp::Reverse, io, path::Path, sync::Arc};
+
+/// Decides which versions a new file of keys needs. It is shown them by key, the newest of each first.
+pub(super) struct Sieve {
+    /// The oldest revision that can be read.
+    floor: u64,
+    /// No older file can have a version that a deletion has to hide.
+    is_oldest: bool,
+    /// The last key whose version at the floor was shown.
+    done: Option<Vec<u8>>,
+}
+
+impl Sieve {
+    pub fn new(store: &Kv, span: Span) -> Sieve {
+        Sieve {
+            floor: store.compact_revision,
+            is_oldest: span.after == 0 || store.plants(EtcdMutant::DeletionMergedAway),
+            done: None,
+        }
+    }
+
+    /// Takes a version's key, its revision, and whether it is a deletion.
+    pub fn keeps(&mut self, key: &[u8], (revision, is_deletion): (u64, bool)) -> bool {
+        if revision > self.floor {
+            return true;
+        }
+        if self.done.as_deref() == Some(key) {
+            return false;
+        }
+        key.clone_into(self.done.get_or_insert_default());
+        !(is_deletion && revision < self.floor && self.is_oldest)
+    }
+}
+
+/// Writes the sealed changes of a store that no clone has written. The files are durable, and on the shelf.
+pub(super) fn flush(
+    store: &Kv,
+    older: &Older,
+    disk: &mut dyn Disk,
+    folder: &Path,
+) -> io::Result<()> {
+    let shelf = &older.layers.shelf;
+    let written = shelf.runs().end();
+    if written == 0 {
+        disk.create_dir(folder)?;
+    }
+    for sealed in older.sealed().filter(|sealed| sealed.span.last > written) {
+        let keys = write_keys(store, shelf, sealed, disk, folder)?;
+        let readable = sealed.memory.changes.range(store.compact_revision..);
+        let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
+        let content = (marks, older.kept_in(store, sealed, 0));
+        let history = write_history(store, shelf, sealed.span, content, disk, folder)?;
+        if !store.plants(EtcdMutant::FolderUnsynced) {
+            disk.sync_dir(folder)?;
+        }
+        let mut runs = shelf.runs();
+        runs.keys.push(keys);
+        runs.history.push(history);
+    }
+    Ok(())
+}
+
+fn write_keys(
+    store: &Kv,
+    shelf: &Shelf,
+    sealed: &Sealed,
+    disk: &mut dyn Disk,
+    folder: &Path,
+) -> io::Result<Arc<Run>> {
+    let revisions = sealed.memory.changes.iter();
+    let versions = revisions.flat_map(|(at, changes)| changes.iter().map(|change| (*at, change)));
+    let mut versions: Vec<_> = versions
+        .map(|(at, one)| (&one.key[..], Reverse(at), one))
+        .collect();
+    versions.sort_unstable_by_key(|(key, at, _)| (*key, *at));
+    let name = shelf.name(Kind::Keys, sealed.span);
+    let room = (sealed.memory.keys.len().max(1) as u64, &shelf.room.cache);
+    let mut sieve = Sieve::new(store, sealed.span);
+    Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
+        for (key, Reverse(at), change) in versions {
+            if sieve.keeps(key, (at, change.stored.is_none())) {
+                draft.add_version(at, change)?;
+            }
+        }
+        Ok(0)
+    })
+}
+
+/// Writes a file of history with these marks and changes.
+pub(super) fn write_history(
+    store: &Kv,
+    shelf: &Shelf,
+    span: Span,
+    (marks, changes): (
+        impl Iterator<Item = (u64, Vec<Mark>)>,
+        impl Iterator<Item = Revision>,
+    ),
+    disk: &mut dyn Disk,
+    folder: &Path,
+) -> io::Result<Arc<Run>> {
+    let (name, room) = (shelf.name(Kind::History, span), (0, &shelf.room.cache));
+    Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
+        for (at, marks) in marks {
+            draft.add_marks(at, &marks)?;
+        }
+        let mut all = 0;
+        for (at, changes) in changes {
+            draft.add_changes(at, &changes)?;
+            all += changes.iter().map(|one| weight(one.bytes())).sum::<u64>();
+        }
+        Ok(all)
+    })
+}
+
+impl Kv {
+    /// Moves the changes of a snapshot that is being read into files, if memory is full or `last` is the store's revision and it has
+    /// files already. `last` is the revision that was read last, and `index` the snapshot's entry.
+    pub(crate) fn make_room(
+        &mut self,
+        disk: &mut dyn Disk,
+        folder: &Path,
+        (last, index): (u64, u64),
+    ) -> io::Result<()> {
+        if !(self.is_full() || self.older.is_some() && last == self.revision) {
+            return Ok(());
+        }
+        if let (None, Some(room)) = (&self.older, &self.room) {
+            room.go_on_after(&names_in(disk, folder)?);
+        }
+        self.seal_through(last, index);
+        let older = self.older.as_ref().expect("it was sealed");
+        flush(self, older, disk, folder)?;
+        self.older.iter_mut().for_each(Older::refresh);
+        Ok(())
+    }
+}

@@ -1,0 +1,406 @@
+//! The older revisions of a store that has outgrown memory: a log-structured merge tree whose values lie apart from its keys.
+//!
+//! At a snapshot the changes in memory are sealed, and written as one file of keys and one of history. [`tidy`] merges files later.
+//! `FILES.md` beside the crate's README says why that is safe.
+
+mod entries;
+mod flush;
+mod run;
+mod saved;
+mod tidy;
+
+pub(super) use entries::KeyCursor;
+
+use super::{
+    Kv,
+    lookup::Revision,
+    memory::Memory,
+    version::{Mark, Pair, Version},
+};
+use crate::KeyRange;
+use bytes::Bytes;
+use holdfast_host::Disk;
+use holdfast_replica::StateFiles;
+use holdfast_sorted::{Cache, KeyHash};
+use imbl::OrdMap;
+use run::{Family, Kind, Name, Run, Runs, Span};
+use std::{
+    io,
+    path::Path,
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+};
+
+/// The memory of a store that has files, unless it is told otherwise.
+pub const DEFAULT_MEMORY_BYTES: u64 = 128 << 20;
+
+/// What an operator can do about a file that cannot be read.
+const REMEDY: &str = "The other members have the data: move this node's folder away and start it with an empty one. \
+                      A node without others needs a backup";
+
+/// Unwraps what was read from a file. A store cannot answer without it, and a replica that went on would differ from the others.
+pub(super) fn sound<T>(read: io::Result<T>) -> T {
+    read.unwrap_or_else(|error| {
+        panic!("the key-value store cannot read its file {error}. {REMEDY}")
+    })
+}
+
+/// Makes an iterator of a reader of a file.
+fn read_all<T>(
+    reader: io::Result<impl FnMut() -> io::Result<Option<T>>>,
+) -> impl Iterator<Item = T> {
+    let mut next = sound(reader);
+    std::iter::from_fn(move || sound(next()))
+}
+
+/// The memory that all stores of one replica share.
+#[derive(Debug)]
+pub(super) struct Room {
+    bytes: u64,
+    cache: Cache,
+    /// The last number that a family or a file has got.
+    numbers: AtomicU64,
+}
+
+impl Room {
+    fn new(bytes: u64) -> Arc<Room> {
+        Arc::new(Room {
+            bytes,
+            cache: Cache::new(bytes / 2),
+            numbers: AtomicU64::new(0),
+        })
+    }
+
+    /// The weight of the changes that make one pair of files.
+    fn file_bytes(&self) -> u64 {
+        self.bytes / 4
+    }
+
+    fn next_number(&self) -> u64 {
+        self.numbers.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Makes sure that later numbers are above those in a folder.
+    fn go_on_after(&self, names: &[Name]) {
+        let used = names.iter().map(|name| name.serial).max();
+        self.numbers.fetch_max(used.unwrap_or(0), Ordering::Relaxed);
+    }
+}
+
+/// The newest files of a family. Clones of a store write them, and each takes them up when it is [refreshed](StateFiles::refresh).
+#[derive(Debug)]
+struct Shelf {
+    room: Arc<Room>,
+    family: Family,
+    runs: Mutex<Runs>,
+}
+
+impl Shelf {
+    fn runs(&self) -> MutexGuard<'_, Runs> {
+        self.runs.lock().expect("no panic under this lock")
+    }
+
+    fn name(&self, kind: Kind, span: Span) -> Name {
+        Name {
+            family: self.family,
+            span,
+            serial: self.room.next_number(),
+            kind,
+        }
+    }
+}
+
+/// Changes in memory that wait for their files.
+#[derive(Clone, Debug)]
+pub(super) struct Sealed {
+    span: Span,
+    weight: u64,
+    pub memory: Memory,
+}
+
+#[derive(Clone, Debug)]
+struct Layers {
+    shelf: Arc<Shelf>,
+    runs: Runs,
+    /// They follow the files, the oldest first.
+    sealed: Vec<Sealed>,
+}
+
+/// The revisions before those that a store changes in memory.
+#[derive(Clone, Debug)]
+pub(super) struct Older {
+    layers: Arc<Layers>,
+    /// The weight of the versions that no compaction has forgotten, for spans of revisions, by the revision before each.
+    kept: OrdMap<u64, u64>,
+    /// The weight that compactions have forgotten here since the last snapshot.
+    freed: u64,
+}
+
+impl Older {
+    fn new(room: &Arc<Room>, family: Family, runs: Runs) -> Older {
+        let shelf = Shelf {
+            room: room.clone(),
+            family,
+            runs: Mutex::new(runs.clone()),
+        };
+        let layers = Layers {
+            shelf: Arc::new(shelf),
+            runs,
+            sealed: Vec::new(),
+        };
+        Older {
+            layers: Arc::new(layers),
+            kept: OrdMap::new(),
+            freed: 0,
+        }
+    }
+
+    /// The last revision that is here.
+    pub fn end(&self) -> u64 {
+        let sealed = self.layers.sealed.last();
+        sealed.map_or(self.layers.runs.end(), |sealed| sealed.span.last)
+    }
+
+    pub fn sealed(&self) -> impl DoubleEndedIterator<Item = &Sealed> {
+        self.layers.sealed.iter()
+    }
+
+    /// The key's last change here that is not after `revision`.
+    pub fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
+        let mut sealed = self.sealed().rev();
+        let found = sealed.find_map(|sealed| sealed.memory.find(key, revision));
+        found.or_else(|| {
+            let (hash, runs) = (KeyHash::of(key), self.layers.runs.keys.iter().rev());
+            runs.filter(|run| run.name.span.after < revision && run.file.may_have(hash))
+                .find_map(|run| sound(sound(run.keys_from(key, revision)).version_of(key)))
+        })
+    }
+
+    /// A cursor over a range in each file of keys, the newest first.
+    pub fn cursors(&self, range: &KeyRange) -> Vec<KeyCursor<'_>> {
+        let runs = self.layers.runs.keys.iter().rev();
+        let cursors = runs.map(|run| sound(run.keys_from(range.start(), u64::MAX)));
+        Vec::from_iter(cursors.map(|cursor| cursor.until(range.end().cloned())))
+    }
+
+    /// The files of history from the one with this revision on.
+    fn history_from(&self, revision: u64) -> &[Arc<Run>] {
+        let history = &self.layers.runs.history;
+        &history[history.partition_point(|run| run.name.span.last < revision)..]
+    }
+
+    pub fn value_of(&self, pair: &Pair<'_>) -> Bytes {
+        let run = self.history_from(pair.modified).first();
+        let history = &run
+            .expect("both kinds of files cover the same revisions")
+            .file;
+        sound(entries::value_in(history, pair.modified, &pair.key))
+    }
+
+    /// The marks in the files, from a revision on.
+    pub fn marks_from(&self, first: u64) -> impl Iterator<Item = (u64, Vec<Mark>)> {
+        let runs = self.history_from(first).iter();
+        runs.flat_map(move |run| read_all(entries::marks_in(&run.file, first)))
+    }
+
+    /// The changes here that `store` keeps, from a revision on.
+    pub fn changes_from<'a>(
+        &'a self,
+        store: &'a Kv,
+        first: u64,
+    ) -> Box<dyn Iterator<Item = Revision> + 'a> {
+        let runs = self.history_from(first).iter();
+        let in_files = runs.flat_map(move |run| self.kept_in_file(store, run, first));
+        let sealed = self.sealed();
+        Box::new(in_files.chain(sealed.flat_map(move |one| self.kept_in(store, one, first))))
+    }
+
+    fn kept_in_file<'a>(
+        &self,
+        store: &'a Kv,
+        run: &'a Run,
+        first: u64,
+    ) -> impl Iterator<Item = Revision> + use<'a> {
+        let kept = self.kept(run.name.span);
+        let all = (kept > 0).then(|| read_all(entries::changes_in(&run.file, first)));
+        only_kept(store, all.into_iter().flatten(), kept, run.file.note())
+    }
+
+    fn kept_in<'a>(
+        &self,
+        store: &'a Kv,
+        sealed: &'a Sealed,
+        first: u64,
+    ) -> impl Iterator<Item = Revision> + use<'a> {
+        let all = sealed.memory.changes.range(first..);
+        let all = all.map(|(at, changes)| (*at, changes.clone()));
+        only_kept(store, all, self.kept(sealed.span), sealed.weight)
+    }
+
+    /// The weight of the versions of a span that are kept.
+    fn kept(&self, span: Span) -> u64 {
+        let parts = self.kept.range(span.after..span.last);
+        parts.map(|(_, weight)| weight).sum()
+    }
+
+    /// Notes that a compaction has forgotten a version of this revision.
+    pub fn forget(&mut self, revision: u64, weight: u64) {
+        if revision <= self.end() {
+            let (_, kept) = self
+                .kept
+                .get_prev_mut(&(revision - 1))
+                .expect("the first is at 0");
+            *kept -= weight;
+            self.freed += weight;
+        }
+    }
+
+    fn refresh(&mut self) {
+        let (end, layers) = (self.end(), &self.layers);
+        let mut runs = layers.shelf.runs().clone();
+        // A later clone may have written more.
+        for kind in [Kind::Keys, Kind::History] {
+            runs.of(kind).retain(|run| run.name.span.last <= end);
+        }
+        let waiting = self.sealed().filter(|one| one.span.last > runs.end());
+        let layers = Layers {
+            shelf: layers.shelf.clone(),
+            sealed: waiting.cloned().collect(),
+            runs,
+        };
+        let spans = layers.runs.history.iter().map(|run| run.name.span);
+        let spans = spans.chain(layers.sealed.iter().map(|sealed| sealed.span));
+        self.kept = spans.map(|span| (span.after, self.kept(span))).collect();
+        self.layers = Arc::new(layers);
+    }
+}
+
+/// Leaves out the forgotten changes of a layer that has the weight `all`, of which so much is `kept`.
+fn only_kept<'a>(
+    store: &'a Kv,
+    changes: impl Iterator<Item = Revision> + 'a,
+    kept: u64,
+    all: u64,
+) -> impl Iterator<Item = Revision> + 'a {
+    changes.filter_map(move |revision| match kept == all {
+        true => Some(revision),
+        false => store.kept_of(revision),
+    })
+}
+
+impl Kv {
+    /// The same empty store with a bound on its memory; 0 is none. In a replica, it moves into files when it weighs half of that.
+    #[must_use]
+    pub fn with_memory(self, bytes: u64) -> Self {
+        let room = (bytes > 0).then(|| Room::new(bytes));
+        Kv { room, ..self }
+    }
+
+    /// The number of its files, and their bytes.
+    pub fn file_sizes(&self) -> (u64, u64) {
+        let runs = self.older.iter().flat_map(|older| older.layers.runs.all());
+        runs.fold((0, 0), |(files, bytes), run| {
+            (files + 1, bytes + run.file.bytes())
+        })
+    }
+
+    /// Whether reading the changes of a revision takes a file.
+    pub(crate) fn is_in_file(&self, revision: u64) -> bool {
+        let is_in = |older: &Older| revision <= older.layers.runs.end();
+        self.older.as_ref().is_some_and(is_in)
+    }
+
+    /// Whether the changes in memory are to go into files.
+    fn is_full(&self) -> bool {
+        match (&self.older, &self.room) {
+            (Some(older), _) => self.fresh_bytes > older.layers.shelf.room.file_bytes(),
+            (None, Some(room)) => self.version_bytes > room.bytes / 2,
+            (None, None) => false,
+        }
+    }
+
+    /// Sets the changes in memory aside, which end with revision `last`. A store without files begins a family at entry `index`.
+    fn seal_through(&mut self, last: u64, index: u64) {
+        if let (None, Some(room)) = (&self.older, &self.room) {
+            let family = Family {
+                born: index,
+                number: room.next_number(),
+            };
+            self.older = Some(Older::new(room, family, Runs::default()));
+            self.fresh_bytes = self.version_bytes;
+        }
+        let older = self
+            .older
+            .as_mut()
+            .expect("only a store with a bound is full");
+        let after = older.end();
+        older.freed = 0;
+        if last > after {
+            let before = older.kept(Span { after: 0, last });
+            older.kept.insert(after, self.version_bytes - before);
+            Arc::make_mut(&mut older.layers).sealed.push(Sealed {
+                span: Span { after, last },
+                weight: std::mem::take(&mut self.fresh_bytes),
+                memory: std::mem::take(&mut self.memory),
+            });
+        }
+    }
+}
+
+impl StateFiles for Kv {
+    fn has_files(&self) -> bool {
+        self.older.is_some()
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        // Files lose only what the durable snapshot has forgotten.
+        let frees_much = |older: &Older| older.freed > older.layers.shelf.room.file_bytes();
+        self.is_full() || self.older.as_ref().is_some_and(frees_much) && !self.is_sweeping()
+    }
+
+    fn seal(&mut self, index: u64) {
+        if self.has_files() || self.is_full() {
+            self.seal_through(self.revision, index);
+        }
+    }
+
+    fn write_files(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<u8>> {
+        let older = self.older.as_ref().expect("it has files");
+        assert_eq!(older.end(), self.revision, "it was sealed");
+        flush::flush(self, older, disk, folder)?;
+        Ok(saved::encode(self, older))
+    }
+
+    fn refresh(&mut self) {
+        self.older.iter_mut().for_each(Older::refresh);
+    }
+
+    fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
+        crate::snapshot::piece(self, cursor, bytes)
+    }
+
+    fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()> {
+        tidy::clear_up(self.older.as_ref(), disk, folder)
+    }
+
+    fn tidy(
+        &mut self,
+        disk: &mut dyn Disk,
+        folder: &Path,
+        index: u64,
+        stop: &AtomicBool,
+    ) -> io::Result<bool> {
+        self.refresh();
+        let has_worked = tidy::step(self, disk, folder, index, stop);
+        self.refresh();
+        match has_worked {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                Err(io::Error::new(error.kind(), format!("{error}. {REMEDY}")))
+            }
+            Err(_) if stop.load(Ordering::Relaxed) => Ok(false),
+            other => other,
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The store in a replica's own snapshot, once it has files: its counts, its annex, and the family of the files.
+
+use super::{
+    DEFAULT_MEMORY_BYTES, Older, REMEDY, Room,
+    run::{Family, Runs, names_in},
+};
+use crate::{EtcdMutant, Kv, snapshot, store::Annex};
+use bytes::Bytes;
+use holdfast_host::Disk;
+use holdfast_replica::ReadError;
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+use std::{io, path::Path};
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    revision: u64,
+    compact_revision: u64,
+    live: u64,
+    live_bytes: u64,
+    versions: u64,
+    version_bytes: u64,
+    family: Family,
+    kept: OrdMap<u64, u64>,
+    annex: Annex,
+    /// The keys of each lease. Finding them in the files would take a look at all keys.
+    leased: Vec<(i64, OrdSet<Bytes>)>,
+}
+
+pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
+    let mut leased = store.annex.leases.all_keys();
+    if store.plants(EtcdMutant::LeaseKeysNotSaved) {
+        leased.clear();
+    }
+    snapshot::naming_files(&Saved {
+        revision: store.revision,
+        compact_revision: store.compact_revision,
+        live: store.live,
+        live_bytes: store.live_bytes,
+        versions: store.versions,
+        version_bytes: store.version_bytes,
+        family: older.layers.shelf.family,
+        kept: older.kept.clone(),
+        annex: store.annex.clone(),
+        leased,
+    })
+}
+
+impl Kv {
+    /// Opens the store that an own snapshot describes in `part`. It gets the settings of this one.
+    pub(crate) fn open_saved(
+        &self,
+        part: &[u8],
+        disk: &mut dyn Disk,
+        folder: &Path,
+    ) -> Result<Kv, ReadError> {
+        let saved: Saved = postcard::from_bytes(part).map_err(snapshot::corrupt)?;
+        let room = self.room.clone();
+        let room = room.unwrap_or_else(|| Room::new(DEFAULT_MEMORY_BYTES));
+        room.go_on_after(&names_in(disk, folder)?);
+        let runs = match Runs::open(disk, folder, (saved.family, saved.revision), &room.cache) {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                return Err(snapshot::corrupt(format_args!("{error}. {REMEDY}")).into());
+            }
+            opened => opened?,
+        };
+        let mut older = Older {
+            kept: saved.kept,
+            ..Older::new(&room, saved.family, runs)
+        };
+        older.refresh();
+        let mut annex = saved.annex;
+        annex.leases.attach(saved.leased);
+        Ok(Kv {
+            live: saved.live,
+            live_bytes: saved.live_bytes,
+            versions: saved.versions,
+            version_bytes: saved.version_bytes,
+            annex,
+            older: Some(older),
+            ..self.empty_at(saved.revision, saved.compact_revision)
+        })
+    }
+}

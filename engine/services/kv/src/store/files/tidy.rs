@@ -1,0 +1,196 @@
+//! Merges files, and removes those that nobody needs. It works on the state of a durable snapshot, beside reads and writes.
+
+use super::{
+    Older, entries,
+    flush::{Sieve, write_history},
+    run::{Draft, Kind, Name, Run, Span, names_in, remove},
+};
+use crate::{EtcdMutant, Kv};
+use holdfast_host::Disk;
+use holdfast_sorted::Merged;
+use std::{
+    collections::BTreeSet,
+    io,
+    ops::Range,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// The least number of files that are merged only because they are many.
+const LEAST_MERGED: usize = 4;
+
+/// Removes everything in the folder but the files of a store.
+pub(super) fn clear_up(
+    older: Option<&Older>,
+    disk: &mut dyn Disk,
+    folder: &Path,
+) -> io::Result<()> {
+    let runs = older.iter().flat_map(|older| older.layers.runs.all());
+    let own: BTreeSet<String> = runs.map(|run| run.name.to_string()).collect();
+    // A merged file may have got its name just before a process ended.
+    disk.sync_dir(folder)?;
+    for name in disk.list(folder)? {
+        let is_ours = Name::parse(name.strip_suffix(".tmp").unwrap_or(&name)).is_some();
+        if is_ours && !own.contains(&name) {
+            remove(disk, &folder.join(name))?;
+        }
+    }
+    disk.sync_dir(folder)
+}
+
+/// Does the most urgent piece of work. Returns false if there is none.
+pub(super) fn step(
+    store: &Kv,
+    disk: &mut dyn Disk,
+    folder: &Path,
+    index: u64,
+    stop: &AtomicBool,
+) -> io::Result<bool> {
+    let Some(older) = &store.older else {
+        return remove_other_families(None, disk, folder, index);
+    };
+    let runs = &older.layers.runs;
+    let (inputs, merged) = if let Some(chosen) = choose_keys(&runs.keys, store.versions) {
+        let inputs = &runs.keys[chosen];
+        (
+            inputs,
+            merge_keys(store, older, inputs, disk, folder, stop)?,
+        )
+    } else if let Some(chosen) = choose_history(older) {
+        let inputs = &runs.history[chosen];
+        (inputs, merge_history(store, older, inputs, disk, folder)?)
+    } else {
+        return remove_other_families(Some(older), disk, folder, index);
+    };
+    disk.sync_dir(folder)?;
+    {
+        let mut shelved = older.layers.shelf.runs();
+        let of_kind = shelved.of(merged.name.kind);
+        let first = of_kind.partition_point(|run| run.name.span.last <= merged.name.span.after);
+        of_kind.splice(first..first + inputs.len(), [merged]);
+    }
+    for input in inputs {
+        remove(disk, &input.name.path(folder))?;
+    }
+    Ok(true)
+}
+
+/// Removes the files of earlier stores. A family that began at `index` or later may be that of a snapshot which is being received.
+fn remove_other_families(
+    older: Option<&Older>,
+    disk: &mut dyn Disk,
+    folder: &Path,
+    index: u64,
+) -> io::Result<bool> {
+    let own = older.map(|older| older.layers.shelf.family);
+    for name in names_in(disk, folder)? {
+        if Some(name.family) != own && name.family.born < index {
+            remove(disk, &name.path(folder))?;
+        }
+    }
+    Ok(false)
+}
+
+fn span_of(runs: &[Arc<Run>]) -> Span {
+    Span {
+        after: runs[0].name.span.after,
+        last: runs[runs.len() - 1].name.span.last,
+    }
+}
+
+/// Chooses all files of keys if half of their entries are forgotten. Otherwise it chooses the newest ones, from the first that is not
+/// larger than all after it. So their number grows with the logarithm of the store's size.
+fn choose_keys(runs: &[Arc<Run>], versions: u64) -> Option<Range<usize>> {
+    let mut newer: u64 = runs.iter().map(|run| run.file.entries()).sum();
+    if newer > 2 * versions {
+        return Some(0..runs.len());
+    }
+    let first = runs.iter().position(|run| {
+        newer -= run.file.entries();
+        run.file.entries() <= newer
+    })?;
+    (runs.len() - first >= LEAST_MERGED).then_some(first..runs.len())
+}
+
+/// Chooses neighbouring files of history that fit into one: those that are half forgotten, or else several small ones.
+fn choose_history(older: &Older) -> Option<Range<usize>> {
+    let runs = &older.layers.runs.history;
+    let kept: Vec<u64> = runs.iter().map(|run| older.kept(run.name.span)).collect();
+    let is_sparse = |at: &usize| 2 * kept[*at] < runs[*at].file.note();
+    let fitting = |first: usize| {
+        let (kept, mut room) = (&kept, older.layers.shelf.room.file_bytes());
+        (first..runs.len()).take_while(move |at| {
+            let fits = kept[*at] <= room || *at == first;
+            room = room.saturating_sub(kept[*at]);
+            fits
+        })
+    };
+    if let Some(first) = (0..runs.len()).find(is_sparse) {
+        return Some(first..first + fitting(first).take_while(is_sparse).count());
+    }
+    (0..runs.len()).find_map(|first| {
+        let chosen = first..first + fitting(first).count();
+        let weights = kept[chosen.clone()].iter();
+        // A large file is not written again for the sake of tiny ones.
+        let is_even = 2 * weights.clone().max()? <= weights.sum();
+        (chosen.len() >= LEAST_MERGED && is_even).then_some(chosen)
+    })
+}
+
+fn merge_keys(
+    store: &Kv,
+    older: &Older,
+    inputs: &[Arc<Run>],
+    disk: &mut dyn Disk,
+    folder: &Path,
+    stop: &AtomicBool,
+) -> io::Result<Arc<Run>> {
+    let (shelf, span) = (&older.layers.shelf, span_of(inputs));
+    let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
+    let (mut merged, mut sieve) = (Merged::new(cursors?), Sieve::new(store, span));
+    let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
+    let room = (entries.min(store.versions).max(1), &shelf.room.cache);
+    let name = shelf.name(Kind::Keys, span);
+    Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
+        while let Some(entry) = merged.entry() {
+            if stop.load(Ordering::Relaxed) {
+                return Err(io::Error::other("the replica stops"));
+            }
+            if sieve.keeps(entry.key, entries::describe(&entry)) {
+                draft.add(entry.key, entry.number, &[entry.value])?;
+            }
+            merged.advance()?;
+        }
+        Ok(0)
+    })
+}
+
+fn merge_history(
+    store: &Kv,
+    older: &Older,
+    inputs: &[Arc<Run>],
+    disk: &mut dyn Disk,
+    folder: &Path,
+) -> io::Result<Arc<Run>> {
+    let span = span_of(inputs);
+    let marks = older.marks_from(store.compact_revision.max(span.after + 1));
+    let marks = marks.take_while(|(at, _)| *at <= span.last);
+    let changes = inputs
+        .iter()
+        .flat_map(|run| older.kept_in_file(store, run, 0));
+    let changes = changes.filter(|(at, changes)| {
+        let is_present = |change| store.is_shown(change, *at, store.revision);
+        !store.plants(EtcdMutant::ReadableVersionMergedAway) || changes.iter().any(is_present)
+    });
+    write_history(
+        store,
+        &older.layers.shelf,
+        span,
+        (marks, changes),
+        disk,
+        folder,
+    )
+}

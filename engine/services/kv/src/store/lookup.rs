@@ -1,0 +1,186 @@
+//! Finds versions and changes in memory and in files alike.
+//!
+//! Files, and the memory above them, also hold versions that a compaction has forgotten. Nothing here shows them, so two stores with
+//! the same commands answer alike whatever their files are.
+
+use super::{
+    Change, KeyValue, Kv,
+    files::{KeyCursor, sound},
+    memory::{Index, Memory},
+    version::{Mark, Pair, Version},
+};
+use crate::KeyRange;
+use bytes::Bytes;
+use std::{borrow::Cow, iter::Peekable, ops::ControlFlow, sync::Arc};
+
+/// The revision at which a read sees everything, also the earlier steps of its transaction.
+pub(super) const NOW: u64 = u64::MAX;
+
+/// The changes of one revision.
+pub(crate) type Revision = (u64, Arc<[Change]>);
+
+type Indexes<'a> = Peekable<Box<dyn Iterator<Item = (&'a Bytes, &'a Index)> + 'a>>;
+
+/// The keys of one layer, in order.
+enum Walker<'a> {
+    Memory(&'a Memory, Indexes<'a>),
+    File(KeyCursor<'a>),
+}
+
+impl<'a> Walker<'a> {
+    fn key(&mut self) -> Option<&[u8]> {
+        match self {
+            Walker::Memory(_, indexes) => indexes.peek().map(|(key, _)| &key[..]),
+            Walker::File(cursor) => cursor.key(),
+        }
+    }
+
+    fn kept_key(&mut self) -> Option<Cow<'a, Bytes>> {
+        match self {
+            Walker::Memory(_, indexes) => indexes.peek().map(|(key, _)| Cow::Borrowed(*key)),
+            Walker::File(cursor) => cursor.key().map(Bytes::copy_from_slice).map(Cow::Owned),
+        }
+    }
+
+    /// Passes the present key. Returns its last version in this layer, and the last one that is not after `revision`.
+    fn pass(&mut self, key: &[u8], revision: u64) -> (Version<'a>, Option<Version<'a>>) {
+        match self {
+            Walker::Memory(memory, indexes) => {
+                let (_, index) = indexes.next().expect("it stands at the key");
+                (index.latest(), memory.version_at(key, index, revision))
+            }
+            Walker::File(cursor) => sound(cursor.pass(key, revision)),
+        }
+    }
+}
+
+impl Kv {
+    /// The layers in memory, the newest first.
+    fn memories(&self) -> impl DoubleEndedIterator<Item = &Memory> {
+        let sealed = self.older.iter().flat_map(|older| older.sealed());
+        std::iter::once(&self.memory).chain(sealed.rev().map(|sealed| &sealed.memory))
+    }
+
+    /// The key's last change that is not after `revision`, which must be readable.
+    pub(super) fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
+        let found = self.memory.find(key, revision);
+        found.or_else(|| self.older.as_ref()?.find(key, revision))
+    }
+
+    /// The key as of `revision`, if it exists then.
+    pub(super) fn pair_at<'a>(&'a self, key: &'a Bytes, revision: u64) -> Option<Pair<'a>> {
+        self.find(key, revision)?.of(Cow::Borrowed(key))
+    }
+
+    /// Whether the store still knows a key whose last change is this. Only such keys count for a budget.
+    pub(super) fn is_known(&self, last: &Version<'_>) -> bool {
+        last.facts.is_some() || last.modified >= self.compact_revision
+    }
+
+    pub(super) fn value_of(&self, pair: &Pair<'_>) -> Bytes {
+        match (pair.value, &self.older) {
+            (Some(value), _) => value.clone(),
+            (None, Some(older)) if pair.facts.value_bytes > 0 => older.value_of(pair),
+            (None, _) => Bytes::new(),
+        }
+    }
+
+    pub(super) fn key_value(&self, pair: Pair<'_>) -> KeyValue {
+        KeyValue {
+            value: self.value_of(&pair),
+            key: pair.key.into_owned(),
+            create_revision: pair.facts.create_revision,
+            mod_revision: pair.modified,
+            version: pair.facts.version,
+        }
+    }
+
+    /// One item for each [known](Kv::is_known) key of a range, in order: its pair, if it exists at `revision`.
+    pub(super) fn walk<'a>(
+        &'a self,
+        range: &KeyRange,
+        revision: u64,
+    ) -> impl Iterator<Item = Option<Pair<'a>>> + use<'a> {
+        let mut walkers = Vec::new();
+        if !range.is_empty() {
+            for memory in self.memories() {
+                let indexes: Box<dyn Iterator<Item = _>> =
+                    Box::new(memory.keys.range::<_, Bytes>(range.bounds()));
+                walkers.push(Walker::Memory(memory, indexes.peekable()));
+            }
+            let files = self.older.iter().flat_map(|older| older.cursors(range));
+            walkers.extend(files.map(Walker::File));
+        }
+        std::iter::from_fn(move || {
+            loop {
+                let keys = walkers.iter_mut().enumerate();
+                let (_, newest) = keys.filter_map(|(at, one)| Some((one.key()?, at))).min()?;
+                let key = walkers[newest].kept_key()?;
+                let (last, mut found) = walkers[newest].pass(&key, revision);
+                for walker in &mut walkers[newest + 1..] {
+                    if walker.key() == Some(&key) {
+                        found = found.or(walker.pass(&key, revision).1);
+                    }
+                }
+                if self.is_known(&last) {
+                    return Some(found.and_then(|version| version.of(key)));
+                }
+            }
+        })
+    }
+
+    /// The changes that are kept, in order, from a revision on.
+    pub(crate) fn changes_from(&self, first: u64) -> impl Iterator<Item = Revision> {
+        let older = self.older.as_ref().filter(|older| first <= older.end());
+        let older = older.map(|older| older.changes_from(self, first));
+        let latest = self.memory.changes.range(first..);
+        let latest = latest.map(|(at, changes)| (*at, changes.clone()));
+        let latest = latest.filter_map(|revision| match self.older {
+            Some(_) => self.kept_of(revision),
+            None => Some(revision),
+        });
+        older.into_iter().flatten().chain(latest)
+    }
+
+    /// The changes of a revision that no compaction has forgotten, if there are any.
+    pub(super) fn kept_of(&self, (at, changes): Revision) -> Option<Revision> {
+        if at >= self.compact_revision {
+            return Some((at, changes));
+        }
+        let kept = changes
+            .iter()
+            .filter(|change| self.is_shown(change, at, self.compact_revision));
+        let kept: Arc<[Change]> = kept.cloned().collect();
+        (!kept.is_empty()).then_some((at, kept))
+    }
+
+    /// Whether a read at `revision` shows this change of revision `at`.
+    pub(super) fn is_shown(&self, change: &Change, at: u64, revision: u64) -> bool {
+        let is_it = |version: Version<'_>| version.modified == at;
+        change.stored.is_some() && self.find(&change.key, revision).is_some_and(is_it)
+    }
+
+    /// Visits the marks of each revision from `first` on, which must not be swept.
+    pub(super) fn visit_marks(
+        &self,
+        first: u64,
+        mut visit: impl FnMut(u64, &[Mark]) -> ControlFlow<()>,
+    ) {
+        let in_files = self.older.iter().flat_map(|older| older.marks_from(first));
+        for (at, marks) in in_files {
+            if visit(at, &marks).is_break() {
+                return;
+            }
+        }
+        let mut marks = Vec::new();
+        for memory in self.memories().rev() {
+            for (at, changes) in memory.changes.range(first..) {
+                marks.clear();
+                marks.extend(changes.iter().map(Change::mark));
+                if visit(*at, &marks).is_break() {
+                    return;
+                }
+            }
+        }
+    }
+}

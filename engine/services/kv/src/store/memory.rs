@@ -1,0 +1,117 @@
+//! The changes of some revisions in memory: all of a small store, and the latest of a large one.
+
+use super::{Change, Stored, version::Version};
+use bytes::Bytes;
+use imbl::{OrdMap, Vector};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
+
+/// The places of a key's versions.
+#[derive(Clone, Debug)]
+pub(super) struct Index {
+    /// The revision of the last change.
+    pub modified: u64,
+    /// What that left; `None` for a deletion.
+    pub stored: Option<Stored>,
+    /// The revisions of the changes before, ascending, as far as they are here.
+    past: Vector<u64>,
+}
+
+impl Index {
+    pub fn new(modified: u64, stored: Option<Stored>) -> Index {
+        Index {
+            modified,
+            stored,
+            past: Vector::new(),
+        }
+    }
+
+    pub fn latest(&self) -> Version<'_> {
+        Version::in_memory(self.modified, self.stored.as_ref())
+    }
+
+    pub fn push(&mut self, modified: u64, stored: Option<Stored>) {
+        self.past.push_back(self.modified);
+        (self.modified, self.stored) = (modified, stored);
+    }
+}
+
+/// Changes by key and by revision. Clones share what they have in common.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Memory {
+    pub keys: OrdMap<Bytes, Index>,
+    pub changes: OrdMap<u64, Arc<[Change]>>,
+}
+
+impl Memory {
+    /// The key's last change here that is not after `revision`.
+    pub fn find(&self, key: &[u8], revision: u64) -> Option<Version<'_>> {
+        self.version_at(key, self.keys.get(key)?, revision)
+    }
+
+    /// The same for a key whose index is known.
+    pub fn version_at<'a>(
+        &'a self,
+        key: &[u8],
+        index: &'a Index,
+        revision: u64,
+    ) -> Option<Version<'a>> {
+        if index.modified <= revision {
+            return Some(index.latest());
+        }
+        let newer = match index.past.binary_search(&revision) {
+            Ok(exact) => exact + 1,
+            Err(place) => place,
+        };
+        let at = *index.past.get(newer.checked_sub(1)?)?;
+        let changes = self.changes.get(&at).expect("an indexed version is kept");
+        let change = changes.iter().find(|change| change.key == key);
+        let stored = &change.expect("an indexed version is kept").stored;
+        Some(Version::in_memory(at, stored.as_ref()))
+    }
+
+    /// Drops the versions that were replaced after `deletions.start` and up to `revision`, and the deletions of that range. Only for a
+    /// store that has all its changes here.
+    pub fn forget(&mut self, revision: u64, deletions: Range<u64>) {
+        let mut gone: Vec<(u64, Bytes)> = Vec::new();
+        for (at, changes) in self.changes.range(deletions.start..=revision) {
+            for change in changes.iter() {
+                let replaced = change.replaced.filter(|_| *at > deletions.start);
+                let deleted =
+                    Some(*at).filter(|at| change.stored.is_none() && deletions.contains(at));
+                for old in replaced.map(|old| old.revision).into_iter().chain(deleted) {
+                    let index = self.keys.get_mut(&change.key);
+                    let index = index.expect("a kept change has an index");
+                    let oldest = index.past.front().copied().unwrap_or(index.modified);
+                    assert_eq!(oldest, old, "changes and index name the same versions");
+                    if index.past.pop_front().is_none() {
+                        self.keys.remove(&change.key);
+                    }
+                    gone.push((old, change.key.clone()));
+                }
+            }
+        }
+        // Most revisions have one change. The others are written anew once.
+        let mut in_part: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
+        for (at, key) in gone {
+            match self.changes.remove(&at) {
+                Some(changes) if changes.len() > 1 => {
+                    self.changes.insert(at, changes);
+                    in_part.entry(at).or_default().insert(key);
+                }
+                _ => {}
+            }
+        }
+        for (at, keys) in in_part {
+            let changes = self.changes.remove(&at).expect("it was put back");
+            let kept = changes.iter().filter(|change| !keys.contains(&change.key));
+            let kept: Arc<[Change]> = kept.cloned().collect();
+            if !kept.is_empty() {
+                self.changes.insert(at, kept);
+            }
+        }
+    }
+}

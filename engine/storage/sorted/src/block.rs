@@ -1,0 +1,135 @@
+//! The blocks of a file.
+
+use bytes::Bytes;
+
+/// The number of entries, and the kind of the block.
+const TAIL_BYTES: usize = 5;
+
+/// One entry of a file. Entries are in the order of their keys, and then of their numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Entry<'a> {
+    /// The key.
+    pub key: &'a [u8],
+    /// Tells entries with the same key apart.
+    pub number: u64,
+    /// The value.
+    pub value: &'a [u8],
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn place(&self) -> (&'a [u8], u64) {
+        (self.key, self.number)
+    }
+}
+
+/// A block that has passed its checksum.
+#[derive(Clone, Debug)]
+pub(crate) struct Block {
+    pub bytes: Bytes,
+    pub count: usize,
+    pub is_leaf: bool,
+    /// The place of the table with the ends of the entries.
+    ends: usize,
+}
+
+impl Block {
+    pub fn decode(bytes: Bytes) -> Option<Block> {
+        let (rest, [a, b, c, d, kind]) = bytes.split_last_chunk::<TAIL_BYTES>()?;
+        let count = u32::from_le_bytes([*a, *b, *c, *d]) as usize;
+        Some(Block {
+            ends: rest.len().checked_sub(count.checked_mul(4)?)?,
+            count,
+            is_leaf: *kind == 0,
+            bytes,
+        })
+    }
+
+    fn end(&self, index: usize) -> Option<usize> {
+        let end = self.bytes.get(self.ends + 4 * index..)?.first_chunk()?;
+        Some(u32::from_le_bytes(*end) as usize)
+    }
+
+    /// Returns `None` if the block is malformed.
+    pub fn entry(&self, index: usize) -> Option<Entry<'_>> {
+        let begin = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
+        let mut rest = self.bytes.get(begin..self.end(index)?)?;
+        let (key_bytes, number) = (take_number(&mut rest)?, take_number(&mut rest)?);
+        let (key, value) = rest.split_at_checked(usize::try_from(key_bytes).ok()?)?;
+        Some(Entry { key, number, value })
+    }
+
+    /// The index of the first entry that is not before `place`; `count` if there is none.
+    pub fn search(&self, place: (&[u8], u64)) -> Option<usize> {
+        let (mut low, mut high) = (0, self.count);
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.entry(middle)?.place() < place {
+                true => low = middle + 1,
+                false => high = middle,
+            }
+        }
+        Some(low)
+    }
+}
+
+/// A block that is being filled.
+#[derive(Debug, Default)]
+pub(crate) struct Draft {
+    entries: Vec<u8>,
+    ends: Vec<u32>,
+    /// The key and the number of the entry that was added last, also after the block is written.
+    pub last: (Vec<u8>, u64),
+}
+
+impl Draft {
+    pub fn add(&mut self, (key, number): (&[u8], u64), value: &[&[u8]]) {
+        put_number(&mut self.entries, key.len() as u64);
+        put_number(&mut self.entries, number);
+        self.entries.extend_from_slice(key);
+        for part in value {
+            self.entries.extend_from_slice(part);
+        }
+        let end = u32::try_from(self.entries.len()).expect("an entry is far below 4 GiB");
+        self.ends.push(end);
+        key.clone_into(&mut self.last.0);
+        self.last.1 = number;
+    }
+
+    pub fn count(&self) -> usize {
+        self.ends.len()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.entries.len() + 4 * self.ends.len()
+    }
+
+    /// Moves the block to the end of `out`, without its checksum. Leaves are at level 0.
+    pub fn move_to(&mut self, out: &mut Vec<u8>, level: usize) {
+        let count = self.ends.len() as u32;
+        out.append(&mut self.entries);
+        for end in self.ends.drain(..).chain([count]) {
+            out.extend_from_slice(&end.to_le_bytes());
+        }
+        out.push(u8::from(level > 0));
+    }
+}
+
+fn put_number(out: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+fn take_number(bytes: &mut &[u8]) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *bytes.split_off_first()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}

@@ -1,0 +1,213 @@
+//! Finds entries in a file, and walks through them.
+
+use crate::{Cache, Entry, FOOTER_BYTES, KeyHash, MAGIC, block::Block, checksum};
+use bytes::Bytes;
+use holdfast_host::FrozenFile;
+use std::{fmt, io, ops::Range, sync::Arc};
+
+/// No tree is deeper, since a block has at least eight below it.
+const MAX_DEPTH: usize = 24;
+
+/// An open file. Every error names it; damage is [`io::ErrorKind::InvalidData`].
+pub struct SortedFile {
+    source: Source,
+    cache: Cache,
+    /// Its number in the cache.
+    id: u64,
+    root: Block,
+    filter: Bytes,
+    entries: u64,
+    note: u64,
+}
+
+struct Source {
+    name: String,
+    file: Arc<dyn FrozenFile>,
+}
+
+impl Source {
+    fn damaged(&self, why: impl fmt::Display) -> io::Error {
+        let message = format!("{} is damaged: {why}", self.name);
+        io::Error::new(io::ErrorKind::InvalidData, message)
+    }
+
+    fn formed<T>(&self, part: Option<T>) -> io::Result<T> {
+        part.ok_or_else(|| self.damaged("a block is malformed"))
+    }
+
+    /// Reads bytes that end with their checksum, and returns them without it.
+    fn read(&self, range: Range<u64>) -> io::Result<Bytes> {
+        if range.end > self.file.bytes() || range.start.saturating_add(4) > range.end {
+            return Err(self.damaged("it is cut short"));
+        }
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        let read = self.file.read_exact_at(range.start, &mut bytes);
+        read.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.name)))?;
+        let end = bytes.len() - 4;
+        if checksum(range.start, &bytes[..end]) != bytes[end..] {
+            let at = range.start;
+            return Err(self.damaged(format_args!("the checksum at byte {at} does not match")));
+        }
+        bytes.truncate(end);
+        Ok(bytes.into())
+    }
+
+    fn block(&self, range: Range<u64>) -> io::Result<Block> {
+        self.formed(Block::decode(self.read(range)?))
+    }
+}
+
+impl fmt::Debug for SortedFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.source.name)
+    }
+}
+
+impl SortedFile {
+    /// Reads the file's root and its filter. `name` is for messages.
+    pub fn open(name: String, file: Arc<dyn FrozenFile>, cache: &Cache) -> io::Result<SortedFile> {
+        let (bytes, source) = (file.bytes(), Source { name, file });
+        let footer_at = bytes.saturating_sub(FOOTER_BYTES);
+        let footer = source.read(footer_at..bytes)?;
+        let (&[root, filter, entries, note, MAGIC], []) = footer.as_chunks::<8>() else {
+            return Err(source.damaged("it is no sorted file"));
+        };
+        let [root, filter, entries, note] = [root, filter, entries, note].map(u64::from_le_bytes);
+        Ok(SortedFile {
+            root: source.block(root..filter)?,
+            filter: source.read(filter..footer_at)?,
+            source,
+            cache: cache.clone(),
+            id: cache.enrol(),
+            entries,
+            note,
+        })
+    }
+
+    /// The number of its entries.
+    pub fn entries(&self) -> u64 {
+        self.entries
+    }
+
+    /// Its length.
+    pub fn bytes(&self) -> u64 {
+        self.source.file.bytes()
+    }
+
+    /// The number with which its owner has [finished](crate::Writer::finish) it.
+    pub fn note(&self) -> u64 {
+        self.note
+    }
+
+    /// The error for content that its owner cannot use.
+    pub fn damaged(&self, why: impl fmt::Display) -> io::Error {
+        self.source.damaged(why)
+    }
+
+    /// Returns false if it certainly has no entry with that key. Reads nothing.
+    pub fn may_have(&self, key: KeyHash) -> bool {
+        key.may_be_in(&self.filter)
+    }
+
+    /// A cursor at the first entry that is not before this key and number.
+    pub fn seek(&self, key: &[u8], number: u64) -> io::Result<Cursor<'_>> {
+        let mut cursor = Cursor {
+            file: self,
+            path: Vec::with_capacity(4),
+        };
+        cursor.seek(key, number)?;
+        Ok(cursor)
+    }
+}
+
+/// A place in a file. The leaves that it seeks are cached, and those that it only walks through are not.
+#[derive(Debug)]
+pub struct Cursor<'a> {
+    file: &'a SortedFile,
+    /// The blocks from the root to the leaf, and the entry in each. Empty behind the last entry.
+    path: Vec<(Block, usize)>,
+}
+
+impl Cursor<'_> {
+    /// The entry at which it stands; `None` behind the last.
+    pub fn entry(&self) -> Option<Entry<'_>> {
+        let (leaf, index) = self.path.last()?;
+        leaf.entry(*index)
+    }
+
+    /// A part of the present entry as bytes of its own. A small part is copied, so that it does not keep its block in memory.
+    ///
+    /// # Panics
+    /// If it is no such part.
+    pub fn keep(&self, part: &[u8]) -> Bytes {
+        let (leaf, _) = self.path.last().expect("it stands at an entry");
+        match 2 * part.len() >= leaf.bytes.len() {
+            true => leaf.bytes.slice_ref(part),
+            false => Bytes::copy_from_slice(part),
+        }
+    }
+
+    /// Goes to the first entry that is not before this key and number.
+    pub fn seek(&mut self, key: &[u8], number: u64) -> io::Result<()> {
+        self.path.clear();
+        let mut block = self.file.root.clone();
+        loop {
+            let index = self.file.source.formed(block.search((key, number)))?;
+            if index == block.count {
+                self.path.clear();
+                return Ok(());
+            }
+            let is_leaf = block.is_leaf;
+            self.path.push((block, index));
+            if is_leaf {
+                return self.check();
+            }
+            block = self.child(|_| true)?;
+        }
+    }
+
+    /// Goes to the next entry.
+    pub fn advance(&mut self) -> io::Result<()> {
+        while let Some((block, index)) = self.path.last_mut() {
+            *index += 1;
+            if *index < block.count {
+                break;
+            }
+            self.path.pop();
+        }
+        while self.path.last().is_some_and(|(block, _)| !block.is_leaf) {
+            let child = self.child(|block| !block.is_leaf)?;
+            self.path.push((child, 0));
+        }
+        self.check()
+    }
+
+    /// Makes sure that a malformed entry is not taken for the end.
+    fn check(&self) -> io::Result<()> {
+        match self.path.is_empty() {
+            true => Ok(()),
+            false => self.file.source.formed(self.entry()).map(drop),
+        }
+    }
+
+    /// Reads the block that the last entry of the path names.
+    fn child(&self, is_cached: impl Fn(&Block) -> bool) -> io::Result<Block> {
+        let file = self.file;
+        let range = self.entry().and_then(|entry| {
+            let (at, bytes) = entry.value.split_first_chunk()?;
+            let at = u64::from_le_bytes(*at);
+            Some(at..at.checked_add(u32::from_le_bytes(bytes.try_into().ok()?).into())?)
+        });
+        let range = range.filter(|_| self.path.len() < MAX_DEPTH);
+        let range = file.source.formed(range)?;
+        let place = (file.id, range.start);
+        if let Some(block) = file.cache.get(place) {
+            return Ok(block);
+        }
+        let block = file.source.block(range)?;
+        if is_cached(&block) {
+            file.cache.put(place, block.clone());
+        }
+        Ok(block)
+    }
+}

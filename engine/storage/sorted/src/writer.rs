@@ -1,0 +1,110 @@
+//! Makes the bytes of a file.
+
+use crate::{KeyHash, MAGIC, block::Draft, checksum, filter};
+
+const BLOCK_BYTES: usize = 4 << 10;
+/// The least number of blocks below one, so that long keys do not make a deep tree.
+const LEAST_CHILDREN: usize = 8;
+
+/// Takes entries in order, and gives the bytes of their file in pieces. Beside the filter, it holds one block of each level.
+#[derive(Debug)]
+pub struct Writer {
+    /// The leaf comes first.
+    levels: Vec<Draft>,
+    filter: Vec<u8>,
+    entries: u64,
+    /// The bytes that were taken, and those that wait for it.
+    taken: u64,
+    ready: Vec<u8>,
+}
+
+impl Writer {
+    /// Begins a file with a filter for about so many keys. With 0 it has no filter.
+    pub fn new(keys: u64) -> Writer {
+        Writer {
+            levels: vec![Draft::default()],
+            filter: filter::with_room(keys),
+            entries: 0,
+            taken: 0,
+            ready: Vec::new(),
+        }
+    }
+
+    /// Adds an entry, whose value is the parts one after the other.
+    ///
+    /// # Panics
+    /// If it does not come after the entry before.
+    pub fn add(&mut self, key: &[u8], number: u64, value: &[&[u8]]) {
+        let last = &self.levels[0].last;
+        assert!(
+            self.entries == 0 || (&last.0[..], last.1) < (key, number),
+            "entries come in order"
+        );
+        if !self.filter.is_empty() {
+            KeyHash::of(key).add_to(&mut self.filter);
+        }
+        self.entries += 1;
+        self.levels[0].add((key, number), value);
+        let mut level = 0;
+        while self.levels[level].bytes() >= BLOCK_BYTES
+            && (level == 0 || self.levels[level].count() >= LEAST_CHILDREN)
+        {
+            self.hand_up(level);
+            level += 1;
+        }
+    }
+
+    /// The number of bytes that [`take`](Writer::take) would give.
+    pub fn ready(&self) -> usize {
+        self.ready.len()
+    }
+
+    /// Gives the next bytes of the file to `write`, with their place in it.
+    pub fn take<T>(&mut self, write: impl FnOnce(u64, &[u8]) -> T) -> T {
+        let written = write(self.taken, &self.ready);
+        self.taken += self.ready.len() as u64;
+        self.ready.clear();
+        written
+    }
+
+    /// Ends the file, and gives the rest of it to `write`. Readers get the [`note`](crate::SortedFile::note).
+    pub fn finish<T>(mut self, note: u64, write: impl FnOnce(u64, &[u8]) -> T) -> T {
+        let mut level = 0;
+        while level + 1 < self.levels.len() {
+            if self.levels[level].count() > 0 {
+                self.hand_up(level);
+            }
+            level += 1;
+        }
+        let (root, _) = self.checked(|this| this.levels[level].move_to(&mut this.ready, level));
+        let (filter, _) = self.checked(|this| this.ready.append(&mut this.filter));
+        self.checked(|this| {
+            let numbers = [root, filter, this.entries, note].map(u64::to_le_bytes);
+            this.ready.extend_from_slice(numbers.as_flattened());
+            this.ready.extend_from_slice(&MAGIC);
+        });
+        self.take(write)
+    }
+
+    /// Writes the block of a level, and enters it in the one above.
+    fn hand_up(&mut self, level: usize) {
+        let (at, bytes) = self.checked(|this| this.levels[level].move_to(&mut this.ready, level));
+        if level + 1 == self.levels.len() {
+            self.levels.push(Draft::default());
+        }
+        let (below, above) = self.levels.split_at_mut(level + 1);
+        let (key, number) = &below[level].last;
+        let child = [&at.to_le_bytes()[..], &(bytes as u32).to_le_bytes()];
+        above[0].add((key, *number), &child);
+    }
+
+    /// Adds a checksum to the bytes that `write` makes ready. Returns their place, and their length with it.
+    fn checked(&mut self, write: impl FnOnce(&mut Writer)) -> (u64, usize) {
+        let begin = self.ready.len();
+        let at = self.taken + begin as u64;
+        write(self);
+        let checksum = checksum(at, &self.ready[begin..]);
+        self.ready.extend_from_slice(&checksum);
+        (at, self.ready.len() - begin)
+    }
+}
