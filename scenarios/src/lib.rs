@@ -216,6 +216,7 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &discovery::Discovery,
     &gnutella::Gnutella,
     &etcd::Etcd,
+    &etcd::EtcdFiles,
 ];
 
 /// The scenario of that name.

@@ -5,6 +5,7 @@
 
 mod book;
 mod client;
+mod files;
 mod guests;
 mod history;
 mod keepers;
@@ -12,6 +13,8 @@ mod leases;
 mod model;
 mod watchers;
 mod writers;
+
+pub use files::EtcdFiles;
 
 use crate::{
     Outcome, Planted, Run, Scenario,
@@ -168,20 +171,36 @@ impl Scenario for Etcd {
     }
 
     fn run(&self, run: &Run) -> Outcome {
-        let plan = full_plan(run, draw_plan);
-        let mutant = own_bug(run, &MUTANTS, |bug| bug as u8);
-        // Beside them a scribe for each node, the compactor, the inspector, the guest and the judge.
-        let clients = WRITERS + TENANTS + CONTENDERS + WATCHERS + plan.nodes + 4;
-        let settings = Settings::new(plan, clients);
-        in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
-        })
+        let setup = Setup {
+            mutant: own_bug(run, &MUTANTS, |bug| bug as u8),
+            configure: |_, _| {},
+            equip: |_, _| {},
+        };
+        play(NAME, MARKS, run, setup)
     }
 }
 
+/// The things in which the nodes of the two scenarios differ.
+#[derive(Clone, Copy)]
+struct Setup {
+    mutant: Option<E>,
+    configure: fn(&mut NodeConfig, &mut Draws),
+    equip: fn(&World, &mut Rig),
+}
+
+fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Setup) -> Outcome {
+    let plan = full_plan(run, |seed| draw_plan(name, seed));
+    // Beside them a scribe for each node, the compactor, the inspector, the guest and the judge.
+    let clients = WRITERS + TENANTS + CONTENDERS + WATCHERS + plan.nodes + 4;
+    let settings = Settings::new(plan, clients);
+    in_full_lane(name, run, settings, marks, move |world| {
+        simulate(world, setup)
+    })
+}
+
 /// The usual faults, and more often two that matter to leases: the leader is cut off, and its wall clock jumps.
-fn draw_plan(seed: u64) -> FaultPlan {
-    let mut plan = FaultPlan::draw(seed, &cluster::menu(NAME, HORIZON_NS, 30_000 * MS));
+fn draw_plan(name: &str, seed: u64) -> FaultPlan {
+    let mut plan = FaultPlan::draw(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
     let mut add = |at_ns, until_ns, kind| {
         let ids = plan.faults.iter().map(|fault| fault.id + 1);
@@ -220,7 +239,7 @@ impl Onlooker for Snapshots {
     }
 }
 
-fn start_nodes(world: &World, mutant: Option<E>, draws: &mut Draws) {
+fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
     let plan = world.plan();
     let chosen = choose(&plan, None);
     for node in 0..plan.nodes {
@@ -232,21 +251,23 @@ fn start_nodes(world: &World, mutant: Option<E>, draws: &mut Draws) {
         config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
         config.etcd.password_rounds = 1;
         config.etcd.publish = draws.chance(0.5);
+        (setup.configure)(&mut config, draws);
         let outside = world.clone();
         world.machine(&cluster::name(node), move |host| {
-            live(outside.clone(), host, node, config.clone(), mutant)
+            live(outside.clone(), host, node, config.clone(), setup)
         });
     }
 }
 
 /// The process of a node, which is tended until it fails.
-async fn live(world: World, host: Host, node: u32, config: NodeConfig, mutant: Option<E>) {
+async fn live(world: World, host: Host, node: u32, config: NodeConfig, setup: Setup) {
     let life = Life::begin(&world, node);
-    let rig = Rig {
-        planted: holdfast_node::http::Planted::default().with(mutant),
+    let mut rig = Rig {
+        planted: holdfast_node::http::Planted::default().with(setup.mutant),
         observer: Some(observer(&world, node, Snapshots(world.clone()))),
         ..Rig::default()
     };
+    (setup.equip)(&world, &mut rig);
     match Node::start_with(host, config, rig).await {
         Ok(running) => {
             let never = Notify::new();
@@ -280,10 +301,10 @@ impl Cast {
     }
 }
 
-async fn simulate(world: World, mutant: Option<E>) -> u64 {
+async fn simulate(world: World, setup: Setup) -> u64 {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
     let has_users = draws.chance(0.5);
-    start_nodes(&world, mutant, &mut draws);
+    start_nodes(&world, setup, &mut draws);
     let book = Shared::default();
     let mut cast = Cast {
         world: world.clone(),

@@ -1,0 +1,150 @@
+//! `etcd-files`: the same clients and checks, with nodes whose memory holds only a few versions.
+//!
+//! Each node has its own bound, and some have none. So their files differ, and their answers and hashes must not.
+
+use super::{Setup, play};
+use crate::{
+    Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
+};
+use holdfast_kv::{EtcdMutant as E, Kv};
+use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_replica::{Event, Observer, Output, Replica, StateFiles};
+use holdfast_sim::{draw::Draws, full::World};
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+/// The scenario.
+pub struct EtcdFiles;
+
+const NAME: &str = "etcd-files";
+
+const OWN_MARKS: [&str; 4] = [
+    "files-merged",
+    "snapshot-made-of-files",
+    "snapshot-read-into-files",
+    "started-from-files",
+];
+
+/// Those, and then the marks of `etcd`.
+const MARKS: &[&str] = &{
+    let (mut all, mut at) = ([""; OWN_MARKS.len() + super::MARKS.len()], 0);
+    while at < all.len() {
+        all[at] = match at.checked_sub(OWN_MARKS.len()) {
+            None => OWN_MARKS[at],
+            Some(shared) => super::MARKS[shared],
+        };
+        at += 1;
+    }
+    all
+};
+
+const MUTANTS: [E; 5] = [
+    E::DeletionMergedAway,
+    E::ReadableVersionMergedAway,
+    E::FileUnsynced,
+    E::FolderUnsynced,
+    E::LeaseKeysNotSaved,
+];
+
+const BUGS: &[Planted] = zoo! {
+    "etcd-files" Full {
+        "E17" "deletion-merged-away" "holdfast-kv" OfScenario(E::DeletionMergedAway as u8),
+            "a classic of log-structured stores: a tombstone dropped above the lowest level",
+            "a file leaves out a compacted deletion although an older file has the key, which comes back";
+        "E18" "readable-version-merged-away" "holdfast-kv" OfScenario(E::ReadableVersionMergedAway as u8),
+            "a classic of log-structured stores: a merge that forgets the readers of the past",
+            "merging files of history drops versions that are replaced, but not compacted";
+        "E19" "store-file-unsynced" "holdfast-kv" OfScenario(E::FileUnsynced as u8),
+            "Pillai et al., All File Systems Are Not Created Equal (OSDI 2014)",
+            "a snapshot names a file that was not synced";
+        "E20" "store-folder-unsynced" "holdfast-kv" OfScenario(E::FolderUnsynced as u8),
+            "the same paper: a new file whose folder is not synced",
+            "a snapshot names files whose names were not synced";
+        "E21" "lease-keys-not-saved" "holdfast-kv" OfScenario(E::LeaseKeysNotSaved as u8),
+            "a classic of snapshots: an index that is neither saved nor built again",
+            "a node that starts from its files forgets which keys belong to a lease";
+    }
+};
+
+impl Scenario for EtcdFiles {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "the key-value store beyond memory: its files are written, merged, sent and found again after crashes".to_owned(),
+            finds: ["deleted keys that come back", "snapshots whose files are lost"]
+                .map(str::to_owned)
+                .to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 30, MARKS)],
+        }
+    }
+
+    fn planted(&self) -> &'static [Planted] {
+        BUGS
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let setup = Setup {
+            mutant: own_bug(run, &MUTANTS, |bug| bug as u8),
+            configure,
+            equip,
+        };
+        play(NAME, MARKS, run, setup)
+    }
+}
+
+fn configure(config: &mut NodeConfig, draws: &mut Draws) {
+    config.kv.memory_bytes = match draws.chance(0.1) {
+        true => 0,
+        false => draws.magnitude(4 << 10, 64 << 10),
+    };
+}
+
+fn equip(world: &World, rig: &mut Rig) {
+    rig.snapshot_chunk_bytes = 8 << 10;
+    rig.observer = Some(Arc::new(Files {
+        world: world.clone(),
+        next: rig.observer.take().expect("every node has one"),
+        files: AtomicU64::new(0),
+    }));
+}
+
+/// Marks what happens to the files of one node.
+struct Files {
+    world: World,
+    next: Arc<dyn Observer<Kv>>,
+    /// Their number at the last look.
+    files: AtomicU64,
+}
+
+impl Observer<Kv> for Files {
+    fn started(&self, replica: &Replica<Kv>, repaired: bool) {
+        if replica.state().machine().has_files() {
+            self.world.mark("started-from-files");
+        }
+        self.next.started(replica, repaired);
+    }
+
+    fn output(&self, replica: &Replica<Kv>, output: &Output<Kv>) {
+        match output {
+            _ if !replica.state().machine().has_files() => {}
+            Output::TakeWholeSnapshot { .. } => self.world.mark("snapshot-made-of-files"),
+            Output::Event(Event::SnapshotInstalled { .. }) => {
+                self.files.store(0, Ordering::Relaxed);
+                self.world.mark("snapshot-read-into-files");
+            }
+            _ => {}
+        }
+        self.next.output(replica, output);
+    }
+
+    fn settled(&self, replica: &Replica<Kv>) {
+        let (files, _) = replica.state().machine().file_sizes();
+        if (1..self.files.swap(files, Ordering::Relaxed)).contains(&files) {
+            self.world.mark("files-merged");
+        }
+        self.next.settled(replica);
+    }
+}
