@@ -201,12 +201,12 @@ impl Cursor<'_> {
         let range = range.filter(|_| self.path.len() < MAX_DEPTH);
         let range = file.source.formed(range)?;
         let place = (file.id, range.start);
-        if let Some(block) = file.cache.get(place) {
-            return Ok(block);
+        if let Some(bytes) = file.cache.get(place) {
+            return file.source.formed(Block::decode(bytes));
         }
         let block = file.source.block(range)?;
         if is_cached(&block) {
-            file.cache.put(place, block.clone());
+            file.cache.put(place, &block.bytes);
         }
         Ok(block)
     }
