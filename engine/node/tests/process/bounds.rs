@@ -3,7 +3,7 @@
 use crate::engine::{ANY_PORTS, Engine, run, wait_for, within};
 use std::{fmt::Write, fs};
 
-fn import(
+pub fn import(
     node: &Engine,
     folder: &tempfile::TempDir,
     pairs: impl Iterator<Item = (String, String)>,

@@ -17,6 +17,7 @@ mod etcd_flags;
 mod folder;
 mod gnutella;
 mod keys;
+mod large;
 mod life;
 mod links;
 mod load;

@@ -52,7 +52,7 @@ impl Program {
         }
     }
 
-    /// Passwords are hashed cheaply, and nothing is compacted unless a client asks.
+    /// Passwords are hashed cheaply, and nothing is compacted unless a client asks. Our store soon moves from memory into files.
     fn command(&self, at: usize, client: u16, peers: &[u16]) -> Command {
         let (Program::Engine(program) | Program::Etcd(program)) = self;
         let mut command = Command::new(program);
@@ -63,6 +63,7 @@ impl Program {
             command.arg(format!("--peer-listen=127.0.0.1:{peer}"));
             command.args(peers.map(|(port, id)| format!("--peer={id}=127.0.0.1:{port}")));
             command.args(["--set=kv.history_versions=0", "--set=kv.history_bytes=0"]);
+            command.arg("--set=kv.memory_bytes=512KiB");
             command.args(["--set=etcd.password_rounds=10", "--set=etcd.publish=true"]);
             return command;
         }
