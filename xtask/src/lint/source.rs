@@ -57,7 +57,7 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
 
 /// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
-const LIFTED: [(&str, &str); 21] = [
+const LIFTED: [(&str, &str); 22] = [
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
@@ -80,6 +80,8 @@ const LIFTED: [(&str, &str); 21] = [
         "engine/services/models/runtimes/src/native.rs",
         "std::thread",
     ),
+    // Only lets other threads run first, which changes nothing in a simulation.
+    ("engine/services/kv/src/store/files/run.rs", "std::thread"),
     // A run needs a thread of its own, whose hash maps madsim can seed.
     ("sim/src/full/run.rs", "std::thread"),
     // Many runs at once, each on a thread of its own anyway.

@@ -32,7 +32,7 @@ use lookup::NOW;
 use memory::{Index, Memory};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, cmp::Ordering, io, path::Path, sync::Arc};
-use version::{Facts, Replaced};
+use version::{Facts, Pair, Replaced};
 
 /// Most bytes of keys and values that one range read inside a transaction returns: its answer is part of the
 /// replicated outcome. What is beyond is left out, and the result says so.
@@ -398,8 +398,8 @@ impl Kv {
     }
 
     /// Deletes a key that exists.
-    fn remove(&mut self, key: &[u8], batch: &mut Batch) {
-        let change = self.record(key, batch.revision, Look::Everywhere, |_| None);
+    fn remove(&mut self, key: &[u8], look: Look, batch: &mut Batch) {
+        let change = self.record(key, batch.revision, look, |_| None);
         batch.changes.push(change);
     }
 
@@ -420,9 +420,14 @@ impl Kv {
                 (key.clone(), old, stored)
             }
             None => {
-                let older = self.older.as_ref().filter(|_| look == Look::Everywhere);
-                let old = older.and_then(|older| older.find(key, NOW));
-                let old = old.and_then(|old| Some((old.modified, old.facts?)));
+                let old = match (look, &self.older) {
+                    (Look::Found(modified, facts), _) => Some((modified, facts)),
+                    (Look::Everywhere, Some(older)) => {
+                        let old = older.find(key, NOW);
+                        old.and_then(|old| Some((old.modified, old.facts?)))
+                    }
+                    (Look::Everywhere | Look::InMemory, _) => None,
+                };
                 let (key, stored) = (Bytes::copy_from_slice(key), make(old.map(|old| old.1)));
                 let index = Index::new(revision, stored.clone());
                 self.memory.keys.insert(key.clone(), index);
@@ -455,15 +460,15 @@ impl Kv {
                 continue;
             };
             batch.budget.delete(&pair.key)?;
-            doomed.push(pair.key.clone().into_owned());
+            doomed.push((pair.key.clone().into_owned(), Look::at(&pair)));
             if delete.return_previous {
                 let pair = self.key_value(pair);
                 batch.budget.tell(&pair)?;
                 previous.push(pair);
             }
         }
-        for key in &doomed {
-            self.remove(key, batch);
+        for (key, look) in &doomed {
+            self.remove(key, *look, batch);
         }
         Ok((doomed.len() as u64, previous))
     }
@@ -512,22 +517,34 @@ impl Kv {
             changes
                 .retain(|change| change.stored.is_some() || self.find(&change.key, NOW).is_some());
         }
-        // A snapshot has nothing that was replaced at its compaction or before.
-        let look = match at > self.compact_revision {
-            true => Look::Everywhere,
-            false => Look::InMemory,
+        let is_swept = at <= self.compact_revision;
+        let record = |change: Change| {
+            // A snapshot has nothing that was replaced at its compaction or before.
+            let is_first = is_swept || change.stored.as_ref().is_some_and(|new| new.version == 1);
+            let look = match is_first {
+                true => Look::InMemory,
+                false => Look::Everywhere,
+            };
+            self.record(&change.key, at, look, |_| change.stored)
         };
-        let record = |change: Change| self.record(&change.key, at, look, |_| change.stored);
         let changes = changes.into_iter().map(record).collect();
         self.memory.changes.insert(at, changes);
     }
 }
 
 /// The places in which a change looks for the version that it replaces.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Look {
     InMemory,
     Everywhere,
+    /// It was just read: its revision and its facts.
+    Found(u64, Facts),
+}
+
+impl Look {
+    fn at(pair: &Pair<'_>) -> Look {
+        Look::Found(pair.modified, pair.facts)
+    }
 }
 
 /// The changes of one revision in the making, and what its command may still cost. The index is changed as steps go.

@@ -1,6 +1,6 @@
 //! Leases as replicated state. It has no time: the [`Lessor`](crate::etcd::lessor::Lessor) of each node counts that.
 
-use super::{Batch, Kv, lookup::NOW};
+use super::{Batch, Kv, Look, lookup::NOW};
 use crate::EtcdMutant;
 use bytes::Bytes;
 use holdfast_etcd::Error;
@@ -127,7 +127,7 @@ impl Kv {
         leases.by_stamp.remove(&lease.stamp);
         let mut batch = Batch::new(self.revision + 1);
         for key in &lease.keys {
-            self.remove(key, &mut batch);
+            self.remove(key, Look::Everywhere, &mut batch);
         }
         self.commit(batch);
         Ok(())

@@ -1,7 +1,7 @@
 //! Puts, deletions and nested transactions, as etcd carries them out.
 
 use super::{
-    Batch, Kv,
+    Batch, Kv, Look,
     lookup::NOW,
     reads::{TOO_MUCH, header},
 };
@@ -87,7 +87,10 @@ impl Kv {
                 self.check_readable(range.revision)?;
             }
         }
-        let is_cheap = course.steps.len() <= CHEAP_STEPS && course.steps.iter().all(Op::is_single);
+        // A put that tells nothing takes nothing of the budget.
+        let is_free = |step: &Op<'_>| matches!(step, Op::Put(put) if !put.prev_kv);
+        let is_cheap = course.steps.len() <= CHEAP_STEPS && course.steps.iter().all(Op::is_single)
+            || course.steps.iter().all(is_free);
         // If the budget runs out, the steps before must not stay.
         let before = (!is_cheap).then(|| self.clone());
         let mut batch = Batch::new(self.revision + 1);
@@ -213,15 +216,15 @@ impl Kv {
         let (mut doomed, mut answer) = (Vec::new(), DeleteRangeResponse::default());
         let keys = (&delete.key, &delete.range_end);
         self.each(keys, NOW, &mut batch.budget, |pair, budget| {
-            doomed.push(pair.key.clone().into_owned());
+            doomed.push((pair.key.clone().into_owned(), Look::at(&pair)));
             if delete.prev_kv {
                 budget.tell_message(pair.bytes()).map_err(|_| TOO_MUCH)?;
                 answer.prev_kvs.push(self.message(pair));
             }
             Ok(())
         })?;
-        for key in &doomed {
-            self.remove(key, batch);
+        for (key, look) in &doomed {
+            self.remove(key, *look, batch);
         }
         answer.deleted = doomed.len() as i64;
         Ok(answer)

@@ -2,7 +2,8 @@
 
 use super::{
     Older, Sealed, Shelf,
-    run::{Draft, Kind, Run, Span, names_in},
+    run::{Courtesy, Draft, Kind, Run, Span, names_in},
+    tidy,
 };
 use crate::{
     EtcdMutant, Kv,
@@ -13,7 +14,15 @@ use crate::{
     },
 };
 use holdfast_host::Disk;
-use std::{cmp::Reverse, io, path::Path, sync::Arc};
+use std::{
+    cmp::Reverse,
+    io,
+    path::Path,
+    sync::{Arc, atomic::AtomicBool},
+};
+
+/// The files of keys above which they are merged while a snapshot is read.
+const MOST_UNMERGED: usize = 16;
 
 /// Decides which versions a new file of keys needs. It is shown them by key, the newest of each first.
 pub(super) struct Sieve {
@@ -63,7 +72,16 @@ pub(super) fn flush(
         let keys = write_keys(store, shelf, sealed, disk, folder)?;
         let readable = sealed.memory.changes.range(store.compact_revision..);
         let marks = readable.map(|(at, changes)| (*at, changes.iter().map(Change::mark).collect()));
-        let content = (marks, older.kept_in(store, sealed, 0));
+        let mut courtesy = Courtesy::default();
+        // Clients that have filled the memory must not keep it from being emptied.
+        let has_time = sealed.weight <= shelf.room.file_bytes();
+        let changes = older.kept_in(store, sealed, 0).inspect(|(_, changes)| {
+            let work = changes
+                .iter()
+                .map(|one| Courtesy::LOOKUP_BYTES + one.bytes());
+            courtesy.after(if has_time { work.sum() } else { 0 });
+        });
+        let content = (marks, changes);
         let history = write_history(store, shelf, sealed.span, content, disk, folder)?;
         if !store.plants(EtcdMutant::FolderUnsynced) {
             disk.sync_dir(folder)?;
@@ -146,6 +164,12 @@ impl Kv {
         let older = self.older.as_ref().expect("it was sealed");
         flush(self, older, disk, folder)?;
         self.older.iter_mut().for_each(Older::refresh);
+        // Later changes look for the versions that they replace, and must not ask hundreds of files.
+        let older = self.older.as_ref().expect("it was sealed");
+        if older.layers.runs.keys.len() > MOST_UNMERGED {
+            tidy::merge(self, older, disk, folder, &AtomicBool::new(false))?;
+            self.older.iter_mut().for_each(Older::refresh);
+        }
         Ok(())
     }
 }

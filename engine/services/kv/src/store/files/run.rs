@@ -13,7 +13,7 @@ use std::{
 };
 
 /// The bytes that are written at once, and those after which they are synced. A long sync would hold up those of the log.
-const WRITE_BYTES: usize = 256 << 10;
+const WRITE_BYTES: usize = 128 << 10;
 const SYNC_BYTES: u64 = 1 << 20;
 
 /// The files that make up one store. A store that is read from another member's snapshot begins a new family.
@@ -175,6 +175,27 @@ pub(super) fn remove(disk: &mut dyn Disk, path: &Path) -> io::Result<()> {
     match disk.remove(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
+    }
+}
+
+/// Lets other threads run after every tenth of a millisecond of work, about. Otherwise a command waits for a whole slice of the
+/// scheduler whenever all processors are taken.
+#[derive(Default)]
+pub(super) struct Courtesy(usize);
+
+impl Courtesy {
+    /// The bytes that are copied in that time.
+    const TURN_BYTES: usize = 128 << 10;
+    /// Passing an entry and looking up a key take as long as copying so many bytes.
+    pub const ENTRY_BYTES: usize = 128;
+    pub const LOOKUP_BYTES: usize = 4 << 10;
+
+    pub fn after(&mut self, bytes: usize) {
+        self.0 += bytes;
+        if self.0 >= Self::TURN_BYTES {
+            self.0 = 0;
+            std::thread::yield_now();
+        }
     }
 }
 

@@ -3,7 +3,8 @@
 use super::{
     Older, entries,
     flush::{Sieve, write_history},
-    run::{Draft, Kind, Name, Run, Span, names_in, remove},
+    read_all,
+    run::{Courtesy, Draft, Kind, Name, Run, Span, names_in, remove},
 };
 use crate::{EtcdMutant, Kv};
 use holdfast_host::Disk;
@@ -21,6 +22,8 @@ use std::{
 
 /// The least number of files that are merged only because they are many.
 const LEAST_MERGED: usize = 4;
+/// The most half-forgotten files of one step. Removing many at once holds up the file system's journal, and with it the log.
+const MOST_SPARSE: usize = 3;
 
 /// Removes everything in the folder but the files of a store.
 pub(super) fn clear_up(
@@ -52,6 +55,18 @@ pub(super) fn step(
     let Some(older) = &store.older else {
         return remove_other_families(None, disk, folder, index);
     };
+    Ok(merge(store, older, disk, folder, stop)?
+        || remove_other_families(Some(older), disk, folder, index)?)
+}
+
+/// Merges the files that need it most. Returns false if none do.
+pub(super) fn merge(
+    store: &Kv,
+    older: &Older,
+    disk: &mut dyn Disk,
+    folder: &Path,
+    stop: &AtomicBool,
+) -> io::Result<bool> {
     let runs = &older.layers.runs;
     let (inputs, merged) = if let Some(chosen) = choose_keys(&runs.keys, store.versions) {
         let inputs = &runs.keys[chosen];
@@ -63,7 +78,7 @@ pub(super) fn step(
         let inputs = &runs.history[chosen];
         (inputs, merge_history(store, older, inputs, disk, folder)?)
     } else {
-        return remove_other_families(Some(older), disk, folder, index);
+        return Ok(false);
     };
     disk.sync_dir(folder)?;
     {
@@ -129,7 +144,8 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
         })
     };
     if let Some(first) = (0..runs.len()).find(is_sparse) {
-        return Some(first..first + fitting(first).take_while(is_sparse).count());
+        let chosen = fitting(first).take_while(is_sparse).take(MOST_SPARSE);
+        return Some(first..first + chosen.count());
     }
     (0..runs.len()).find_map(|first| {
         let chosen = first..first + fitting(first).count();
@@ -155,7 +171,9 @@ fn merge_keys(
     let room = (entries.min(store.versions).max(1), &shelf.room.cache);
     let name = shelf.name(Kind::Keys, span);
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
+        let mut courtesy = Courtesy::default();
         while let Some(entry) = merged.entry() {
+            courtesy.after(Courtesy::ENTRY_BYTES + entry.key.len());
             if stop.load(Ordering::Relaxed) {
                 return Err(io::Error::other("the replica stops"));
             }
@@ -178,9 +196,24 @@ fn merge_history(
     let span = span_of(inputs);
     let marks = older.marks_from(store.compact_revision.max(span.after + 1));
     let marks = marks.take_while(|(at, _)| *at <= span.last);
-    let changes = inputs
-        .iter()
-        .flat_map(|run| older.kept_in_file(store, run, 0));
+    let (mut courtesy, is_needed) = (Courtesy::default(), |run: &&Arc<Run>| {
+        older.kept(run.name.span) > 0
+    });
+    let changes = inputs.iter().filter(is_needed);
+    let changes = changes.flat_map(|run| read_all(entries::changes_in(&run.file, 0)));
+    let is_whole = |run: &Arc<Run>| older.kept(run.name.span) == run.file.note();
+    let are_whole = inputs.iter().filter(is_needed).all(is_whole);
+    let changes = changes.filter_map(|revision| {
+        let work = revision
+            .1
+            .iter()
+            .map(|one| Courtesy::LOOKUP_BYTES + one.bytes());
+        courtesy.after(work.sum());
+        match are_whole {
+            true => Some(revision),
+            false => store.kept_of(revision),
+        }
+    });
     let changes = changes.filter(|(at, changes)| {
         let is_present = |change| store.is_shown(change, *at, store.revision);
         !store.plants(EtcdMutant::ReadableVersionMergedAway) || changes.iter().any(is_present)
