@@ -57,10 +57,7 @@ impl Person {
         property: &'static str,
         message: impl FnOnce() -> String,
     ) -> Option<()> {
-        if !holds {
-            self.world.fail(property, message(), None);
-        }
-        holds.then_some(())
+        check(&self.world, holds, property, message)
     }
 
     pub async fn pause(&mut self, most_ms: u64) {
@@ -127,4 +124,17 @@ impl Person {
     pub fn is_early(&self) -> bool {
         self.world.now() < self.world.horizon() + SETTLING
     }
+}
+
+/// Fails the run unless a property holds.
+pub fn check(
+    world: &World,
+    holds: bool,
+    property: &'static str,
+    message: impl FnOnce() -> String,
+) -> Option<()> {
+    if !holds {
+        world.fail(property, message(), None);
+    }
+    holds.then_some(())
 }

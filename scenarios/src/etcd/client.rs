@@ -114,10 +114,7 @@ impl Client {
         property: &'static str,
         message: impl FnOnce() -> String,
     ) -> Option<()> {
-        if !holds {
-            self.world.fail(property, message(), None);
-        }
-        holds.then_some(())
+        crate::person::check(&self.world, holds, property, message)
     }
 
     /// Fails the run if the cluster has had time enough to recover.
