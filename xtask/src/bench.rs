@@ -9,7 +9,7 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 25] = [
+pub const BENCHES: [(&str, &str); 26] = [
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -29,6 +29,10 @@ pub const BENCHES: [(&str, &str); 25] = [
     (
         "etcd",
         "the key-value store beside etcd 3.5.1, three members each: puts, reads, 10,000 watchers, a compaction of 2 GB",
+    ),
+    (
+        "large",
+        "the key-value store with 10 GB on members of 1 GB each; it needs 45 GB of disk, and root for the limit",
     ),
     (
         "groups",
@@ -115,7 +119,7 @@ pub const BENCHES: [(&str, &str); 25] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, etcd, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
+    /// Which benchmark: sim, echo, log, raft, etcd, large, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -162,6 +166,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         "gnutella" => vec!["bench"],
         "etcd" => vec!["--json"],
+        "large" => vec!["large", "--json"],
         _ => vec![name.as_str(), "--json"],
     };
     if let Some(home) = &libtorrent {
@@ -218,7 +223,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         )?;
         return Ok(vec![Worker::new(overlay)]);
     }
-    if name == "etcd" {
+    if name == "etcd" || name == "large" {
         // As releases: HTTP/2 and tokio are hardly optimised in other builds.
         let load = cargo::build_release(root, "holdfast-etcd-bench", "etcd-bench", output)?;
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;

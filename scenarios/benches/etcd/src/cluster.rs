@@ -1,6 +1,6 @@
 //! Three members as processes, and the CPU time and memory that they take.
 
-use crate::{load, measure::Result};
+use crate::{limit::Limit, load, measure::Result};
 use holdfast_fixtures::free_ports;
 use holdfast_host::Host;
 use holdfast_http::grpc::Channel;
@@ -83,7 +83,10 @@ impl Server {
 /// The members are killed, and their data is removed, when this is dropped.
 pub struct Cluster {
     host: Host,
+    is_ours: bool,
+    commands: Vec<Command>,
     members: Vec<Child>,
+    limits: Vec<Limit>,
     addresses: Vec<SocketAddr>,
     folder: tempfile::TempDir,
 }
@@ -104,7 +107,10 @@ impl Cluster {
         let address = |port: &u16| (Ipv4Addr::LOCALHOST, *port).into();
         let mut cluster = Cluster {
             host: host.clone(),
+            is_ours: matches!(server, Server::Ours(..)),
+            commands: Vec::new(),
             members: Vec::new(),
+            limits: Vec::new(),
             addresses: clients.iter().map(address).collect(),
             folder: tempfile::tempdir()?,
         };
@@ -117,6 +123,7 @@ impl Cluster {
             command.args(given.get_args()).current_dir(&cluster.folder);
             command.stdout(Stdio::null()).stderr(told.try_clone()?);
             cluster.members.push(command.spawn()?);
+            cluster.commands.push(command);
         }
         let began = Instant::now();
         while let Err(error) = cluster.probe().await {
@@ -137,11 +144,60 @@ impl Cluster {
         Ok(())
     }
 
+    pub fn is_ours(&self) -> bool {
+        self.is_ours
+    }
+
+    /// Limits the memory of each member.
+    pub fn limit(&mut self, bytes: u64) -> Result<()> {
+        for (at, member) in self.members.iter().enumerate() {
+            self.limits.push(Limit::new(&at.to_string(), bytes)?);
+            self.limits[at].take_in(member.id())?;
+        }
+        Ok(())
+    }
+
+    /// Kills a member.
+    pub fn stop(&mut self, at: usize) -> Result<()> {
+        self.members[at].kill()?;
+        self.members[at].wait()?;
+        Ok(())
+    }
+
+    /// Starts a member that was stopped, within its limit.
+    pub fn restart(&mut self, at: usize) -> Result<()> {
+        self.members[at] = self.commands[at].spawn()?;
+        let limit = self.limits.get(at);
+        limit.map_or(Ok(()), |limit| limit.take_in(self.members[at].id()))
+    }
+
+    /// Fails if a member has ended, as it does when it is over its limit.
+    pub fn check_alive(&mut self) -> Result<()> {
+        for member in &mut self.members {
+            if let Some(status) = member.try_wait()? {
+                let log = fs::read_to_string(self.folder.path().join("log"))?;
+                return Err(format!("a member has ended: {status}\n{log}").into());
+            }
+        }
+        Ok(())
+    }
+
+    /// The mean size of the members' folders.
+    pub async fn disk_megabytes(&self) -> Result<f64> {
+        let folder = self.folder.path().to_owned();
+        let bytes = tokio::task::spawn_blocking(move || bytes_in(&folder)).await?;
+        Ok(bytes as f64 / 1e6 / MEMBERS as f64)
+    }
+
+    pub async fn connect_to(&self, at: usize) -> Result<Channel> {
+        Ok(Channel::connect(&self.host, self.addresses[at]).await?)
+    }
+
     /// Opens connections to the members in turn.
     pub async fn connect(&self, count: usize) -> Result<Vec<Channel>> {
         let mut channels = Vec::new();
-        for address in self.addresses.iter().cycle().take(count) {
-            channels.push(Channel::connect(&self.host, *address).await?);
+        for at in (0..MEMBERS).cycle().take(count) {
+            channels.push(self.connect_to(at).await?);
         }
         Ok(channels)
     }
@@ -170,4 +226,14 @@ impl Cluster {
         }
         Ok(most * 1024.0 / 1e6)
     }
+}
+
+/// The bytes of all files below a folder. Those that go meanwhile count as none.
+fn bytes_in(folder: &Path) -> u64 {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let bytes = entries.map(|entry| match entry.metadata() {
+        Ok(found) if found.is_dir() => bytes_in(&entry.path()),
+        found => found.map_or(0, |found| found.len()),
+    });
+    bytes.sum()
 }

@@ -8,8 +8,12 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_etcd::{Call, messages::*};
+use holdfast_host::race::both;
 use holdfast_http::grpc::{Channel, Status};
-use std::time::{Duration, Instant};
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
 use tokio::task::JoinSet;
 
 /// Puts a second.
@@ -19,10 +23,12 @@ const KEYS: usize = 20_000;
 const BATCH: (usize, usize) = (100, 64 << 10);
 /// The puts are measured at least so long from the start of the compaction, so that their p99 has a meaning.
 const SHORTEST: Duration = Duration::from_secs(1);
+/// The longest wait for the room that a compaction frees.
+const PATIENCE: Duration = Duration::from_secs(1_200);
 /// The times that a busy cluster may refuse a transaction.
 const REFUSALS: usize = 20;
 
-async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
+pub async fn write(channel: &Channel, request: TxnRequest) -> Result<()> {
     for _ in 0..REFUSALS {
         let Err(error) = ask(channel, Call::TXN, request.clone()).await else {
             return Ok(());
@@ -67,7 +73,7 @@ async fn write_history(channels: &[Channel], options: &Options) -> Result<()> {
 }
 
 /// Waits until the members use less than a tenth of a core, for up to a minute: they may still write snapshots.
-async fn settle(cluster: &Cluster) -> Result<()> {
+pub async fn settle(cluster: &Cluster) -> Result<()> {
     for _ in 0..60 {
         let before = cluster.cpu_seconds()?;
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -85,26 +91,52 @@ async fn puts_while(channels: &[Channel], goes_on: impl Fn() -> bool) -> Result<
 
 pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Result<Vec<Figure>> {
     write_history(&cluster.connect(CONNECTIONS).await?, options).await?;
+    // etcd's file never shrinks by itself.
+    let freed = Some(options.history_megabytes as f64).filter(|_| cluster.is_ours());
+    let mut figures = measure(cluster, time, freed).await?;
+    figures.push(("peak memory of a member", cluster.peak_megabytes()?, "MB"));
+    Ok(figures)
+}
+
+/// Compacts everything. If so many megabytes are to be `freed`, it lasts until nine tenths of them are gone from the disks.
+async fn compact(cluster: &Cluster, channel: &Channel, freed: Option<f64>) -> Result<Duration> {
+    let last = load::put(channel, "last".into(), Bytes::new()).await?;
+    let request = CompactionRequest {
+        revision: last.header.ok_or("an answer without a header")?.revision,
+        physical: true,
+    };
+    let (before, began) = (cluster.disk_megabytes().await?, Instant::now());
+    ask(channel, Call::COMPACT, request).await?;
+    while let Some(freed) = freed
+        && cluster.disk_megabytes().await? > before - 0.9 * freed
+    {
+        if began.elapsed() > PATIENCE {
+            return Err("the compaction does not free the disk".into());
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Ok(began.elapsed())
+}
+
+/// Measures puts on a quiet cluster, and then during such a compaction.
+pub async fn measure(cluster: &Cluster, time: Duration, freed: Option<f64>) -> Result<Vec<Figure>> {
     settle(cluster).await?;
     let channels = cluster.connect(CONNECTIONS).await?;
     let began = Instant::now();
     let idle = puts_while(&channels, || began.elapsed() < time).await?;
 
-    let channel = channels[0].clone();
-    let last = load::put(&channel, "last".into(), Bytes::new()).await?;
-    let revision = last.header.ok_or("an answer without a header")?.revision;
-    let (before, began) = (cluster.cpu_seconds()?, Instant::now());
-    let compaction = tokio::spawn(async move {
-        let request = CompactionRequest {
-            revision,
-            physical: true,
-        };
-        let done = ask(&channel, Call::COMPACT, request).await;
-        done.map(|_| began.elapsed())
-    });
-    let goes_on = || !compaction.is_finished() || began.elapsed() < SHORTEST;
-    let busy = puts_while(&channels, goes_on).await?;
-    let (took, cpu) = (compaction.await??, cluster.cpu_seconds()? - before);
+    let (before, began, is_done) = (cluster.cpu_seconds()?, Instant::now(), Cell::new(false));
+    let (mut took, mut busy) = (Ok(Duration::ZERO), Ok(Vec::new()));
+    let compaction = async {
+        took = compact(cluster, &channels[0], freed).await;
+        is_done.set(true);
+    };
+    let goes_on = || !is_done.get() || began.elapsed() < SHORTEST;
+    both(compaction, async {
+        busy = puts_while(&channels, goes_on).await
+    })
+    .await;
+    let (took, busy, cpu) = (took?, busy?, cluster.cpu_seconds()? - before);
     let (idle, longest) = (percentile(idle, 99), percentile(busy.clone(), 100));
     let busy = percentile(busy, 99);
     Ok(vec![
@@ -114,6 +146,5 @@ pub async fn round(cluster: &Cluster, time: Duration, options: &Options) -> Resu
         ("longest put meanwhile", longest, "ms"),
         ("its length", took.as_secs_f64(), "s"),
         ("CPU time of the members", cpu, "s"),
-        ("peak memory of a member", cluster.peak_megabytes()?, "MB"),
     ])
 }

@@ -8,6 +8,8 @@
 
 mod cluster;
 mod compaction;
+mod large;
+mod limit;
 mod load;
 #[allow(dead_code, reason = "other benchmarks use the rest")]
 #[path = "../../src/measure.rs"]
@@ -30,7 +32,7 @@ const COMPACTION_ROUNDS: usize = 3;
 #[derive(Parser)]
 #[command(about = "Measures the key-value store beside etcd")]
 struct Options {
-    /// The things to measure; all of them if none is named.
+    /// The things to measure; all but `large` if none is named.
     #[arg(value_enum)]
     measures: Vec<Measure>,
     /// The binary `engine`.
@@ -54,6 +56,9 @@ struct Options {
     /// The size of each of these versions.
     #[arg(long, default_value_t = 4096)]
     history_value_bytes: usize,
+    /// The keys and values of the large store. The disk needs four and a half times as much.
+    #[arg(long, default_value_t = 10_000)]
+    store_megabytes: u64,
     /// Print a JSON array instead of a table.
     #[arg(long)]
     json: bool,
@@ -69,6 +74,8 @@ enum Measure {
     Watchers,
     /// Puts while old versions are compacted.
     Compaction,
+    /// A store beyond memory, without a rival.
+    Large,
 }
 
 /// One figure of one round: its name, its value and its unit.
@@ -81,6 +88,7 @@ impl Measure {
             Measure::Reads => "reads",
             Measure::Watchers => "watchers",
             Measure::Compaction => "compaction",
+            Measure::Large => "large",
         }
     }
 
@@ -102,6 +110,11 @@ impl Measure {
                 options.history_megabytes,
                 options.history_value_bytes
             ),
+            Measure::Large => format!(
+                "{} MB in pairs of {} bytes; the bar is 10,000 MB within 1,000 MB of memory",
+                options.store_megabytes,
+                large::PAIR_BYTES
+            ),
         }
     }
 }
@@ -114,6 +127,10 @@ async fn rounds(
     options: &Options,
 ) -> Result<Vec<Vec<Vec<Figure>>>> {
     let time = Duration::from_secs(options.seconds);
+    if measure == Measure::Large {
+        let mut cluster = Cluster::start(host, &servers[0], History::Kept).await?;
+        return Ok(vec![vec![large::round(&mut cluster, time, options).await?]]);
+    }
     let mut figures = vec![Vec::new(); servers.len()];
     if measure == Measure::Compaction {
         for _ in 0..COMPACTION_ROUNDS.min(options.rounds.into()) {
@@ -153,7 +170,10 @@ async fn rows(host: &Host, options: &Options) -> Result<Vec<BenchRow>> {
     if servers.is_empty() {
         return Err("give --engine, --etcd or both".into());
     }
-    let is_asked = |one: &&Measure| options.measures.is_empty() || options.measures.contains(one);
+    let is_asked = |one: &&Measure| match options.measures.is_empty() {
+        true => **one != Measure::Large,
+        false => options.measures.contains(one),
+    };
     let mut rows = Vec::new();
     for measure in Measure::value_variants().iter().filter(is_asked) {
         let sides = rounds(host, &servers, *measure, options).await;

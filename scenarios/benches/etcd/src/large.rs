@@ -1,0 +1,196 @@
+//! A store of ten times its members' memory: it is written, sent to a member, read, opened again, and half of it is deleted.
+
+use crate::{
+    Figure, Options,
+    cluster::Cluster,
+    compaction::{self, settle, write},
+    load::{self, CONNECTIONS, ask, milliseconds},
+    measure::{Result, percentile},
+};
+use bytes::Bytes;
+use holdfast_etcd::{Call, messages::*};
+use holdfast_http::grpc::Channel;
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+
+/// The memory of each member.
+pub const MEMORY_BYTES: u64 = 1_000_000_000;
+/// The bytes of a key and its value together.
+pub const PAIR_BYTES: u64 = 1_000;
+/// The puts of one transaction, and the keys of one deletion.
+const BATCH: u64 = 64;
+const DELETED_AT_ONCE: u64 = 2_000;
+const READERS: u64 = 16;
+/// A prime that leads through all keys in a scattered order.
+const STRIDE: u64 = 2_654_435_761;
+/// The member that is stopped while the store is written.
+const LATE: usize = 2;
+const PATIENCE: Duration = Duration::from_secs(1_200);
+
+fn key(number: u64) -> Bytes {
+    format!("/bench/large/{number:012}").into()
+}
+
+fn value(number: u64) -> Bytes {
+    let mut value = number.to_le_bytes().repeat(PAIR_BYTES as usize / 8);
+    value.truncate(PAIR_BYTES as usize - key(number).len());
+    value.into()
+}
+
+async fn fill(channels: &[Channel], keys: u64) -> Result<()> {
+    let (mut tasks, writers) = (JoinSet::<Result<()>>::new(), channels.len());
+    for (writer, channel) in (0..).zip(channels.iter().cloned()) {
+        tasks.spawn(async move {
+            for first in (writer * BATCH..keys).step_by(writers * BATCH as usize) {
+                let numbers = (first..keys.min(first + BATCH)).map(|at| at * STRIDE % keys);
+                let put = |number| load::put_request(key(number), value(number)).into();
+                let request = TxnRequest {
+                    success: numbers.map(put).collect(),
+                    ..TxnRequest::default()
+                };
+                write(&channel, request).await?;
+            }
+            Ok(())
+        });
+    }
+    tasks.join_all().await.into_iter().collect()
+}
+
+/// Reads a key, and checks its value.
+async fn read(channel: &Channel, number: u64) -> Result<()> {
+    let request = RangeRequest {
+        key: key(number),
+        ..RangeRequest::default()
+    };
+    match &ask(channel, Call::RANGE, request).await?.kvs[..] {
+        [pair] if pair.value == value(number) => Ok(()),
+        other => Err(format!("key {number} is {other:?}").into()),
+    }
+}
+
+/// Reads scattered keys for a while. Returns the wait of each in milliseconds.
+async fn read_many(channels: &[Channel], keys: u64, time: Duration) -> Result<Vec<f64>> {
+    let (mut tasks, began) = (JoinSet::<Result<Vec<f64>>>::new(), Instant::now());
+    for (reader, channel) in (0..READERS).zip(channels.iter().cycle().cloned()) {
+        tasks.spawn(async move {
+            let mut waits = Vec::new();
+            while began.elapsed() < time {
+                let (at, sent) = (reader + waits.len() as u64 * READERS, Instant::now());
+                read(&channel, at * 1_000_003 % keys).await?;
+                waits.push(milliseconds(sent.elapsed()));
+            }
+            Ok(waits)
+        });
+    }
+    let waits: Result<Vec<_>> = tasks.join_all().await.into_iter().collect();
+    Ok(waits?.concat())
+}
+
+async fn count(channel: &Channel, expected: u64) -> Result<()> {
+    let request = RangeRequest {
+        key: key(0),
+        range_end: "/bench/large0".into(),
+        count_only: true,
+        ..RangeRequest::default()
+    };
+    match ask(channel, Call::RANGE, request).await?.count {
+        count if count as u64 == expected => Ok(()),
+        count => Err(format!("there are {count} keys, not {expected}").into()),
+    }
+}
+
+/// Starts the member, and returns the seconds until it answers a linearizable read.
+async fn start_late(cluster: &mut Cluster) -> Result<f64> {
+    let began = Instant::now();
+    cluster.restart(LATE)?;
+    loop {
+        let answered = async { read(&cluster.connect_to(LATE).await?, 0).await };
+        match answered.await {
+            Ok(()) => return Ok(began.elapsed().as_secs_f64()),
+            Err(error) if began.elapsed() > PATIENCE => return Err(error),
+            Err(_) => cluster.check_alive()?,
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+async fn delete(channel: &Channel, keys: u64) -> Result<()> {
+    for first in (0..keys).step_by(DELETED_AT_ONCE as usize) {
+        let request = DeleteRangeRequest {
+            key: key(first),
+            range_end: key(keys.min(first + DELETED_AT_ONCE)),
+            prev_kv: false,
+        };
+        ask(channel, Call::DELETE_RANGE, request).await?;
+    }
+    Ok(())
+}
+
+async fn timed(work: impl Future<Output = Result<()>>) -> Result<f64> {
+    let began = Instant::now();
+    work.await.map(|()| began.elapsed().as_secs_f64())
+}
+
+pub async fn round(
+    cluster: &mut Cluster,
+    time: Duration,
+    options: &Options,
+) -> Result<Vec<Figure>> {
+    let keys = options.store_megabytes * 1_000_000 / PAIR_BYTES;
+    let limit = match cluster.limit(MEMORY_BYTES) {
+        Ok(()) => MEMORY_BYTES as f64 / 1e6,
+        Err(error) => {
+            eprintln!("the members run without a limit on their memory: {error}");
+            0.0
+        }
+    };
+    let mut figures = vec![("limit on a member's memory; 0 is none", limit, "MB")];
+    let mut note = |name, value, unit| {
+        eprintln!("{name}: {value:.1} {unit}");
+        figures.push((name, value, unit));
+    };
+    cluster.stop(LATE)?;
+    let mut channels = Vec::new();
+    for member in (0..LATE).cycle().take(CONNECTIONS) {
+        channels.push(cluster.connect_to(member).await?);
+    }
+    let rate = options.store_megabytes as f64 / timed(fill(&channels, keys)).await?;
+    note("written to two members", rate, "MB/s");
+    note("the third catches up", start_late(cluster).await?, "s");
+    settle(cluster).await?;
+    note("disk of a member", cluster.disk_megabytes().await?, "MB");
+    let channels = cluster.connect(CONNECTIONS).await?;
+    let waits = read_many(&channels, keys, time).await?;
+    let rate = waits.len() as f64 / time.as_secs_f64();
+    note("reads of scattered keys", rate, "1/s");
+    note("their p99", percentile(waits, 99), "ms");
+    let counted = timed(count(&channels[LATE], keys)).await?;
+    note("counting all keys", counted, "s");
+    let peak = cluster.peak_megabytes()?;
+    cluster.stop(LATE)?;
+    note("start after a kill", start_late(cluster).await?, "s");
+
+    // The deleted keys are scattered over all files, so every file is written anew.
+    let deleted = keys * 3 / 5;
+    let took = timed(delete(&channels[0], deleted)).await?;
+    note("deleting three fifths", took, "s");
+    let freed = (deleted * PAIR_BYTES) as f64 / 1e6;
+    figures.extend(compaction::measure(cluster, time, Some(freed)).await?);
+    let channels = cluster.connect(CONNECTIONS).await?;
+    for channel in &channels[..=LATE] {
+        count(channel, keys - deleted).await?;
+        for number in (deleted..keys).step_by(997) {
+            read(channel, number).await?;
+        }
+    }
+    let peak = peak.max(cluster.peak_megabytes()?);
+    figures.extend([
+        (
+            "disk of a member after it",
+            cluster.disk_megabytes().await?,
+            "MB",
+        ),
+        ("peak memory of a member", peak, "MB"),
+    ]);
+    Ok(figures)
+}
