@@ -140,6 +140,21 @@ impl ClientError {
     }
 }
 
+/// Refuses a call whose path and query are longer than any request can carry.
+fn check_target(call: &Call) -> Result<(), ClientError> {
+    const MAX_TARGET_BYTES: usize = 65_534;
+    let bytes = call.target.len();
+    if bytes <= MAX_TARGET_BYTES {
+        return Ok(());
+    }
+    let detail =
+        format!("path and query have {bytes} bytes; a request can carry {MAX_TARGET_BYTES}");
+    Err(ClientError::Refused(Problem::new(
+        ProblemKind::TooLarge,
+        detail,
+    )))
+}
+
 /// A client of a cluster. Clones share connections and the session.
 #[derive(Clone)]
 pub struct Client {
@@ -258,6 +273,7 @@ impl Client {
 
     /// Opens a streamed answer at the current endpoint, in one attempt.
     pub async fn open(&self, call: &Call) -> Result<Opened, ClientError> {
+        check_target(call)?;
         let shared = &self.shared;
         let endpoint = shared.endpoint().to_owned();
         let opened = shared.connections.open(&endpoint, call).await;
@@ -346,6 +362,7 @@ impl Client {
         ticket: Option<Ticket>,
     ) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(async move {
+            check_target(call)?;
             let shared = &self.shared;
             let deadline = match shared.config.retry {
                 Retry::Never => shared.host.now(),

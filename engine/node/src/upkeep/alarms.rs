@@ -181,8 +181,7 @@ impl Reading {
 /// Describes a write that has been under way for so long.
 pub(super) fn stalled(writing_for: Duration) -> String {
     format!(
-        "a write to a log has been under way for {} ms, and this node stores nothing until it ends. Check the data folder's disk, \
-         unless this node is far behind: then it is reading the snapshot that it was sent",
+        "a write to a log has been under way for {} ms, and this node stores nothing until it ends. Check the data folder's disk",
         writing_for.as_millis()
     )
 }
