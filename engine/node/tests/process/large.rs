@@ -48,8 +48,18 @@ fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
     wait_for("smaller files", || {
         node.metric("holdfast_kv_file_bytes") < 25e6
     });
+    wait_for("removed files to be closed", || {
+        let open = fs::read_dir(format!("/proc/{}/fd", node.process())).into_iter();
+        let mut paths = open
+            .flatten()
+            .flatten()
+            .flat_map(|one| fs::read_link(one.path()));
+        !paths.any(|path| path.to_string_lossy().ends_with(".history (deleted)"))
+    });
     let left = node.kv_out(&["export"]);
     assert!(left.lines().count() == KEYS / 4 && all.ends_with(&left));
+    let too_long = node.kv(&["get", &"k".repeat(70_000)]);
+    assert_eq!(too_long.status.code(), Some(1), "{too_long:?}");
     node.stop();
 
     for file in fs::read_dir(data.join("replica/state")).expect("a folder") {

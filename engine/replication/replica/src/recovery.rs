@@ -135,6 +135,12 @@ pub fn go_on_alone<S: StateMachine>(
              --removed if none of them is left"
         )));
     }
+    // The other members' copies are about to be given up.
+    if let Some(Err(error)) = recovered.state.files().map(|files| files.verify()) {
+        return Err(StoreError::Inconsistent(format!(
+            "{error}. Recover another member, or restore a backup"
+        )));
+    }
     // As if it had been elected in a term of its own, and had committed the change.
     let term = recovered.hard_state.term.max(last_term) + 1;
     let change = GroupChange {

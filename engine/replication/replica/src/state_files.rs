@@ -43,6 +43,9 @@ pub trait StateFiles {
     /// first has the cursor 0.
     fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>);
 
+    /// Reads all its files, and fails if one is damaged.
+    fn verify(&self) -> io::Result<()>;
+
     /// Removes all files but its own. It is the state that a replica has found at its start.
     fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()>;
 

@@ -12,6 +12,9 @@ use tokio::sync::mpsc;
 /// Most store commands of one group commit.
 const STORE_BATCH: usize = 256;
 
+/// The size of a snapshot from which reading it takes long enough to look like a slow disk.
+const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
+
 /// Carries out store commands: as many as wait, then one sync.
 pub(crate) struct Storage<S> {
     pub host: Host,
@@ -27,6 +30,22 @@ pub(crate) struct Storage<S> {
 pub(crate) enum Stored<S> {
     Command(StoreCommand<S>),
     Close { commit: Index },
+}
+
+impl<S> Stored<S> {
+    fn ends_large_snapshot(&self) -> bool {
+        let Stored::Command(StoreCommand::ReceiveChunk {
+            file,
+            offset,
+            bytes,
+            ..
+        }) = self
+        else {
+            return false;
+        };
+        file.bytes >= LARGE_SNAPSHOT_BYTES
+            && offset.saturating_add(bytes.len() as u64) == file.bytes
+    }
 }
 
 /// What it has done.
@@ -59,7 +78,11 @@ impl<S: StateMachine> Storage<S> {
         while self.queue.recv_many(&mut commands, STORE_BATCH).await > 0 {
             let batch = std::mem::take(&mut commands);
             let started = self.host.now();
-            self.writes.begin(self.number, started);
+            let is_reading = batch.iter().any(Stored::ends_large_snapshot);
+            match is_reading {
+                true => tracing::info!("reading the state that the leader has sent"),
+                false => self.writes.begin(self.number, started),
+            }
             let count = batch.len() as u64;
             let mut store = self.store;
             let closing = batch.iter().any(|c| matches!(c, Stored::Close { .. }));
@@ -84,7 +107,10 @@ impl<S: StateMachine> Storage<S> {
                 Ok(done) => Done::Batch {
                     done,
                     commands: count,
-                    took: self.host.now().since(started),
+                    took: match is_reading {
+                        true => Duration::ZERO,
+                        false => self.host.now().since(started),
+                    },
                 },
                 Err(error) => Done::Failed(error),
             };

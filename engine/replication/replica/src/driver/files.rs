@@ -7,7 +7,7 @@ use holdfast_raft::Index;
 use std::{
     path::PathBuf,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -17,10 +17,18 @@ use tokio::sync::{mpsc, watch};
 /// The longest rest between two steps.
 const MAX_PAUSE: Duration = Duration::from_millis(100);
 
+/// The newest durable snapshot, until the task has taken it. A state that stayed here would keep removed files on the disk.
+type Newest<S> = Arc<Mutex<Option<(Index, S)>>>;
+
+fn swap<S>(newest: &Newest<S>, other: Option<(Index, S)>) -> Option<(Index, S)> {
+    std::mem::replace(&mut newest.lock().expect("no panic under this lock"), other)
+}
+
 /// The tasks that write and remove the machine's files.
 pub(super) struct FileWork<S> {
-    /// The state of the newest durable snapshot, and the task that tidies up for it.
-    tidier: Option<(watch::Sender<(Index, S)>, TaskHandle)>,
+    /// The entry of the newest durable snapshot, and the task that tidies up for it.
+    tidier: Option<(watch::Sender<Index>, TaskHandle)>,
+    newest: Newest<S>,
     /// The task that writes a snapshot, or that wrote the last one.
     pub writer: Option<TaskHandle>,
     /// Ends long work when the replica stops.
@@ -31,6 +39,7 @@ impl<S> Default for FileWork<S> {
     fn default() -> Self {
         FileWork {
             tidier: None,
+            newest: Arc::default(),
             writer: None,
             stop: Arc::default(),
         }
@@ -41,20 +50,25 @@ impl<S: StateMachine> Driver<S> {
     /// Notes the state of a snapshot that is durable, and that the replica has gone on from.
     pub(super) fn note_durable(&mut self, index: Index, machine: S) {
         match &self.files.tidier {
-            Some((durable, _)) if durable.borrow().0 <= index => {
-                let (_, older) = durable.send_replace((index, machine));
-                self.let_go(older);
+            Some((durable, _)) if *durable.borrow() <= index => {
+                if let Some((_, passed)) = swap(&self.files.newest, Some((index, machine))) {
+                    self.let_go(passed);
+                }
+                durable.send_replace(index);
             }
             None if crate::state_machine::has_files(&machine) => {
-                let (sender, durable) = watch::channel((index, machine));
+                let (sender, durable) = watch::channel(index);
                 let tidier = Tidier {
                     host: self.host.clone(),
                     folder: state_folder(&self.directory),
                     durable,
+                    newest: self.files.newest.clone(),
                     stop: self.files.stop.clone(),
                     done: self.done_sender.clone(),
                 };
-                let task = self.host.spawn("replica-tidy", tidier.run());
+                let task = self
+                    .host
+                    .spawn("replica-tidy", tidier.run((index, machine)));
                 self.files.tidier = Some((sender, task));
             }
             _ => {}
@@ -114,18 +128,17 @@ impl<S: StateMachine> Driver<S> {
 struct Tidier<S> {
     host: Host,
     folder: PathBuf,
-    durable: watch::Receiver<(Index, S)>,
+    durable: watch::Receiver<Index>,
+    newest: Newest<S>,
     stop: Arc<AtomicBool>,
     done: mpsc::UnboundedSender<Done<S>>,
 }
 
 impl<S: StateMachine> Tidier<S> {
     /// Takes steps while there are any, and rests about as long as each took.
-    async fn run(mut self) {
-        let mut held = self.durable.borrow_and_update().clone();
+    async fn run(mut self, mut held: (Index, S)) {
         while !self.stop.load(Ordering::Relaxed) {
-            let is_new = self.durable.has_changed().unwrap_or(false);
-            let newer = is_new.then(|| self.durable.borrow_and_update().clone());
+            let newer = swap(&self.newest, None);
             let (folder, stop, began) = (self.folder.clone(), self.stop.clone(), self.host.now());
             let step = self.host.blocking(move |disk| {
                 let (index, mut machine) = newer.unwrap_or(held);
@@ -141,7 +154,7 @@ impl<S: StateMachine> Tidier<S> {
                     let took = self.host.now().since(began);
                     self.host.sleep(took.min(MAX_PAUSE)).await;
                 }
-                Ok(false) if self.durable.changed().await.is_ok() => self.durable.mark_changed(),
+                Ok(false) if self.durable.changed().await.is_ok() => {}
                 Ok(false) => return,
                 Err(error) => return drop(self.done.send(Done::Failed(error.into()))),
             }

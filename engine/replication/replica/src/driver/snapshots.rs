@@ -48,6 +48,10 @@ impl<S: StateMachine> Driver<S> {
             let name = (group, own.meta.clone());
             let _ = done.send(Done::Sealed(own, state.machine().clone()));
             if let Some(held) = held {
+                tracing::info!(
+                    "a member is too far behind for the log, and is sent the whole store. If this repeats, clients write more \
+                     meanwhile than the log keeps: raise raft.snapshot_bytes, or let them write less"
+                );
                 let whole = host.blocking(move |disk| {
                     WholeSnapshot::of_files(disk, name, &state, (applied, held), piece_bytes, &stop)
                 });

@@ -231,6 +231,7 @@ fn files_stay_few_and_a_compaction_gives_their_room_back() {
         );
         let opened = large.open(disk).expect("it opens");
         assert_eq!(opened.digest(), large.live.digest());
+        opened.verify().expect("all files are whole");
     });
 }
 
@@ -253,6 +254,7 @@ fn a_missing_or_damaged_file_is_named_and_never_read_past() {
             told.contains(&format!("{} is damaged", path.display())),
             "{told}"
         );
+        assert!(store.verify().is_err() && large.live.verify().is_err());
         disk.remove(&path).expect("removed");
         let told = large.open(disk).expect_err("it is refused").to_string();
         assert!(

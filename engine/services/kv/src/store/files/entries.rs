@@ -19,6 +19,9 @@ use holdfast_sorted::{Cursor, Entry, SortedFile};
 use serde::de::DeserializeOwned;
 use std::io;
 
+/// A revision, and the marks of its changes.
+pub(in crate::store) type Marks = (u64, Vec<Mark>);
+
 /// Room for any facts.
 const FACTS_BYTES: usize = 48;
 /// After so many versions of one key, seeking is faster than walking.
@@ -153,7 +156,7 @@ pub(super) fn value_in(history: &SortedFile, revision: u64, key: &[u8]) -> io::R
 pub(super) fn marks_in(
     history: &SortedFile,
     first: u64,
-) -> io::Result<impl FnMut() -> io::Result<Option<(u64, Vec<Mark>)>>> {
+) -> io::Result<impl FnMut() -> io::Result<Option<Marks>>> {
     let mut cursor = history.seek(&[], first)?;
     Ok(move || {
         let Some(entry) = cursor.entry().filter(|entry| entry.key.is_empty()) else {

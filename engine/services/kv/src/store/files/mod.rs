@@ -42,9 +42,7 @@ const REMEDY: &str = "The other members have the data: move this node's folder a
 
 /// Unwraps what was read from a file. A store cannot answer without it, and a replica that went on would differ from the others.
 pub(super) fn sound<T>(read: io::Result<T>) -> T {
-    read.unwrap_or_else(|error| {
-        panic!("the key-value store cannot read its file {error}. {REMEDY}")
-    })
+    read.unwrap_or_else(|error| panic!("the key-value store cannot go on: {error}. {REMEDY}"))
 }
 
 /// Makes an iterator of a reader of a file.
@@ -324,6 +322,9 @@ impl Kv {
     /// Sets the changes in memory aside, which end with revision `last`. A store without files begins a family at entry `index`.
     fn seal_through(&mut self, last: u64, index: u64) {
         if let (None, Some(room)) = (&self.older, &self.room) {
+            tracing::info!(
+                "the key-value store has outgrown half of kv.memory_bytes, and moves into files"
+            );
             let family = Family {
                 born: index,
                 number: room.next_number(),
@@ -379,6 +380,16 @@ impl StateFiles for Kv {
 
     fn piece(&self, cursor: u64, bytes: usize) -> (Vec<u8>, Option<u64>) {
         crate::snapshot::piece(self, cursor, bytes)
+    }
+
+    fn verify(&self) -> io::Result<()> {
+        for run in self.older.iter().flat_map(|older| older.layers.runs.all()) {
+            let mut cursor = run.file.seek(&[], 0)?;
+            while cursor.entry().is_some() {
+                cursor.advance()?;
+            }
+        }
+        Ok(())
     }
 
     fn clear_up(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<()> {

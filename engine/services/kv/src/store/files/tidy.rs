@@ -148,11 +148,14 @@ fn choose_history(older: &Older) -> Option<Range<usize>> {
         return Some(first..first + chosen.count());
     }
     (0..runs.len()).find_map(|first| {
-        let chosen = first..first + fitting(first).count();
-        let weights = kept[chosen.clone()].iter();
+        let (mut largest, mut all) = (0, 0);
         // A large file is not written again for the sake of tiny ones.
-        let is_even = 2 * weights.clone().max()? <= weights.sum();
-        (chosen.len() >= LEAST_MERGED && is_even).then_some(chosen)
+        let ends = fitting(first).filter(|at| {
+            (largest, all) = (kept[*at].max(largest), all + kept[*at]);
+            2 * largest <= all
+        });
+        let chosen = first..ends.last()? + 1;
+        (chosen.len() >= LEAST_MERGED).then_some(chosen)
     })
 }
 
