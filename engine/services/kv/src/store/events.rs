@@ -11,7 +11,7 @@ use std::{
 /// The weight of the changes in files after which a look for events ends, whatever it has found.
 const SCANNED_BYTES: u64 = 4 << 20;
 
-/// What a watch or a subscriber sees of one change.
+/// One change of a key, as a watch or a subscriber receives it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
     /// The key was set.
@@ -57,7 +57,7 @@ impl Lent {
 }
 
 impl Kv {
-    /// What happened to the keys of a range at revision `from` and after it, up to about `limit` events (a revision is
+    /// Returns the events of a range from revision `from` on, up to about `limit` events (a revision is
     /// never split). It may end earlier if it has to read files.
     pub fn events(&self, range: &KeyRange, from: u64, limit: usize) -> Result<Events, KvError> {
         let mut revisions: Vec<(u64, Vec<Event>)> = Vec::new();

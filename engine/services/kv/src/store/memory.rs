@@ -14,7 +14,7 @@ use std::{
 pub(super) struct Index {
     /// The revision of the last change.
     pub modified: u64,
-    /// What that left; `None` for a deletion.
+    /// The value that the last change stored; `None` for a deletion.
     pub stored: Option<Stored>,
     /// The revisions of the changes before, ascending, as far as they are here.
     past: Vector<u64>,

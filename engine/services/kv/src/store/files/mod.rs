@@ -36,7 +36,7 @@ use std::{
 /// The memory of a store that has files, unless it is told otherwise.
 pub const DEFAULT_MEMORY_BYTES: u64 = 128 << 20;
 
-/// What an operator can do about a file that cannot be read.
+/// The advice for the operator when a file cannot be read.
 const REMEDY: &str = "The other members have the data: move this node's folder away and start it with an empty one. \
                       A node without others needs a backup";
 
