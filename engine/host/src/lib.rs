@@ -31,6 +31,7 @@ pub use network::{
     DatagramSocket, Datagrams, Listener, ListenerSocket, Network, RawStream, Stream,
 };
 pub use tasks::{BoxFuture, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
+pub use tokio_host::yield_thread;
 
 use rand_chacha::ChaCha8Rng;
 use std::{future::Future, sync::Arc, time::Duration};

@@ -20,6 +20,11 @@ use tokio::runtime::Handle;
 
 pub use limits::{make_files_private, raise_open_files};
 
+/// Lets other threads run first. Long jobs call it now and then; it changes nothing in a simulation.
+pub fn yield_thread() {
+    std::thread::yield_now();
+}
+
 /// A host on this operating system whose relative paths lie under `root`.
 ///
 /// Tasks, timers and sockets belong to `runtime`, which needs its I/O and time drivers enabled and must outlive what

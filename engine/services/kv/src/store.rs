@@ -126,12 +126,7 @@ pub struct Kv {
     revision: u64,
     /// The versions before this revision are forgotten. Readers may be refused up to the annex's floor.
     compact_revision: u64,
-    live: u64,
-    /// The weight of the keys' present versions.
-    live_bytes: u64,
-    /// The number and weight of all changes that are kept.
-    versions: u64,
-    version_bytes: u64,
+    counts: Counts,
     /// The latest changes; all that are kept, while there are no older ones.
     memory: Memory,
     /// The weight of the changes that have come into `memory`.
@@ -145,15 +140,23 @@ pub struct Kv {
     pub(crate) etcd_mutant: Option<EtcdMutant>,
 }
 
+/// The size of a store. Its own snapshots hold these fields in this order.
+#[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
+struct Counts {
+    /// The number and weight of the keys' present versions.
+    live: u64,
+    live_bytes: u64,
+    /// The number and weight of all changes that are kept.
+    versions: u64,
+    version_bytes: u64,
+}
+
 impl Default for Kv {
     fn default() -> Self {
         Kv {
             revision: 1,
             compact_revision: 1,
-            live: 0,
-            live_bytes: 0,
-            versions: 0,
-            version_bytes: 0,
+            counts: Counts::default(),
             memory: Memory::default(),
             fresh_bytes: 0,
             older: None,
@@ -194,7 +197,7 @@ impl Kv {
 
     /// How many keys there are now.
     pub fn key_count(&self) -> u64 {
-        self.live
+        self.counts.live
     }
 
     /// A key's present version.

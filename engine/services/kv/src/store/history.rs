@@ -25,9 +25,9 @@ impl Kv {
     /// Returns the size of the keys and of their history.
     pub fn size(&self) -> Size {
         Size {
-            bytes: self.live_bytes,
-            old_versions: self.versions - self.live,
-            old_bytes: self.version_bytes - self.live_bytes,
+            bytes: self.counts.live_bytes,
+            old_versions: self.counts.versions - self.counts.live,
+            old_bytes: self.counts.version_bytes - self.counts.live_bytes,
         }
     }
 
@@ -79,16 +79,16 @@ impl Kv {
         let to = change.stored.as_ref().map_or(0, |new| new.lease);
         self.annex.leases.move_key(&change.key, from, to);
         let bytes = weight(change.bytes());
-        self.versions += 1;
-        self.version_bytes += bytes;
+        self.counts.versions += 1;
+        self.counts.version_bytes += bytes;
         self.fresh_bytes += bytes;
         if change.stored.is_some() {
-            self.live += 1;
-            self.live_bytes += bytes;
+            self.counts.live += 1;
+            self.counts.live_bytes += bytes;
         }
         if let Some(old) = old {
-            self.live -= 1;
-            self.live_bytes -= weight(change.key.len() + old.value_bytes);
+            self.counts.live -= 1;
+            self.counts.live_bytes -= weight(change.key.len() + old.value_bytes);
         }
     }
 
@@ -130,8 +130,8 @@ impl Kv {
             }
             ControlFlow::Continue(())
         });
-        self.versions -= versions;
-        self.version_bytes -= bytes;
+        self.counts.versions -= versions;
+        self.counts.version_bytes -= bytes;
         (self.compact_revision, self.older) = (revision, older);
         if self.older.is_none() {
             self.memory.forget(revision, deletions);

@@ -314,7 +314,7 @@ impl Kv {
     fn is_full(&self) -> bool {
         match (&self.older, &self.room) {
             (Some(older), _) => self.fresh_bytes > older.layers.shelf.room.file_bytes(),
-            (None, Some(room)) => self.version_bytes > room.bytes / 2,
+            (None, Some(room)) => self.counts.version_bytes > room.bytes / 2,
             (None, None) => false,
         }
     }
@@ -330,7 +330,7 @@ impl Kv {
                 number: room.next_number(),
             };
             self.older = Some(Older::new(room, family, Runs::default()));
-            self.fresh_bytes = self.version_bytes;
+            self.fresh_bytes = self.counts.version_bytes;
         }
         let older = self
             .older
@@ -340,7 +340,7 @@ impl Kv {
         older.freed = 0;
         if last > after {
             let before = older.kept(Span { after: 0, last });
-            older.kept.insert(after, self.version_bytes - before);
+            older.kept.insert(after, self.counts.version_bytes - before);
             Arc::make_mut(&mut older.layers).sealed.push(Sealed {
                 span: Span { after, last },
                 weight: std::mem::take(&mut self.fresh_bytes),

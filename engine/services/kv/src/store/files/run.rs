@@ -194,7 +194,7 @@ impl Courtesy {
         self.0 += bytes;
         if self.0 >= Self::TURN_BYTES {
             self.0 = 0;
-            std::thread::yield_now();
+            holdfast_host::yield_thread();
         }
     }
 }

@@ -4,7 +4,10 @@ use super::{
     DEFAULT_MEMORY_BYTES, Older, REMEDY, Room,
     run::{Family, Runs, names_in},
 };
-use crate::{EtcdMutant, Kv, snapshot, store::Annex};
+use crate::{
+    EtcdMutant, Kv, snapshot,
+    store::{Annex, Counts},
+};
 use bytes::Bytes;
 use holdfast_host::Disk;
 use holdfast_replica::ReadError;
@@ -16,10 +19,7 @@ use std::{io, path::Path};
 struct Saved {
     revision: u64,
     compact_revision: u64,
-    live: u64,
-    live_bytes: u64,
-    versions: u64,
-    version_bytes: u64,
+    counts: Counts,
     family: Family,
     kept: OrdMap<u64, u64>,
     annex: Annex,
@@ -35,10 +35,7 @@ pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
     snapshot::naming_files(&Saved {
         revision: store.revision,
         compact_revision: store.compact_revision,
-        live: store.live,
-        live_bytes: store.live_bytes,
-        versions: store.versions,
-        version_bytes: store.version_bytes,
+        counts: store.counts,
         family: older.layers.shelf.family,
         kept: older.kept.clone(),
         annex: store.annex.clone(),
@@ -72,10 +69,7 @@ impl Kv {
         let mut annex = saved.annex;
         annex.leases.attach(saved.leased);
         Ok(Kv {
-            live: saved.live,
-            live_bytes: saved.live_bytes,
-            versions: saved.versions,
-            version_bytes: saved.version_bytes,
+            counts: saved.counts,
             annex,
             older: Some(older),
             ..self.empty_at(saved.revision, saved.compact_revision)

@@ -68,7 +68,7 @@ pub(super) fn merge(
     stop: &AtomicBool,
 ) -> io::Result<bool> {
     let runs = &older.layers.runs;
-    let (inputs, merged) = if let Some(chosen) = choose_keys(&runs.keys, store.versions) {
+    let (inputs, merged) = if let Some(chosen) = choose_keys(&runs.keys, store.counts.versions) {
         let inputs = &runs.keys[chosen];
         (
             inputs,
@@ -171,7 +171,7 @@ fn merge_keys(
     let cursors: io::Result<_> = inputs.iter().map(|run| run.file.seek(&[], 0)).collect();
     let (mut merged, mut sieve) = (Merged::new(cursors?), Sieve::new(store, span));
     let entries: u64 = inputs.iter().map(|run| run.file.entries()).sum();
-    let room = (entries.min(store.versions).max(1), &shelf.room.cache);
+    let room = (entries.min(store.counts.versions).max(1), &shelf.room.cache);
     let name = shelf.name(Kind::Keys, span);
     Draft::write(disk, (folder, name), room, store.etcd_mutant, |draft| {
         let mut courtesy = Courtesy::default();
