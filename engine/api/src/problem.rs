@@ -1,5 +1,6 @@
 use crate::ReplyBody;
 use bytes::Bytes;
+use holdfast_tables::refusal::Refusal;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -447,6 +448,16 @@ impl fmt::Display for Problem {
 }
 
 impl std::error::Error for Problem {}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        match refusal {
+            Refusal::NotFound(words) => Problem::new(ProblemKind::NotFound, words),
+            Refusal::Invalid(words) => Problem::bad_request(words),
+            Refusal::Conflict(words) => Problem::new(ProblemKind::WrongStatus, words),
+        }
+    }
+}
 
 /// A problem document's JSON (RFC 9457).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

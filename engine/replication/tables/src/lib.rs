@@ -15,6 +15,7 @@ mod mutant;
 mod outbox;
 mod pool;
 mod records;
+pub mod refusal;
 mod service;
 mod sql;
 mod tables;

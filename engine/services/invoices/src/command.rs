@@ -2,9 +2,11 @@
 
 use crate::types::{BankLine, ChangeRequest, CreditRequest, Draft, PayRequest, SubscribeRequest};
 use holdfast_invoice::{Currency, Date};
-use holdfast_tables::{Fault, SqlError};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::{Map, Value};
+
+pub use holdfast_tables::refusal::Refusal;
+pub(crate) use holdfast_tables::refusal::{Applied, conflict, invalid, not_found, separated};
 
 /// An order with the time at the node that proposed it. The log's own time would stay ahead after one wrong clock.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -112,6 +114,8 @@ pub enum Order {
     /// Makes all waiting tasks due.
     Wake,
     Pause,
+    /// Pauses as a restore does, after a recovery that may have lost commands.
+    Recovered,
     /// Lets billing go on, and believes the clock.
     Resume,
     /// Does a bounded part of what has come due.
@@ -138,6 +142,7 @@ impl Order {
                 | DropTasks { .. }
                 | Wake
                 | Pause
+                | Recovered
                 | Resume
                 | Tick
                 | Release
@@ -153,48 +158,6 @@ pub struct Outcome {
     pub place: i64,
     /// The number of things that it did, or 0 if it was a repetition.
     pub done: u32,
-}
-
-/// The reason why a command was refused, in words for the client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Refusal {
-    /// Something that it names is not there.
-    NotFound(String),
-    /// It is wrong in itself, or together with the records.
-    Invalid(String),
-    /// It does not go with the present state.
-    Conflict(String),
-}
-
-impl Refusal {
-    pub(crate) fn words(self) -> String {
-        let (Refusal::NotFound(words) | Refusal::Invalid(words) | Refusal::Conflict(words)) = self;
-        words
-    }
-}
-
-/// The result of a part of a command.
-pub(crate) type Applied<T = ()> = Result<T, Fault<Refusal>>;
-
-pub(crate) fn not_found(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::NotFound(words.into()))
-}
-
-pub(crate) fn invalid(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Invalid(words.into()))
-}
-
-pub(crate) fn conflict(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Conflict(words.into()))
-}
-
-/// Separates a refusal from a failure of the tables.
-pub(crate) fn separated<T>(applied: Applied<T>) -> Result<Result<T, Refusal>, SqlError> {
-    match applied {
-        Ok(value) => Ok(Ok(value)),
-        Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
-        Err(Fault::Sql(error)) => Err(error),
-    }
 }
 
 /// The result of a task's turn in the outbox.

@@ -1,9 +1,16 @@
 //! The brake on billing. Numbers, mail and charges cannot be taken back, so they stop when a clock has jumped or a backup was restored,
 //! until an operator has looked.
 
-use crate::{Mutant, store, types::SELLER};
+use crate::{
+    Invoices, Mutant,
+    command::{Command, Order},
+    store,
+    types::SELLER,
+};
+use holdfast_host::{BoxFuture, Host};
 use holdfast_invoice::Date;
-use holdfast_tables::{Reader, SqlError};
+use holdfast_replica::Consistency;
+use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use serde::{Deserialize, Serialize};
 
 /// The kind of its record.
@@ -49,7 +56,7 @@ impl Bearing {
             .filter(|day| !is_near(day) && !Mutant::ClockBelieved.is_in(mutant));
         let cause = match (course.and_then(|course| course.pause), last) {
             (Some(Pause::Restore), _) => Some(
-                "a backup was restored. Look at what was issued and charged after it".to_owned(),
+                "a backup was restored, or a node recovered. Look at what was issued and charged after its data end".to_owned(),
             ),
             (_, Some(last)) => Some(format!(
                 "this node's clock says {today}, and invoices were last worked on {last}. Mend the clock, unless it is right"
@@ -66,4 +73,23 @@ impl Bearing {
             }),
         })
     }
+}
+
+/// Pauses invoices as a restore does, if there are any. The node calls it after a recovery, before it starts the worker.
+pub fn pause_after_recovery<'a>(
+    host: &'a Host,
+    tables: &'a TablesHandle,
+) -> BoxFuture<'a, Result<(), CallError>> {
+    Box::pin(async move {
+        let now = host.unix_time().as_nanos();
+        let is_used =
+            move |tables: Reader<'_>| Ok(Bearing::read(tables, now, None)?.course.is_some());
+        if tables.read(Consistency::Linearizable, is_used).await? {
+            let order = Order::Recovered;
+            tables
+                .propose::<Invoices>(None, &Command { now, order })
+                .await?;
+        }
+        Ok(())
+    })
 }

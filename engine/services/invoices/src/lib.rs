@@ -24,6 +24,7 @@ pub mod types;
 mod worker;
 
 pub use apply::Invoices;
+pub use course::pause_after_recovery;
 pub use mutant::Mutant;
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, Secret};

@@ -7,9 +7,11 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_money::{Currency, Date};
-use holdfast_tables::{Fault, SqlError};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::DeserializeOwned, ser};
 use serde_json::{Map, Value};
+
+pub use holdfast_tables::refusal::Refusal;
+pub(crate) use holdfast_tables::refusal::{Applied, conflict, invalid, not_found, separated};
 
 /// An order, with the time and the timetable of the node that proposed it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -166,6 +168,8 @@ pub enum Order {
     /// Notes the time, and settles ACH payouts whose day is over.
     Tick,
     Pause,
+    /// Pauses as a restore does, after a recovery that may have lost commands.
+    Recovered,
     Resume,
 }
 
@@ -198,47 +202,5 @@ impl Done {
             count: count as u32,
             ..Done::default()
         }
-    }
-}
-
-/// The reason why a command was refused, in words for the client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Refusal {
-    /// Something that it names is not there.
-    NotFound(String),
-    /// It is wrong in itself, or together with the records.
-    Invalid(String),
-    /// It does not go with the present state.
-    Conflict(String),
-}
-
-impl Refusal {
-    pub(crate) fn words(self) -> String {
-        let (Refusal::NotFound(words) | Refusal::Invalid(words) | Refusal::Conflict(words)) = self;
-        words
-    }
-}
-
-/// The result of a part of a command.
-pub(crate) type Applied<T = ()> = Result<T, Fault<Refusal>>;
-
-pub(crate) fn not_found(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::NotFound(words.into()))
-}
-
-pub(crate) fn invalid(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Invalid(words.into()))
-}
-
-pub(crate) fn conflict(words: impl Into<String>) -> Fault<Refusal> {
-    Fault::Refused(Refusal::Conflict(words.into()))
-}
-
-/// Separates a refusal from a failure of the tables.
-pub(crate) fn separated<T>(applied: Applied<T>) -> Result<Result<T, Refusal>, SqlError> {
-    match applied {
-        Ok(value) => Ok(Ok(value)),
-        Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
-        Err(Fault::Sql(error)) => Err(error),
     }
 }

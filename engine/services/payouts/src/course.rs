@@ -1,8 +1,16 @@
 //! The service's own state, and its brake. Money cannot be called back, so no file leaves after a clock has jumped or a backup was
 //! restored, until an operator has looked.
 
-use crate::{store, types::time};
-use holdfast_tables::{Change, Reader, SqlError};
+use crate::{
+    Payouts,
+    command::{Command, Order},
+    proposer::now,
+    store,
+    types::{Rail, time},
+};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_replica::Consistency;
+use holdfast_tables::{CallError, Change, Reader, SqlError, TablesHandle};
 use serde::{Deserialize, Serialize};
 
 /// The seconds of a day.
@@ -51,7 +59,7 @@ impl Course {
     pub fn brake(&self, now: i64) -> Option<String> {
         let cause = match self.seen {
             _ if self.is_restored => {
-                "a backup was restored. First give `engine payouts read` the files that were sent and received after it".to_owned()
+                "a backup was restored, or a node recovered. First give `engine payouts read` the files that were sent and received after its data end".to_owned()
             }
             Some(seen) if self.doubts(now) => {
                 format!("this node's clock says {}, and payouts were last worked on at {}. Mend the clock, unless it is right", time(now), time(seen))
@@ -63,4 +71,25 @@ impl Course {
             "payouts are paused: {cause}. `engine payouts resume` lets them go on"
         ))
     }
+}
+
+/// Pauses payouts as a restore does, if there are any. The node calls it after a recovery, before it starts the worker.
+pub fn pause_after_recovery<'a>(
+    host: &'a Host,
+    tables: &'a TablesHandle,
+) -> BoxFuture<'a, Result<(), CallError>> {
+    Box::pin(async move {
+        let is_used = |tables: Reader<'_>| Ok(!store::records::<Rail>(tables, "", 1)?.is_empty());
+        if tables.read(Consistency::Linearizable, is_used).await? {
+            let command = Command {
+                now: now(host),
+                actor: String::new(),
+                timetable: Default::default(),
+                order: Order::Recovered,
+                bytes: Default::default(),
+            };
+            tables.propose::<Payouts>(None, &command).await?;
+        }
+        Ok(())
+    })
 }

@@ -32,6 +32,7 @@ mod view;
 mod worker;
 
 pub use apply::Payouts;
+pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
 pub use mutant::Mutant;
 pub use section::{DropSection, PayoutsSection};

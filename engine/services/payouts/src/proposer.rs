@@ -3,14 +3,14 @@
 use crate::{
     Payouts,
     apply::AT_ONCE,
-    command::{Applied, Command, Done, Order, Refusal, separated},
+    command::{Applied, Command, Done, Order, separated},
     fact::Fact,
     formats::Heard,
     rails::{MAX_RECORDS, Timetable},
     store,
     types::{Answer, Rail, time},
 };
-use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
+use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::Host;
 use holdfast_money::Date;
 use holdfast_tables::{Caller, Reader};
@@ -18,16 +18,6 @@ use std::collections::BTreeSet;
 
 /// The most faults of an answer that are told.
 const MAX_FAULTS: usize = 20;
-
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        match refusal {
-            Refusal::NotFound(words) => Problem::new(P::NotFound, words),
-            Refusal::Invalid(words) => Problem::bad_request(words),
-            Refusal::Conflict(words) => Problem::new(P::WrongStatus, words),
-        }
-    }
-}
 
 /// Returns the seconds since 1970.
 pub(crate) fn now(host: &Host) -> i64 {

@@ -127,6 +127,20 @@ class Life(Case):
         expected = {"assets:bank:main": 19712, "assets:suspense:main": 10000, "expenses:bank-fees:EUR": 300, "income:interest": -12, "liabilities:payouts:EUR": 60000}
         self.assertEqual(self.balances(), {**expected, "equity:opening-balances:EUR": -90000})
 
+    def test_a_transfer_that_pays_an_invoice_counts_once(self):
+        self.open_bank()
+        self.engine("invoices", "set-seller", "--name", "Seller", "--country", "DE", "--vat-id", "DE123456789", "--tax", "19")
+        self.engine("invoices", "set-customer", "arts", "--name", "Arts", "--country", "DE")
+        self.engine("invoices", "create", "--id", "one", "--customer", "arts", "--line", '{"name": "Tea", "price": "100"}', "--finalize")
+        self.engine("invoices", "pay", "one", "--method", "bank")
+        self.hear(statement(0, (11900, None, "Your invoice")))
+        [line] = self.ask("GET", "/lines")["items"]
+        self.refuses("mirrors a bank account", "assign", line["id"], "--ledger-account", "assets:bank:main")
+        self.say("assign", line["id"], "--ledger-account", "assets:bank:EUR")
+        self.engine("invoices", "prove", "one")
+        assets = {name: balance for name, balance in self.balances().items() if name.startswith("assets:")}
+        self.assertEqual(assets, {"assets:bank:main": 11900})
+
     def test_a_failure_is_tried_again_and_a_wrong_word_of_an_operator_is_undone(self):
         self.open_bank(rails=["sepa", "sepa-instant"])
         self.say("set-recipient", "dorn", "--name", "Dorn", "--iban", THEIRS)

@@ -108,6 +108,41 @@ class Outside(Case):
         self.assertIn(b"B-A1", self.send()[0])
         self.assertEqual(self.status("c"), "awaiting-approval")
 
+    def test_nothing_leaves_again_after_a_recovery(self):
+        self.open_bank()
+        self.engine("invoices", "set-seller", "--name", "Seller", "--country", "DE", "--vat-id", "DE123456789", "--tax", "19")
+        self.engine("invoices", "set-customer", "arts", "--name", "Arts", "--country", "DE")
+        issue = ["invoices", "create", "--customer", "arts", "--line", '{"name": "Tea", "price": "100"}', "--finalize"]
+        self.engine(*issue)
+        self.say("pause")
+        self.pay("a", "10")
+        self.reaches("a", "approved")
+        self.stop()
+        # The copy is a member that is behind.
+        shutil.copytree(self.folder / "data", self.folder / "behind")
+        self.serve("ledger.enabled=true")
+        self.say("resume")
+        (sent,) = self.send()
+        self.stop()
+        self.engine("cluster", "recover", "--data", "behind", "--accept-loss")
+        self.serve("ledger.enabled=true", data="behind")
+        self.refuses("a node recovered", "send")
+        self.assertIn("a node recovered", self.engine(*issue, code=1).stderr)
+        self.hear(sent)
+        self.say("resume"), self.engine("invoices", "resume")
+        self.assertEqual((self.send(), self.status("a")), ([], "sent"))
+        self.serve("ledger.enabled=true", data="behind")
+        self.engine(*issue)
+
+    def test_a_node_without_the_clusters_ledger_says_so(self):
+        self.open_bank(rails=["test"])
+        self.pay("a", "10")
+        self.reaches("a", "settled")
+        self.serve()
+        self.assertIn("ledger.enabled = true", self.engine("status", "--healthy", code=1).stdout)
+        self.assertIn("--partial", self.engine("backup", "copy", code=1).stderr)
+        self.engine("backup", "copy", "--partial")
+
     def test_a_lost_ledger_is_booked_again(self):
         self.open_bank(rails=["test"])
         self.pay("a", "10")

@@ -40,11 +40,11 @@ impl<S: StateMachine> Driver<S> {
                 return;
             }
             Event::SnapshotTaken { index } => {
-                tracing::info!(index, "snapshot taken");
+                tracing::info!(group = self.name(), index, "snapshot taken");
                 "snapshots_taken"
             }
             Event::SnapshotInstalled { index } => {
-                tracing::info!(index, "snapshot installed");
+                tracing::info!(group = self.name(), index, "snapshot installed");
                 "snapshots_installed"
             }
             Event::SnapshotResumed { .. } => "snapshots_resumed",
@@ -106,10 +106,12 @@ impl<S: StateMachine> Driver<S> {
     fn note_raft(&self, event: RaftEvent) {
         match event {
             RaftEvent::Newcomer { node } => tracing::info!(
+                group = self.name(),
                 node,
                 "a member has no data: it is admitted as soon as a majority of the others has everything"
             ),
             RaftEvent::Forgot { node, had, has } => tracing::error!(
+                group = self.name(),
                 node,
                 had,
                 has,
@@ -129,6 +131,7 @@ impl<S: StateMachine> Driver<S> {
             }
             RaftEvent::LostQuorum => {
                 tracing::warn!(
+                    group = self.name(),
                     "fewer than a majority of the members answer: this node leads no more"
                 );
             }
@@ -140,6 +143,7 @@ impl<S: StateMachine> Driver<S> {
             RaftEvent::GroupChanged => {
                 let group = self.replica.raft().configuration();
                 tracing::info!(
+                    group = self.name(),
                     voters = ?group.voters,
                     learners = ?group.learners,
                     leaving = ?group.outgoing,
@@ -282,7 +286,13 @@ impl<S: StateMachine> Driver<S> {
         }
         let Some(waiting) = waiting else {
             let lost = self.unplaced();
-            if lost.is_empty() && self.replica.raft().last_index() == 0 {
+            if let Some(group) = self.name() {
+                tracing::warn!(
+                    group,
+                    "nobody leads this service's group: fewer than a majority of the members answer for it. Are they running, \
+                     with the service switched on? `engine status` at each tells"
+                );
+            } else if lost.is_empty() && self.replica.raft().last_index() == 0 {
                 tracing::warn!(
                     peers = %self.peers(),
                     "this new cluster has no leader: fewer than a majority of the members answer. Are they running, and is \

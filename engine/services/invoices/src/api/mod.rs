@@ -32,7 +32,7 @@ pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscrib
 
 use crate::{
     Invoices, Outside,
-    command::{Applied, Command, Order, Outcome, Refusal, separated},
+    command::{Applied, Command, Order, Outcome, separated},
 };
 use holdfast_api::{
     Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
@@ -150,16 +150,6 @@ pub struct ReadRequest {
     /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
     #[serde(default)]
     pub consistency: Consistency,
-}
-
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        match refusal {
-            Refusal::NotFound(words) => Problem::new(P::NotFound, words),
-            Refusal::Invalid(words) => Problem::bad_request(words),
-            Refusal::Conflict(words) => Problem::new(P::WrongStatus, words),
-        }
-    }
 }
 
 fn outside(parts: &Parts) -> &Outside {

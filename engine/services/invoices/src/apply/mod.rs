@@ -218,6 +218,7 @@ impl<'a, 'b> Desk<'a, 'b> {
             Order::DropTasks { invoice } => self.with(&invoice, Self::drop_tasks),
             Order::Wake => Ok(counted(self.wake_all()?)),
             Order::Pause => self.pause(Pause::Operator).map(one).map_err(Into::into),
+            Order::Recovered => self.pause(Pause::Restore).map(one).map_err(Into::into),
             Order::Resume => self.resume().map(one).map_err(Into::into),
             Order::Tick => Ok(counted(self.tick()?)),
             Order::BookAgain { after } => Ok(counted(self.book_again(after)?)),

@@ -17,6 +17,7 @@ use holdfast_api::{
     show::columns,
     table::{Operation, Reply},
 };
+use holdfast_money::Currency;
 use holdfast_tables::{Reader, Row, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -160,6 +161,22 @@ async fn change_file(asked: Asked<'_>, order: Order) -> Result<Answer<File>, Pro
     Ok(Answer::from(file).replayed(is_replayed))
 }
 
+/// Returns true if an account of the ledger mirrors a bank account. Invoices book transfers on one such as `assets:bank:EUR`, which does not.
+async fn is_mirror(asked: &Asked<'_>, name: &str) -> Result<bool, Problem> {
+    let is_currency = |id: &&str| {
+        id.parse::<Currency>()
+            .is_ok_and(|it| it.to_string() == **id)
+    };
+    let Some(id) = name.strip_prefix("assets:bank:").filter(is_currency) else {
+        return Ok(Book::is_of_a_bank(name));
+    };
+    let id = id.to_owned();
+    let is_account = move |tables: Reader<'_>| -> Applied<bool> {
+        Ok(store::record::<Account>(tables, &id)?.is_some())
+    };
+    read(asked.backend, Consistency::Linearizable, is_account).await
+}
+
 async fn assign(
     asked: Asked<'_>,
     AssignRequest {
@@ -170,9 +187,10 @@ async fn assign(
 ) -> Result<Answer<()>, Problem> {
     if let Some(name) = ledger_account.as_ref().filter(|_| to.is_empty()) {
         let (books, id) = (books(asked.parts)?, line.to_ascii_uppercase());
+        let is_mirror = is_mirror(&asked, name).await?;
         let fault = books
             .fault_of(name)
-            .or(Book::is_of_a_bank(name).then_some("it mirrors a bank account"));
+            .or(is_mirror.then_some("it mirrors a bank account"));
         fault.map_or(Ok(()), |fault| {
             Err(Problem::bad_request(format!("`ledger_account`: {fault}")))
         })?;

@@ -234,6 +234,7 @@ impl<'a, 'b> Desk<'a, 'b> {
                 self.course.is_paused = true;
                 Ok(Done::counted(1))
             }
+            Order::Recovered => Ok(self.restored().map(one)?),
             Order::Resume => Ok(self.resume().map(one)?),
         }
     }
