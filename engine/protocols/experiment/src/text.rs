@@ -176,7 +176,7 @@ pub(crate) fn reading(
             }
             () if result.is_waiting() && !result.is_final => {
                 format!(
-                    "No result yet: a unit counts at the first look after its {} are over.",
+                    "No result yet: a unit counts at the first look after its window of {} is over.",
                     Span(join.design.window(metric))
                 )
             }
@@ -275,10 +275,11 @@ impl Report {
                     .map(|one| format!("  {}{doubt}: {}\n", one.name, one.words)),
             );
         }
-        text + &format!(
-            "\n\"Likely\" is the {} interval.\n",
-            percent(1.0 - self.alpha)
-        )
+        if text.contains("(likely ") {
+            let level = percent(1.0 - self.alpha);
+            let _ = writeln!(text, "\n\"Likely\" is the {level} interval.");
+        }
+        text
     }
 
     /// Writes the query of each metric.

@@ -421,6 +421,8 @@ impl LiveFlags {
 pub(crate) fn no_set(name: &str) -> Problem {
     Problem::new(
         P::NotFound,
-        format!("there is no flag set `{name}`: `engine flags apply FILE` makes one"),
+        format!(
+            "there is no flag set `{name}`: `--set` names another one, and `engine flags apply FILE` makes one"
+        ),
     )
 }

@@ -144,6 +144,17 @@ impl BookRequest {
         let credits = sides.split_off(self.debit.len());
         Ok([sides, credits])
     }
+
+    /// Explains that its accounts lie in several ledgers, and names one account of each.
+    fn across_ledgers<'a>(&self, sides: impl Iterator<Item = &'a Side>) -> String {
+        let (mut seen, names) = (BTreeSet::new(), self.debit.keys().chain(self.credit.keys()));
+        let firsts = names
+            .zip(sides)
+            .filter(|(_, side)| seen.insert(side.ledger));
+        let places = firsts.map(|(name, side)| format!("`{name}` is in ledger {}", side.ledger));
+        let places = Vec::from_iter(places.take(4)).join(", ");
+        format!("in each ledger, debits and credits must be equal: {places}")
+    }
 }
 
 /// A transaction in the books.
@@ -366,7 +377,7 @@ impl Typed for Book {
             let unequal = || {
                 let (debit, credit) = (sum(&debits), sum(&credits));
                 let why = match debit == credit {
-                    true => "in each ledger, debits and credits must be equal".to_owned(),
+                    true => request.across_ledgers(debits.iter().chain(&credits)),
                     false => format!("debits are {debit} and credits {credit}: they must be equal"),
                 };
                 Problem::bad_request(why)
