@@ -139,6 +139,18 @@ impl Groups {
         wanted.insert(name.to_owned(), want);
     }
 
+    /// Returns the groups of the cluster that this node neither runs nor is to run.
+    pub(crate) fn switched_off(&self, cluster: &Cluster) -> Vec<String> {
+        let wanted = self
+            .wanted
+            .lock()
+            .expect("no panic under this lock")
+            .clone();
+        let is_off =
+            |name: &&String| !wanted.contains_key(*name) && !self.lock().contains_key(*name);
+        cluster.groups.keys().filter(is_off).cloned().collect()
+    }
+
     /// Says why a group takes no part in its work yet, if there is such a group. A node that is alone goes on without a damaged one.
     pub(crate) async fn waiting(&self, cluster: watch::Receiver<Arc<Cluster>>) -> Option<String> {
         let cluster = cluster.borrow().clone();

@@ -30,6 +30,12 @@ fn run(asked: cli::Asked) -> ExitCode {
             production::start_logs(&serve.log, serve.log_format);
             production::run_node(serve.log_format, |host| cli::serve::run(host, serve))
         }
+        #[cfg(all(feature = "columns", feature = "search"))]
+        cli::Command::Demo(_) if connection.is_given() => conflict(
+            "`demo` starts its own nodes and tells its story in words: it takes only --port, --no-open and --once",
+        ),
+        #[cfg(all(feature = "columns", feature = "search"))]
+        cli::Command::Demo(demo) => production::run(|host| demo.run(host)),
         cli::Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
         cli::Command::Status(status) => {
             production::run(|host| cli::status::run(host, status, connection))

@@ -62,22 +62,7 @@ const SNAPSHOTS_HELD: u64 = 4;
 pub struct Node {
     host: Host,
     folder: DataFolder,
-    replica: ReplicaHandle<Kv>,
-    /// Keeps the birth mark of the data in the folder.
-    birth: TaskHandle,
-    tables: TablesHandle,
-    links: Option<LinksWorker>,
-    dht: Option<DhtHandle>,
-    discovery: Option<DiscoveryHandle>,
-    blobs: Option<NodeBlobs>,
-    api: Arc<Api>,
-    server: Server,
-    further: Doors,
-    columns_drain: Option<crate::columns::Drain>,
-    starter: Starter,
-    /// The tasks that start and tend other groups.
-    group_tasks: Vec<TaskHandle>,
-    upkeep: Upkeep,
+    parts: Parts,
     lame_duck: Duration,
 }
 
@@ -91,12 +76,12 @@ impl Node {
 
     /// The replica of the store that this node runs.
     pub fn replica(&self) -> &ReplicaHandle<Kv> {
-        &self.replica
+        &self.parts.replica
     }
 
     /// The tables of the services that this node runs.
     pub fn tables(&self) -> &TablesHandle {
-        &self.tables
+        &self.parts.tables
     }
 
     /// The same, rigged by a simulator.
@@ -154,38 +139,10 @@ impl Node {
             has_begun: start.has_begun,
         };
         match serve(&host, &config, &folder, met, credentials, rig).await {
-            Ok(Parts {
-                replica,
-                birth,
-                tables,
-                links,
-                dht,
-                discovery,
-                blobs,
-                api,
-                server,
-                further,
-                columns_drain,
-                starter,
-                group_tasks,
-                upkeep,
-            }) => Ok(Node {
+            Ok(parts) => Ok(Node {
                 host,
                 folder,
-                replica,
-                birth,
-                tables,
-                links,
-                dht,
-                discovery,
-                blobs,
-                api,
-                server,
-                further,
-                columns_drain,
-                starter,
-                group_tasks,
-                upkeep,
+                parts,
                 lame_duck: config.node.lame_duck,
             }),
             Err(error) => {
@@ -199,7 +156,7 @@ impl Node {
     /// the disk hangs. The future never completes. Whoever runs a node
     /// for long runs it beside the node, and drops it before the shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        let (upkeep, etcd) = (self.upkeep.clone(), self.etcd());
+        let (upkeep, etcd) = (self.parts.upkeep.clone(), self.etcd());
         Box::pin(async move {
             match first(upkeep.run(), etcd.tend()).await {
                 First::One(never) => never,
@@ -215,14 +172,18 @@ impl Node {
     }
 
     fn etcd(&self) -> Etcd {
-        self.api.part::<Etcd>().expect("every node has it").clone()
+        self.parts
+            .api
+            .part::<Etcd>()
+            .expect("every node has it")
+            .clone()
     }
 
     /// Takes over what a running node can change of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
-        self.upkeep.keeper.set_bounds(config.kv);
-        Box::pin(self.upkeep.credentials.reload(config))
+        self.parts.upkeep.keeper.set_bounds(config.kv);
+        Box::pin(self.parts.upkeep.credentials.reload(config))
     }
 
     /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
@@ -260,55 +221,55 @@ impl Node {
 
     /// What talks to its node of the DHT, if it has one.
     pub fn dht(&self) -> Option<&DhtHandle> {
-        self.dht.as_ref()
+        self.parts.dht.as_ref()
     }
 
     /// What knows where the members are, if that is looked for.
     pub fn discovery(&self) -> Option<&DiscoveryHandle> {
-        self.discovery.as_ref()
+        self.parts.discovery.as_ref()
     }
 
     /// Its blobs, if it has any.
     pub fn blobs(&self) -> Option<&NodeBlobs> {
-        self.blobs.as_ref()
+        self.parts.blobs.as_ref()
     }
 
     /// Its Gnutella service, if `gnutella.listen` is set.
     pub fn gnutella(&self) -> Option<&Gnutella> {
-        self.api.part()
+        self.parts.api.part()
     }
 
     pub(crate) fn starter(&self) -> &Starter {
-        &self.starter
+        &self.parts.starter
     }
 
     /// Where it listens for clients.
     pub fn address(&self) -> SocketAddr {
-        self.server.address()
+        self.parts.server.address()
     }
 
     /// All addresses at which it listens for clients.
     pub fn addresses(&self) -> Vec<SocketAddr> {
-        let further = self.further.addresses();
+        let further = self.parts.further.addresses();
         [self.address()].into_iter().chain(further).collect()
     }
 
     /// Where it listens for its peers.
     pub fn peer_address(&self) -> SocketAddr {
-        self.replica.address()
+        self.parts.replica.address()
     }
 
     /// Completes when the node has failed for good, with the reason: its storage can no longer be trusted. Nothing
     /// acknowledged is lost by that, but the node must be stopped.
     pub async fn failed(&self) -> String {
-        let mut failed = self.replica.failed();
+        let mut failed = self.parts.replica.failed();
         let first_group = async {
             match failed.wait_for(Option::is_some).await {
                 Ok(reason) => reason.clone().expect("it was waited for"),
                 Err(_) => "the replica has stopped".to_owned(),
             }
         };
-        match first(first_group, self.starter.groups.failed()).await {
+        match first(first_group, self.parts.starter.groups.failed()).await {
             First::One(reason) | First::Other(reason) => reason,
         }
     }
@@ -340,7 +301,7 @@ impl Node {
 
     /// Returns true if the node has [failed](Self::failed) only because it has to start again.
     pub fn starts_again(&self) -> bool {
-        self.replica.starts_again() || self.starter.groups.starts_again()
+        self.parts.replica.starts_again() || self.parts.starter.groups.starts_again()
     }
 
     /// Stops in order: says that it is not ready and ends watches with a line that says so, a little later turns new
@@ -352,29 +313,32 @@ impl Node {
 
     async fn stop(self, drain: Duration) {
         let etcd = self.etcd();
-        self.api.begin_drain();
+        self.parts.api.begin_drain();
         self.host.sleep(self.lame_duck.min(drain)).await;
         let columns = async {
-            if let Some(close) = self.columns_drain {
+            if let Some(close) = self.parts.columns_drain {
                 close(drain).await;
             }
         };
-        let servers = both(self.server.shutdown(drain), self.further.shutdown(drain));
+        let servers = both(
+            self.parts.server.shutdown(drain),
+            self.parts.further.shutdown(drain),
+        );
         both(servers, columns).await;
-        crate::experiments::finish(&self.api, drain).await;
-        crate::models::finish(&self.api, drain).await;
-        if let Some(gnutella) = self.api.part::<Gnutella>() {
+        crate::experiments::finish(&self.parts.api, drain).await;
+        crate::models::finish(&self.parts.api, drain).await;
+        if let Some(gnutella) = self.parts.api.part::<Gnutella>() {
             gnutella.shutdown().await;
         }
-        if let Some(dht) = &self.dht {
+        if let Some(dht) = &self.parts.dht {
             dht.shutdown().await;
         }
-        self.group_tasks.iter().for_each(TaskHandle::abort);
-        self.starter.groups.shutdown().await;
-        self.replica.shutdown().await;
-        self.birth.await;
+        self.parts.group_tasks.iter().for_each(TaskHandle::abort);
+        self.parts.starter.groups.shutdown().await;
+        self.parts.replica.shutdown().await;
+        self.parts.birth.await;
         // Only now, so that it could give its lease back to whoever leads next.
-        drop(self.links);
+        drop(self.parts.links);
         let folder = self.folder;
         let closed = self.host.blocking(move |disk| {
             if etcd.is_used() {
@@ -478,6 +442,9 @@ async fn serve(
     let birth = keep_birth(host, folder, replica.disk().standing());
     let tables =
         TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
+    if config.invoices.enabled || config.payouts.enabled {
+        Box::pin(crate::recover::pause_money(host, folder.path(), &tables)).await?;
+    }
     let links = match config.links.enabled {
         true => {
             let worker = LinksWorker::start(host, tables.clone(), &links_settings);
@@ -630,9 +597,10 @@ fn ask_version(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
     })
 }
 
-/// What serves.
+/// The running parts of a node.
 struct Parts {
     replica: ReplicaHandle<Kv>,
+    /// Keeps the birth mark of the data in the folder.
     birth: TaskHandle,
     tables: TablesHandle,
     links: Option<LinksWorker>,

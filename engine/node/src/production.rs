@@ -2,6 +2,8 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 pub mod child;
+#[cfg(all(feature = "columns", feature = "search"))]
+pub mod cluster;
 #[cfg_attr(not(all(feature = "columns", feature = "search")), expect(dead_code))]
 pub mod files;
 pub mod service;

@@ -1,12 +1,19 @@
 //! The way out when a majority of the members is lost for good: one node goes on alone.
 
 use crate::folder::{DataFolder, FolderError, Identity, Recovered};
-use holdfast_host::Disk;
+use holdfast_host::{Disk, Host, read_file, write_durably};
 use holdfast_kv::Kv;
 use holdfast_replica::{
     GroupReaches, Reach, StoreError, StoreOptions, go_on_alone, reach, reach_of_groups,
 };
-use std::path::Path;
+use holdfast_tables::TablesHandle;
+use std::{io, path::Path, time::Duration};
+
+/// The empty file in a data folder that says that it was recovered, and that invoices and payouts have not been paused since.
+const UNPAUSED: &str = "pause-after-recovery";
+/// The number of tries to pause them, and the time between two.
+const PAUSE_TRIES: u32 = 100;
+const PAUSE_AGAIN: Duration = Duration::from_millis(200);
 
 /// The result of a recovery: a cluster of this one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,8 +65,13 @@ pub fn recover_alone(
         .clone()
         .after(taken.recovery().next(random))
         .recovered(Recovered::New);
-    let result = taken
-        .identify(disk, recovered)
+    let (mark, was_marked) = (folder.join(UNPAUSED), is_unpaused(disk, folder));
+    let result = write_durably(disk, folder, UNPAUSED, b"")
+        .map_err(|error| FolderError::Disk {
+            path: mark.clone(),
+            error,
+        })
+        .and_then(|()| taken.identify(disk, recovered))
         .map_err(RecoverError::Folder)
         .and_then(|()| {
             in_store(&taken, |directory, options| {
@@ -81,6 +93,10 @@ pub fn recover_alone(
             .and(Err(error)),
         done => done,
     };
+    if result.is_err() && !was_marked {
+        // If it stays, the services only pause without need.
+        let _ = disk.remove(&mark);
+    }
     taken.close(disk);
     let (last_index, members) = result?;
     Ok(Alone {
@@ -88,6 +104,50 @@ pub fn recover_alone(
         last_index,
         members,
     })
+}
+
+/// In doubt, the answer is yes.
+fn is_unpaused(disk: &mut dyn Disk, folder: &Path) -> bool {
+    let read = read_file(disk, &folder.join(UNPAUSED), 0);
+    !read.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
+/// Pauses invoices and payouts if the folder was recovered: the lost members may have issued numbers and sent money that it does not know
+/// of. It goes through the log, so that members who join later pause, too.
+pub(crate) async fn pause_money(
+    host: &Host,
+    folder: &Path,
+    tables: &TablesHandle,
+) -> Result<(), FolderError> {
+    let own = folder.to_owned();
+    if !host.blocking(move |disk| is_unpaused(disk, &own)).await {
+        return Ok(());
+    }
+    let failed = |error| FolderError::Disk {
+        path: folder.join(UNPAUSED),
+        error,
+    };
+    for tried in 1.. {
+        let paused = async {
+            holdfast_invoices::pause_after_recovery(host, tables).await?;
+            holdfast_payouts::pause_after_recovery(host, tables).await
+        };
+        match paused.await {
+            Ok(()) => break,
+            Err(_) if tried < PAUSE_TRIES => host.sleep(PAUSE_AGAIN).await,
+            Err(error) => {
+                return Err(failed(io::Error::other(format!(
+                    "invoices and payouts cannot be paused: {error}"
+                ))));
+            }
+        }
+    }
+    let own = folder.to_owned();
+    let removed = host.blocking(move |disk| {
+        disk.remove(&own.join(UNPAUSED))
+            .and_then(|()| disk.sync_dir(&own))
+    });
+    removed.await.map_err(failed)
 }
 
 /// Tells which node's data `folder` holds, and how far they go. No process may use the folder.

@@ -29,10 +29,11 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 15] = [
+pub(crate) const ALARMS: [(&str, bool); 16] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
+    ("service-off", true),
     ("slow-disk", false),
     ("disk-space", true),
     ("quota-near", true),
@@ -178,6 +179,7 @@ impl Upkeep {
             let read = holdfast_payouts::backlog(&self.host, tables, own);
             payouts = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
         }
+        let cluster = self.replica.cluster().borrow().clone();
         Reading {
             crawls,
             invoices: invoices.unwrap_or_default(),
@@ -200,6 +202,7 @@ impl Upkeep {
             now: self.host.now(),
             main,
             groups,
+            switched_off: self.groups.switched_off(&cluster),
             size: size.unwrap_or_default(),
             quota: self.keeper.bounds().quota_bytes,
             free_bytes,

@@ -39,6 +39,9 @@ pub struct Backup {
     /// Take what the node has, without asking the others; works without a majority
     #[arg(long)]
     stale: bool,
+    /// Succeed even if a service of the cluster is switched off at the node that answers, and so is not in the file
+    #[arg(long)]
+    partial: bool,
 }
 
 struct Sink {
@@ -124,6 +127,10 @@ impl Backup {
             }
             (true, false) => println!("{line}"),
             (false, _) => eprintln!("{line}"),
+        }
+        if !head.left_out.is_empty() && !self.partial {
+            let told = "the backup is not whole. Take it at a node that has all services, or say --partial";
+            return Err(Failure::Incomplete(told.to_owned()));
         }
         Ok(())
     }

@@ -329,6 +329,9 @@ async fn recover_here(
         "node {} is the only member now, with everything up to entry {}; the members were {:?}",
         recovered.node, recovered.last_index, recovered.members
     );
+    println!(
+        "invoices and payouts, if there are any, pause as after a restore: `engine status` will say what to do"
+    );
     let mut others = recovered.members.iter();
     if others.any(|member| *member != recovered.node) {
         println!(

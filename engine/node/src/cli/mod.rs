@@ -6,6 +6,8 @@ pub mod cluster;
 pub mod columns;
 pub mod crawl;
 mod credentials;
+#[cfg(all(feature = "columns", feature = "search"))]
+pub mod demo;
 pub mod dht;
 pub mod etcd;
 pub mod experiments;
@@ -49,9 +51,9 @@ const UNREACHABLE: u8 = 3;
 /// Exit code when a command may or may not have been carried out.
 const UNKNOWN: u8 = 4;
 
-/// Holdfast: a replicated key-value store that is tested by trying to destroy it.
+/// Holdfast: replicated services for back ends, in one program.
 ///
-/// `engine serve` runs a node; everything else talks to one.
+/// `engine serve` runs a node, and most other commands talk to one. `engine demo` shows the services at work.
 #[derive(Debug, Parser)]
 #[command(
     name = "engine",
@@ -69,6 +71,8 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Serve(serve::Serve),
+    #[cfg(all(feature = "columns", feature = "search"))]
+    Demo(demo::Demo),
     Etcd(etcd::Etcd),
     Status(status::Status),
     Backup(backup::Backup),
@@ -413,7 +417,8 @@ fn finish(result: Result<(), Failure>) -> ExitCode {
             (format!("{error}{hint}"), code)
         }
     };
-    eprintln!("error: {message}");
+    // A closed pipe must not change the exit code.
+    let _ = writeln!(io::stderr(), "error: {message}");
     ExitCode::from(code)
 }
 

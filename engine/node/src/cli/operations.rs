@@ -74,7 +74,21 @@ pub fn with_operations(mut command: Command) -> Command {
             }
         };
     }
-    command
+    command.mut_subcommands(with_synonyms)
+}
+
+/// Lets `show` stand for `get` in a group that has only one of them, and the other way round.
+fn with_synonyms(group: Command) -> Command {
+    let has = |verb| group.find_subcommand(verb).is_some();
+    let (known, synonym) = match (has("get"), has("show")) {
+        (true, false) => ("get", "show"),
+        (false, true) => ("show", "get"),
+        _ => return group,
+    };
+    group.mut_subcommands(|verb| match verb.get_name() == known {
+        true => verb.alias(synonym),
+        false => verb,
+    })
 }
 
 /// Finds the derived command in what was given, if it is one.
@@ -474,15 +488,17 @@ impl Given {
         loop {
             let asked = client.ask_at(path.template, operation, self.members.clone());
             let reply: Value = asked.await.map_err(|error| self.worded(error))?;
-            match items(&reply) {
-                Some(items) if connection.json => items.iter().try_for_each(print_json)?,
-                _ if connection.json && reply.is_null() => print_json(&self.done())?,
-                _ if connection.json => print_json(&reply)?,
-                _ => print(&(types.show)(&reply))?,
-            }
+            let printed = match items(&reply) {
+                Some(items) if connection.json => items.iter().try_for_each(print_json),
+                _ if connection.json && reply.is_null() => print_json(&self.done()),
+                _ if connection.json => print_json(&reply),
+                _ => print(&(types.show)(&reply)),
+            };
+            // The verdict counts even if nobody reads the output.
             if let Some(fault) = (types.fault)(&reply) {
                 return Err(Failure::Incomplete(fault));
             }
+            printed?;
             match reply.get("next").filter(|next| next.is_string()) {
                 Some(next) => drop(self.members.insert("cursor".to_owned(), next.clone())),
                 None => return Ok(()),

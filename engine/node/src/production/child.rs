@@ -27,6 +27,11 @@ impl Child {
     ) -> io::Result<Child> {
         let mut command = Command::new(program);
         command.args(arguments).envs(variables.iter().cloned());
+        Child::spawn(command)
+    }
+
+    /// Starts a command as it was set up.
+    pub fn spawn(mut command: Command) -> io::Result<Child> {
         let has_group = !io::stdin().is_terminal();
         if has_group {
             command.process_group(0);
@@ -47,6 +52,12 @@ impl Child {
                 Err(io::Error::other(format!("it needs /bin/sh: {error}")))
             }
         }
+    }
+
+    /// Returns the id of its process.
+    #[cfg(all(feature = "columns", feature = "search"))]
+    pub fn id(&self) -> u32 {
+        self.command.id()
     }
 
     /// Its exit code as a shell tells it, once it has ended. What it has left running then stays.

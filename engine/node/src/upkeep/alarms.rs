@@ -3,7 +3,7 @@
 use crate::{http::units::format_bytes, wire::Alarm};
 use holdfast_host::Moment;
 use holdfast_kv::{Size, api::full};
-use holdfast_replica::Status;
+use holdfast_replica::{MemberStatus, Status};
 use std::time::Duration;
 
 /// A member that lacks more entries of a log than this is behind.
@@ -22,6 +22,8 @@ pub(crate) struct Reading {
     pub main: Option<Status>,
     /// The other groups, by name.
     pub groups: Vec<(String, Status)>,
+    /// The groups that the cluster has, and whose service is switched off at this node.
+    pub switched_off: Vec<String>,
     pub size: Size,
     /// The quota of the keys; 0 without one.
     pub quota: u64,
@@ -60,7 +62,12 @@ impl Reading {
         }
         for (name, status) in &self.groups {
             alarms.extend(self.of_group(&format!(" of `{name}`"), status));
+            alarms.extend(self.of_majority(name, status));
         }
+        alarms.extend(self.switched_off.iter().map(|name| {
+            let detail = format!("the cluster has `{name}`, and this node holds no copy of it. Start it with {name}.enabled = true");
+            alarm("service-off", detail)
+        }));
         if self.writing_for >= SLOW_WRITE {
             alarms.push(alarm("slow-disk", stalled(self.writing_for)));
         }
@@ -117,6 +124,35 @@ impl Reading {
         };
         let detail = format!("this node knows no leader{handshakes}. Its log says why");
         status.leader.is_none().then(|| alarm("no-leader", detail))
+    }
+
+    /// Tells of a group that lacks its leader or a member, unless the first group lacks them, too.
+    fn of_majority(&self, name: &str, status: &Status) -> Vec<Alarm> {
+        let Some(main) = self
+            .main
+            .as_ref()
+            .filter(|main| main.leader.is_some() && !status.is_resting)
+        else {
+            return Vec::new();
+        };
+        if status.leader.is_none() {
+            let detail = format!(
+                "this node knows no leader of `{name}`. Is it switched on at a majority of the members?"
+            );
+            return vec![alarm("no-leader", detail)];
+        }
+        let is_down = |node| silent(main).any(|member| member.id == node);
+        let missing = silent(status)
+            .map(|member| member.id)
+            .filter(|node| !is_down(*node));
+        let told = |node| {
+            format!(
+                "node {node} does not answer for `{name}`. Start it, with {name}.enabled = true"
+            )
+        };
+        missing
+            .map(|node| alarm("member-down", told(node)))
+            .collect()
     }
 
     fn of_group(&self, of: &str, status: &Status) -> Vec<Alarm> {
@@ -186,12 +222,15 @@ pub(super) fn stalled(writing_for: Duration) -> String {
     )
 }
 
-fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
-    let silent = status
+fn silent(status: &Status) -> impl Iterator<Item = &MemberStatus> {
+    status
         .members
         .iter()
-        .filter(|member| member.answers == Some(false));
-    silent.map(|member| {
+        .filter(|member| member.answers == Some(false))
+}
+
+fn members_down(status: &Status) -> impl Iterator<Item = Alarm> {
+    silent(status).map(|member| {
         let (node, address) = (member.id, &member.address);
         let detail = format!(
             "node {node} does not answer at {address}. Start it, or say `engine cluster add {node} HOST:PORT` if it has moved"
@@ -209,7 +248,7 @@ fn alarm(name: &str, detail: String) -> Alarm {
 mod tests {
     use super::*;
     use holdfast_raft::Role;
-    use holdfast_replica::{MemberRole, MemberStatus};
+    use holdfast_replica::MemberRole;
 
     const LAST: u64 = 50_000;
 
@@ -251,6 +290,7 @@ mod tests {
             now: Moment::from_nanos(0),
             main: Some(leader(0, Some(true))),
             groups: Vec::new(),
+            switched_off: Vec::new(),
             size: Size {
                 bytes: 100,
                 old_versions: 1,
@@ -287,6 +327,38 @@ mod tests {
         assert_eq!(
             raised(|reading| reading.groups.push(ledger)),
             ["member-behind"]
+        );
+    }
+
+    #[test]
+    fn a_group_without_its_leader_or_a_member_is_an_alarm_of_its_own() {
+        let with = |main, ledger| {
+            raised(|reading| {
+                (reading.main, reading.groups) = (Some(main), vec![("ledger".to_owned(), ledger)])
+            })
+        };
+        let (whole, lacking) = (|| leader(0, Some(true)), || leader(0, Some(false)));
+        assert_eq!(with(whole(), lacking()), ["member-down"]);
+        assert_eq!(with(lacking(), lacking()), ["member-down"], "told once");
+        assert_eq!(
+            with(
+                whole(),
+                Status {
+                    leader: None,
+                    ..whole()
+                }
+            ),
+            ["no-leader"]
+        );
+        assert!(
+            with(
+                whole(),
+                Status {
+                    is_resting: true,
+                    ..lacking()
+                }
+            )
+            .is_empty()
         );
     }
 

@@ -7,6 +7,7 @@ mod blobs;
 mod bounds;
 mod cluster;
 mod curl;
+mod demo;
 mod deploy;
 mod dht;
 mod discovery;

@@ -1,0 +1,155 @@
+//! Requests in JSON that are repeated until they are answered, and carried out once.
+
+use crate::{Fault, Result};
+use bytes::Bytes;
+use holdfast_api::{
+    ProblemKind,
+    client::{Call, Client, ClientConfig, ClientError, Effect, decode},
+    idempotency::IDEMPOTENCY_KEY_HEADER,
+};
+use holdfast_host::{BoxFuture, Host};
+use http::{HeaderName, Method};
+use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
+use serde_json::{Value, json};
+use std::{
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+/// The longest pause before a request is repeated, or its answer is looked at again.
+const PAUSE: Duration = Duration::from_millis(150);
+
+/// A client of some nodes.
+pub(crate) struct Rest {
+    client: Client,
+    patience: Duration,
+    keys: Mutex<ChaCha8Rng>,
+    answered: AtomicU64,
+}
+
+impl Rest {
+    pub fn new(host: &Host, endpoints: Vec<String>, patience: Duration) -> Rest {
+        Rest {
+            client: Client::new(host, ClientConfig::single_attempt(endpoints)),
+            patience,
+            keys: Mutex::new(host.rng("shop")),
+            answered: AtomicU64::new(0),
+        }
+    }
+
+    pub fn answered(&self) -> u64 {
+        self.answered.load(Ordering::Relaxed)
+    }
+
+    pub async fn get(&self, target: &str) -> Result<Value> {
+        self.send(Call::new(Method::GET, target, Effect::Read))
+            .await
+    }
+
+    pub async fn post(&self, target: &str, body: Value) -> Result<Value> {
+        self.send(self.change(Method::POST, target).json(&body))
+            .await
+    }
+
+    pub async fn put(&self, target: &str, body: Value) -> Result<Value> {
+        self.send(self.change(Method::PUT, target).json(&body))
+            .await
+    }
+
+    pub async fn patch(&self, target: &str, body: Value) -> Result<Value> {
+        self.send(self.change(Method::PATCH, target).json(&body))
+            .await
+    }
+
+    /// Posts bytes as they are.
+    pub async fn upload(&self, target: &str, file: &'static [u8]) -> Result<Value> {
+        let mut call = self.change(Method::POST, target);
+        call.body = Bytes::from_static(file).into();
+        self.send(call).await
+    }
+
+    /// Runs a statement, and returns its rows.
+    pub async fn sql(&self, sql: &str, parameters: Value) -> Result<Value> {
+        let request = json!({"sql": sql, "parameters": parameters});
+        Ok(self.post("/v1/columns/sql", request).await?["rows"].take())
+    }
+
+    /// Reads all pages of a list. The target has a query.
+    pub async fn list(&self, target: &str) -> Result<Vec<Value>> {
+        let (mut all, mut page) = (Vec::new(), self.get(target).await?);
+        loop {
+            all.extend(page["items"].as_array().into_iter().flatten().cloned());
+            let Some(next) = page["next"].as_str() else {
+                return Ok(all);
+            };
+            page = self.get(&format!("{target}&cursor={next}")).await?;
+        }
+    }
+
+    /// Reads a target until its answer shows that some work is done.
+    pub async fn wait(&self, target: &str, is_done: impl Fn(&Value) -> bool) -> Result<Value> {
+        let host = self.client.host();
+        let deadline = host.now().saturating_add(self.patience);
+        loop {
+            let answer = self.get(target).await?;
+            if is_done(&answer) {
+                return Ok(answer);
+            }
+            if host.now() > deadline {
+                return Err(Fault::Unanswered(format!("{target} still says {answer}")));
+            }
+            host.sleep(PAUSE).await;
+        }
+    }
+
+    /// Makes a call with an idempotency key, by which the cluster knows its repetitions.
+    fn change(&self, method: Method, target: &str) -> Call {
+        let key = self.keys.lock().expect("no panic under it").next_u64();
+        let name = HeaderName::from_static(IDEMPOTENCY_KEY_HEADER);
+        let mut call = Call::new(method, target, Effect::Command);
+        call.headers.push((name, format!("\"{key:016x}\"")));
+        call
+    }
+
+    /// Asks one node after the other until one answers.
+    fn send(&self, call: Call) -> BoxFuture<'_, Result<Value>> {
+        Box::pin(async move {
+            let host = self.client.host();
+            let deadline = host.now().saturating_add(self.patience);
+            let mut pause = Duration::from_millis(2);
+            loop {
+                let answer = self.client.send(&call).await;
+                self.client.go_on();
+                let error = match answer.and_then(|answer| decode(&answer)) {
+                    Ok(answer) => {
+                        self.answered.fetch_add(1, Ordering::Relaxed);
+                        return Ok(answer);
+                    }
+                    Err(error) => error,
+                };
+                let told = format!("{} {}: {error}", call.method, call.target);
+                if !may_pass(&error) {
+                    return Err(Fault::Refused(told));
+                }
+                if host.now() > deadline {
+                    return Err(Fault::Unanswered(told));
+                }
+                host.sleep(pause).await;
+                pause = PAUSE.min(pause * 2);
+            }
+        })
+    }
+}
+
+/// Returns true if the same request may succeed later.
+fn may_pass(error: &ClientError) -> bool {
+    error.refusal().is_none_or(|kind| match kind {
+        ProblemKind::Internal => false,
+        // A cluster takes the first command of a service only while it hears of all members.
+        ProblemKind::WrongStatus | ProblemKind::RequestTimeout => true,
+        kind => kind.status().is_server_error(),
+    })
+}
