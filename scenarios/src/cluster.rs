@@ -145,6 +145,19 @@ pub(crate) async fn live(
     }
 }
 
+/// The process of a node that is [tended](Node::tend), as in production, until it fails.
+pub(crate) async fn live_tended(world: World, host: Host, node: u32, config: NodeConfig, rig: Rig) {
+    let life = Life::begin(&world, node);
+    match Node::start_with(host, config, rig).await {
+        Ok(running) => {
+            let never = Notify::new();
+            let First::One(told) = first(life.last(&running, &never), running.tend()).await;
+            life.end(running, told, Duration::ZERO).await;
+        }
+        Err(error) => life.cannot_start(&error),
+    }
+}
+
 /// Judges the start and end of a node's process: a failure is a fault unless its disk has failed.
 pub(crate) struct Life<'a> {
     world: &'a World,

@@ -31,6 +31,8 @@ mod record;
 #[cfg(feature = "search")]
 pub mod search;
 pub mod segments;
+#[cfg(all(feature = "columns", feature = "search"))]
+pub mod together;
 pub mod web;
 mod zoo;
 
@@ -217,6 +219,8 @@ pub static SCENARIOS: &[&dyn Scenario] = &[
     &gnutella::Gnutella,
     &etcd::Etcd,
     &etcd::EtcdFiles,
+    #[cfg(all(feature = "columns", feature = "search"))]
+    &together::Together,
 ];
 
 /// The scenario of that name.

@@ -18,10 +18,13 @@ use holdfast_record::SeedRecord;
 use holdfast_scenarios::{Planted, Switch, mutants};
 use holdfast_sim::plan::FaultPlan;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     process::Command,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 fn file(name: &str) -> PathBuf {
@@ -66,19 +69,28 @@ fn run(planted: &Planted, seed: Option<&u64>, again: u64, is_planted: bool) -> S
     serde_json::from_slice(&output.stdout).expect("one record")
 }
 
+/// The scenarios, lanes and seeds that were run without a bug. Many bugs share one.
+type Cleared = Mutex<BTreeSet<(&'static str, String, u64)>>;
+
 /// What is wrong with what is kept of a bug.
-fn faults(planted: &Planted, seed: Option<&u64>) -> Vec<String> {
+fn faults(planted: &Planted, seed: Option<&u64>, cleared: &Cleared) -> Vec<String> {
     let name = planted.name;
     if seed.is_some() == file(name).exists() {
         return vec![format!("{name} has no plan and no seed, or both")];
     }
     let mut faults = Vec::new();
-    let clean = run(planted, seed, 0, false);
-    if let Some(failure) = &clean.failure {
-        faults.push(format!("{name}: nothing is planted: {failure:?}"));
-    }
-    if clean.trace_hash != run(planted, seed, 0, false).trace_hash {
-        faults.push(format!("{name}: two runs differ"));
+    let is_first = |seed: &u64| {
+        let place = (planted.scenario, planted.lane.to_string(), *seed);
+        cleared.lock().expect("no panic under it").insert(place)
+    };
+    if seed.is_none_or(is_first) {
+        let clean = run(planted, seed, 0, false);
+        if let Some(failure) = &clean.failure {
+            faults.push(format!("{name}: nothing is planted: {failure:?}"));
+        }
+        if clean.trace_hash != run(planted, seed, 0, false).trace_hash {
+            faults.push(format!("{name}: two runs differ"));
+        }
     }
     let mut tries = 0..TRIES;
     if !tries.any(|again| run(planted, seed, again, true).failure.is_some()) {
@@ -90,12 +102,12 @@ fn faults(planted: &Planted, seed: Option<&u64>) -> Vec<String> {
 #[test]
 fn each_plan_or_seed_finds_its_bug_and_nothing_else() {
     let (seeds, mutants) = (seeds(), mutants());
-    let next = AtomicUsize::new(0);
+    let (next, cleared) = (AtomicUsize::new(0), Cleared::default());
     let look = || {
         let mut wrong = Vec::new();
         while let Some(planted) = mutants.get(next.fetch_add(1, Ordering::Relaxed)) {
             let first = matches!(planted.switch, Switch::OfScenario(_)).then_some(&0);
-            wrong.extend(faults(planted, seeds.get(planted.name).or(first)));
+            wrong.extend(faults(planted, seeds.get(planted.name).or(first), &cleared));
         }
         wrong
     };
@@ -130,7 +142,7 @@ fn plans_of_mended_bugs_pass() {
 
 #[test]
 fn no_two_planted_bugs_share_a_name_or_a_number() {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for word in mutants()
         .iter()
         .flat_map(|planted| [planted.name, planted.id])

@@ -61,6 +61,11 @@ pub(super) fn run(run: &Run) -> Outcome {
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     cluster::start_with(&world, mutant, DRAIN);
+    work(world).await
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let people: Vec<_> = (0..PEOPLE)
         .map(|number| {
             let outside = world.clone();

@@ -5,7 +5,7 @@
 //!
 //! [`full`] has whole nodes, and people who write the same keys.
 
-mod full;
+pub(crate) mod full;
 
 use crate::{
     Outcome, Planted, Run, Scenario,

@@ -12,6 +12,7 @@ use holdfast_host::Host;
 use holdfast_node::{
     Rig,
     client::{Client, ClientConfig, ClientError},
+    config::NodeConfig,
     http::{
         Planted, ProblemKind,
         client::{Call, Effect},
@@ -64,10 +65,18 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         planted: Planted::default().with(mutant),
         ..Rig::default()
     };
+    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
     // Each node cuts other files.
-    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
-        (config.columns.enabled, config.columns.part_bytes) = (true, 8192 << node)
-    });
+    (config.columns.enabled, config.columns.part_bytes) = (true, 8192 << node);
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let person = |number| {
         let outside = world.clone();
         world.client(&format!("person-{}", number + 1), move |host| {

@@ -4,7 +4,7 @@
 //! full lane, whole nodes are used over HTTP.
 
 mod fast;
-mod full;
+pub(crate) mod full;
 mod model;
 mod writer;
 

@@ -17,12 +17,12 @@ use crate::{
     zoo::zoo,
 };
 use holdfast_crawl::Mutant;
-use holdfast_node::Rig;
+use holdfast_node::{Rig, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
-    plan::{Fault, FaultKind, FaultPlan, Target},
+    plan::{FaultKind, FaultPlan, Target},
 };
 use std::{sync::Arc, time::Duration};
 use web::Web;
@@ -116,21 +116,9 @@ fn plan(seed: u64) -> FaultPlan {
     cluster::spare_clients(&mut plan);
     let mut draws = Draws::new(seed, Domain::Workload, CLOCK);
     if draws.chance(0.3) {
-        plan.faults.push(Fault {
-            id: plan
-                .faults
-                .iter()
-                .map(|fault| fault.id + 1)
-                .max()
-                .unwrap_or(0),
-            at_ns: draws.range(5 * SECOND, plan.horizon_ns - 1),
-            until_ns: None,
-            kind: FaultKind::ClockStep {
-                targets: vec![Target::All],
-                delta_ns: -1800 * SECOND as i64,
-            },
-        });
-        plan.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
+        let at = draws.range(5 * SECOND, plan.horizon_ns - 1);
+        let (targets, delta_ns) = (vec![Target::All], -1800 * SECOND as i64);
+        plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
     plan
 }
@@ -140,9 +128,17 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         planted: holdfast_node::http::Planted::default().with(mutant),
         ..Rig::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
-        config.crawl.enabled = true
-    });
+    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
+    config.crawl.enabled = true;
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let web = Arc::new(Web::draw(&world));
     web.serve();
     let (outside, known) = (world.clone(), web.clone());

@@ -125,7 +125,7 @@ impl Web {
 
     /// Starts the machine of all hosts.
     pub fn serve(self: &Arc<Self>) {
-        let (web, number) = (self.clone(), self.world.plan().nodes);
+        let (web, number) = (self.clone(), self.world.next_number());
         for site in 0..self.sites.len() {
             self.world.add_name(
                 url(site, "").trim_start_matches("http://"),

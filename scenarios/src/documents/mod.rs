@@ -5,7 +5,7 @@
 //! In the end all have every edit. Then they are equal, to the last byte of their encoding, and the array has exactly the numbers that were put in
 //! and not taken out.
 
-mod full;
+pub(crate) mod full;
 mod shared;
 
 use crate::{

@@ -19,7 +19,7 @@ pub use files::EtcdFiles;
 use crate::{
     Outcome, Planted, Run, Scenario,
     Switch::OfScenario,
-    cluster::{self, Life},
+    cluster,
     info::lane,
     raft_kv::settings::choose,
     record::{full_plan, in_full_lane, own_bug},
@@ -29,21 +29,16 @@ use book::Shared;
 use client::Client;
 use holdfast_host::Host;
 use holdfast_kv::EtcdMutant as E;
-use holdfast_node::{
-    Node, Rig,
-    config::NodeConfig,
-    race::{First, first},
-};
+use holdfast_node::{Rig, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_replica::Event;
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Returned, Settings, World},
     harness::{Onlooker, observer},
-    plan::{Fault, FaultKind, FaultPlan, Target},
+    plan::{FaultKind, FaultPlan, Target},
 };
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// The scenario.
 pub struct Etcd;
@@ -202,29 +197,19 @@ fn play(name: &'static str, marks: &'static [&'static str], run: &Run, setup: Se
 fn draw_plan(name: &str, seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::draw(seed, &cluster::menu(name, HORIZON_NS, 30_000 * MS));
     let mut draws = Draws::new(seed, Domain::Workload, FAULTS);
-    let mut add = |at_ns, until_ns, kind| {
-        let ids = plan.faults.iter().map(|fault| fault.id + 1);
-        plan.faults.push(Fault {
-            id: ids.max().unwrap_or(0),
-            at_ns,
-            until_ns,
-            kind,
-        });
-    };
     if draws.chance(0.5) {
         let (targets, delta_ns) = (
             vec![Target::Leader],
             draws.range(1, 60) as i64 * 1_000_000_000,
         );
         let at = draws.range(2_000 * MS, HORIZON_NS);
-        add(at, None, FaultKind::ClockStep { targets, delta_ns });
+        plan.add(at, None, FaultKind::ClockStep { targets, delta_ns });
     }
     if draws.chance(0.5) && plan.nodes > 1 {
         let (side, at) = (vec![Target::Leader], draws.range(2_000 * MS, 10_000 * MS));
         let until = at + draws.range(1_000 * MS, 4_000 * MS);
-        add(at, Some(until), FaultKind::Partition { side });
+        plan.add(at, Some(until), FaultKind::Partition { side });
     }
-    plan.faults.sort_by_key(|fault| fault.at_ns);
     plan
 }
 
@@ -239,6 +224,15 @@ impl Onlooker for Snapshots {
     }
 }
 
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(config: &mut NodeConfig, draws: &mut Draws) {
+    config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
+    config.etcd.request_bytes = 2 << 10;
+    config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
+    config.etcd.password_rounds = 1;
+    config.etcd.publish = draws.chance(0.5);
+}
+
 fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
     let plan = world.plan();
     let chosen = choose(&plan, None);
@@ -246,11 +240,7 @@ fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
         let mut config = cluster::config(node, plan.nodes, &chosen);
         config.raft.snapshot_entries = draws.magnitude(30, 200);
         config.raft.keep_entries = draws.magnitude(2, 40);
-        config.etcd.stream_bytes = draws.magnitude(64, 8 << 10);
-        config.etcd.request_bytes = 2 << 10;
-        config.etcd.progress_interval = Duration::from_millis(draws.range(200, 1_000));
-        config.etcd.password_rounds = 1;
-        config.etcd.publish = draws.chance(0.5);
+        adapt(&mut config, draws);
         (setup.configure)(&mut config, draws);
         let outside = world.clone();
         world.machine(&cluster::name(node), move |host| {
@@ -261,21 +251,13 @@ fn start_nodes(world: &World, setup: Setup, draws: &mut Draws) {
 
 /// The process of a node, which is tended until it fails.
 async fn live(world: World, host: Host, node: u32, config: NodeConfig, setup: Setup) {
-    let life = Life::begin(&world, node);
     let mut rig = Rig {
         planted: holdfast_node::http::Planted::default().with(setup.mutant),
         observer: Some(observer(&world, node, Snapshots(world.clone()))),
         ..Rig::default()
     };
     (setup.equip)(&world, &mut rig);
-    match Node::start_with(host, config, rig).await {
-        Ok(running) => {
-            let never = Notify::new();
-            let First::One(told) = first(life.last(&running, &never), running.tend()).await;
-            life.end(running, told, Duration::ZERO).await;
-        }
-        Err(error) => life.cannot_start(&error),
-    }
+    cluster::live_tended(world, host, node, config, rig).await;
 }
 
 /// Starts clients, each on its own machine.
@@ -305,6 +287,15 @@ async fn simulate(world: World, setup: Setup) -> u64 {
     let mut draws = Draws::new(world.plan().seed, Domain::Workload, SETTINGS);
     let has_users = draws.chance(0.5);
     start_nodes(&world, setup, &mut draws);
+    let guest = has_users.then_some(Guest);
+    work(world, guest).await
+}
+
+/// Asks for a client with few rights, and so for etcd's users.
+pub(crate) struct Guest;
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World, guest: Option<Guest>) -> u64 {
     let book = Shared::default();
     let mut cast = Cast {
         world: world.clone(),
@@ -318,7 +309,7 @@ async fn simulate(world: World, setup: Setup) -> u64 {
     busy.extend((0..WRITERS).map(|_| cast.add("writer", writers::write)));
     busy.extend((0..TENANTS).map(|_| cast.add("tenant", leases::rent)));
     busy.extend((0..CONTENDERS).map(|_| cast.add("contender", leases::contend)));
-    busy.extend(has_users.then(|| cast.add("guest", guests::visit)));
+    busy.extend(guest.map(|Guest| cast.add("guest", guests::visit)));
     let mut watching = Vec::from_iter((0..WATCHERS).map(|_| cast.add("watcher", watchers::roam)));
     for node in 0..world.plan().nodes {
         watching.push(cast.add("scribe", move |client| watchers::record(client, node)));

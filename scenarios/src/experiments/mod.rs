@@ -182,18 +182,23 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
             config.columns.part_bytes,
         ) = (true, true, 8192 << node);
     });
-    let (one, other) = (world.clone(), world.clone());
-    let analyst = world.client("analyst", move |host| async move {
-        let mut person = Person::new(one, host, 0);
-        replay::run(&mut person).await;
-        person.requests
-    });
+    let (analyst, other) = (analyse(world.clone()), world.clone());
     let product = world.client("product", move |host| async move {
         let mut person = Person::new(other, host, 1);
         flagged::run(&mut person).await;
         person.requests
     });
-    analyst.await.unwrap_or(0) + product.await.unwrap_or(0)
+    analyst.await + product.await.unwrap_or(0)
+}
+
+/// Starts the analyst, who needs no flags. Completes with the number of requests.
+pub(crate) fn analyse(world: World) -> impl Future<Output = u64> {
+    let analyst = world.clone().client("analyst", move |host| async move {
+        let mut person = Person::new(world, host, 0);
+        replay::run(&mut person).await;
+        person.requests
+    });
+    async { analyst.await.unwrap_or(0) }
 }
 
 impl Person {

@@ -142,6 +142,11 @@ struct Told {
 
 async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
     cluster::start_with(&world, mutant, DRAIN);
+    work(world).await
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let editors: Vec<_> = (0..EDITORS)
         .map(|number| {
             let outside = world.clone();

@@ -220,6 +220,12 @@ fn dates(books: &Books) -> Result<(), Broken> {
     )
 }
 
+/// Returns false for the accounts of other workloads on the same ledger.
+fn is_of_invoices(account: &&String) -> bool {
+    let is_of_payouts = account.contains("payout") || account.contains("in-transit");
+    account.split(':').count() > 2 && !is_of_payouts
+}
+
 /// The ledger's balances are those that follow from documents and payments, without a look at the entries.
 fn ledger(books: &Books) -> Result<(), Broken> {
     let mut expected: BTreeMap<String, i64> = BTreeMap::new();
@@ -262,7 +268,10 @@ fn ledger(books: &Books) -> Result<(), Broken> {
             );
         }
     }
-    for name in expected.keys().chain(books.balances.keys()) {
+    for name in expected
+        .keys()
+        .chain(books.balances.keys().filter(is_of_invoices))
+    {
         let [booked, right] =
             [&books.balances, &expected].map(|all| all.get(name).copied().unwrap_or(0));
         holds(booked == right, "books-agree", || {
@@ -407,7 +416,9 @@ fn messages(world: &World, books: &Books, seen: &Seen) -> Result<(), Broken> {
         })?;
         heard.entry(it.id).or_default().push(it.version);
     }
-    for it in &books.summaries {
+    // Those of other workloads may be older than the webhook.
+    let is_own = |it: &&Summary| it.customer.starts_with("customer-");
+    for it in books.summaries.iter().filter(is_own) {
         let heard = heard
             .remove(&it.id)
             .unwrap_or_default()

@@ -18,12 +18,12 @@ use crate::{
     zoo::zoo,
 };
 use holdfast_invoices::{Mutant, Secret, render::Format};
-use holdfast_node::Rig;
+use holdfast_node::{Rig, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
-    plan::{Fault, FaultKind, FaultPlan, Target},
+    plan::{FaultKind, FaultPlan, Target},
 };
 use outside::{Outside, SECRET};
 use std::time::Duration;
@@ -155,22 +155,9 @@ fn plan(seed: u64) -> FaultPlan {
         ]);
     }
     for (at_ns, target, delta_ns) in steps {
-        plan.faults.push(Fault {
-            id: plan
-                .faults
-                .iter()
-                .map(|fault| fault.id + 1)
-                .max()
-                .unwrap_or(0),
-            at_ns,
-            until_ns: None,
-            kind: FaultKind::ClockStep {
-                targets: vec![target],
-                delta_ns,
-            },
-        });
+        let targets = vec![target];
+        plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
     }
-    plan.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
     plan
 }
 
@@ -179,17 +166,25 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         planted: holdfast_node::http::Planted::default().with(mutant),
         ..Rig::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
-        config.ledger.enabled = true;
-        let invoices = &mut config.invoices;
-        (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
-            (true, Some(outside::MAIL.to_owned()), true);
-        // So that a seed is the same run in builds with and without PDF.
-        invoices.attachment = Format::Cii;
-        invoices.stripe_url = outside::WEB.to_owned();
-        invoices.stripe_key = Some(Secret(SECRET.to_owned()));
-        invoices.stripe_webhook_secret = invoices.stripe_key.clone();
-    });
+    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(_: u32, config: &mut NodeConfig) {
+    config.ledger.enabled = true;
+    let invoices = &mut config.invoices;
+    (invoices.enabled, invoices.smtp, invoices.smtp_plain) =
+        (true, Some(outside::MAIL.to_owned()), true);
+    // So that a seed is the same run in builds with and without PDF.
+    invoices.attachment = Format::Cii;
+    invoices.stripe_url = outside::WEB.to_owned();
+    invoices.stripe_key = Some(Secret(SECRET.to_owned()));
+    invoices.stripe_webhook_secret = invoices.stripe_key.clone();
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let outside = Outside::serve(&world);
     let clerks = (0..CLERKS).map(|number| {
         let own = world.clone();

@@ -15,7 +15,7 @@ use crate::{
 use holdfast_host::Host;
 use holdfast_ledger::{Account, AccountStatus, Transfer, TransferStatus};
 use holdfast_ledger_service::{Client, Evicted, Mutant};
-use holdfast_node::{LedgerRig, Rig};
+use holdfast_node::{LedgerRig, Rig, config::NodeConfig};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
@@ -86,9 +86,17 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         },
         ..Rig::default()
     };
-    cluster::start(&world, &rig, Duration::ZERO, |node, config| {
-        config.ledger.listen = Some(SocketAddr::new(World::ip(node), PORT));
-    });
+    cluster::start(&world, &rig, Duration::ZERO, adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+    config.ledger.listen = Some(SocketAddr::new(World::ip(node), PORT));
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let bankers: Vec<_> = (0..BANKERS)
         .map(|number| {
             let outside = world.clone();

@@ -5,7 +5,7 @@
 
 mod clerk;
 mod fast;
-mod full;
+pub(crate) mod full;
 
 use crate::{Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
 use holdfast_ledger_service::Mutant;

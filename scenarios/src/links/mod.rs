@@ -33,7 +33,7 @@ use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     draw::{Domain, Draws},
     full::{Settings, World},
-    plan::{Fault, FaultKind, FaultPlan, MAX_FAULTS, Menu, Target},
+    plan::{FaultKind, FaultPlan, MAX_FAULTS, Menu, Target},
 };
 use holdfast_tables::OutboxBounds;
 use people::Jobs;
@@ -130,24 +130,15 @@ fn set_clocks(plan: &mut FaultPlan) {
     };
     let cuts = plan.faults.iter().filter(|fault| is_cut_off(&fault.kind));
     let cuts: Vec<u64> = cuts.map(|fault| fault.at_ns).collect();
-    let next = plan.faults.iter().map(|fault| fault.id + 1).max();
-    for (id, at) in (next.unwrap_or(0)..).zip(cuts) {
+    for at in cuts {
         let at_ns = at + draws.magnitude(SECOND / 4, 4 * SECOND);
         let delta_ns = draws.range(5 * SECOND, 20 * SECOND) as i64;
         let back = draws.chance(0.3);
         if at_ns < plan.horizon_ns && plan.faults.len() < MAX_FAULTS {
-            plan.faults.push(Fault {
-                id,
-                at_ns,
-                until_ns: None,
-                kind: FaultKind::ClockStep {
-                    targets: vec![Target::All],
-                    delta_ns: if back { -delta_ns } else { delta_ns },
-                },
-            });
+            let (targets, delta_ns) = (vec![Target::All], if back { -delta_ns } else { delta_ns });
+            plan.add(at_ns, None, FaultKind::ClockStep { targets, delta_ns });
         }
     }
-    plan.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
 }
 
 impl Scenario for BrokenLinks {

@@ -16,7 +16,7 @@ use crate::{
 };
 use history::{History, Routes};
 use holdfast_models::Mutant;
-use holdfast_node::{Rig, http as api};
+use holdfast_node::{Rig, config::NodeConfig, http as api};
 use holdfast_onnx::Mutant as Evaluator;
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
@@ -158,15 +158,23 @@ async fn simulate(world: World, planted: api::Planted) -> u64 {
         planted,
         ..Rig::default()
     };
+    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
     // Files are stored in about ten parts, between which a node can fail. Nodes load them at different speeds.
-    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
-        (config.models.enabled, config.models.part_bytes) = (true, 100);
-        config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
-        // Proposals that time out, and are carried out all the same, are sent again.
-        if node % 2 == 0 {
-            config.limits.request_timeout = Duration::from_millis(300);
-        }
-    });
+    (config.models.enabled, config.models.part_bytes) = (true, 100);
+    config.models.load_time = Duration::from_millis([40, 0, 700][node as usize % 3]);
+    // Proposals that time out, and are carried out all the same, are sent again.
+    if node.is_multiple_of(2) {
+        config.limits.request_timeout = Duration::from_millis(300);
+    }
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let history = Arc::new(Mutex::new(History::default()));
     let program = |number| {
         let (own, history) = (world.clone(), history.clone());

@@ -13,6 +13,7 @@ use holdfast_host::Host;
 use holdfast_node::{
     Rig,
     client::{Client, ClientConfig, ClientError},
+    config::NodeConfig,
     http::{Planted, ProblemKind},
 };
 use holdfast_search::{
@@ -79,10 +80,18 @@ async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
         planted: Planted::default().with(mutant),
         ..Rig::default()
     };
-    cluster::start(&world, &rig, Duration::from_millis(500), |node, config| {
-        // Each node cuts other parts.
-        (config.search.enabled, config.search.buffer_bytes) = (true, 512 << (2 * node));
-    });
+    cluster::start(&world, &rig, Duration::from_millis(500), adapt);
+    work(world).await
+}
+
+/// Changes the configuration of a node for these clients.
+pub(crate) fn adapt(node: u32, config: &mut NodeConfig) {
+    // Each node cuts other parts.
+    (config.search.enabled, config.search.buffer_bytes) = (true, 512 << (2 * node));
+}
+
+/// Runs the clients and their checks. Returns the number of operations.
+pub(crate) async fn work(world: World) -> u64 {
     let person = |number| {
         let outside = world.clone();
         world.client(&format!("person-{}", number + 1), move |host| {

@@ -4,7 +4,7 @@
 //! over HTTP.
 
 mod fast;
-mod full;
+pub(crate) mod full;
 mod model;
 mod reader;
 

@@ -41,13 +41,30 @@ pub(super) type Init = Arc<dyn Fn(Host) -> BoxFuture<'static, ()> + Send + Sync>
 #[derive(Clone)]
 pub struct World {
     core: Arc<Mutex<Core>>,
+    /// The workload that this handle is for, if the world has several.
+    workload: Option<&'static str>,
 }
 
 impl World {
     pub(super) fn new(core: Core) -> Self {
         World {
             core: Arc::new(Mutex::new(core)),
+            workload: None,
         }
+    }
+
+    /// Returns a handle for one of several workloads that share this world. Its clients and its failures carry the workload's name,
+    /// and its marks are not counted. A client's plain name leads to the last client that was given it.
+    pub fn for_workload(&self, name: &'static str) -> World {
+        World {
+            core: self.core.clone(),
+            workload: Some(name),
+        }
+    }
+
+    /// The number that the next machine or client will get.
+    pub fn next_number(&self) -> u32 {
+        self.with(|core| core.nodes.len() as u32)
     }
 
     fn lock(&self) -> MutexGuard<'_, Core> {
@@ -159,7 +176,13 @@ impl World {
             let mut once = once.lock().unwrap_or_else(PoisonError::into_inner);
             once.take().expect("a client is started once")(host)
         });
-        self.create(name, init);
+        match self.workload {
+            Some(workload) => {
+                self.add_name(name, vec![World::ip(number)]);
+                self.create(&format!("{workload}-{name}"), init)
+            }
+            None => self.create(name, init),
+        };
     }
 
     fn create(&self, name: &str, init: Init) -> u32 {
@@ -327,7 +350,9 @@ impl World {
     /// # Panics
     /// When the settings neither declare it nor allow any.
     pub fn mark(&self, name: &str) {
-        self.with(|core| core.marks.hit(name));
+        if self.workload.is_none() {
+            self.with(|core| core.marks.hit(name));
+        }
     }
 
     /// Cuts the node's power after `operations` more disk operations, in the middle of whichever job does the last:
@@ -378,6 +403,10 @@ impl World {
 
     /// Records that a property broke, now.
     pub fn fail(&self, property: &str, message: String, node: Option<u32>) {
+        let message = match self.workload {
+            Some(workload) => format!("{workload}: {message}"),
+            None => message,
+        };
         self.with(|core| core.fail(property, message, node));
     }
 

@@ -143,6 +143,18 @@ pub struct Step {
 }
 
 impl FaultPlan {
+    /// Adds a fault with a new id, at its place in time.
+    pub fn add(&mut self, at_ns: u64, until_ns: Option<u64>, kind: FaultKind) {
+        let id = self.faults.iter().map(|fault| fault.id + 1).max();
+        self.faults.push(Fault {
+            id: id.unwrap_or(0),
+            at_ns,
+            until_ns,
+            kind,
+        });
+        self.faults.sort_by_key(|fault| (fault.at_ns, fault.id));
+    }
+
     /// A plan in which nothing happens: good links, good disks, right clocks, no faults.
     pub fn quiet(scenario: &str, seed: u64, nodes: u32, horizon_ns: u64) -> Self {
         FaultPlan {

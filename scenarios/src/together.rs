@@ -1,0 +1,295 @@
+//! `together`: all services on one cluster. The shop of `engine demo` trades all the time, and before the faults end, the clients of
+//! the other scenarios rush in, each with its own checks.
+//!
+//! Seeds from [`DAYS_FROM`] on last a day, with faults every half hour. All others last as long as two bouts of faults.
+
+use crate::{
+    Outcome, Run, Scenario, clocks,
+    cluster::{self, Nobody, endpoints, name},
+    columns, crawler, documents, etcd, experiments, flags,
+    info::lane,
+    invoices, ledger, models,
+    person::Person,
+    raft_kv::settings::choose,
+    record::{full_plan, in_full_lane},
+    search,
+};
+use futures_util::{
+    FutureExt,
+    future::{join_all, try_join},
+};
+use holdfast_demo::{Fault, Shop, serve_site};
+use holdfast_host::Host;
+use holdfast_node::{Rig, config::NodeConfig};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::{
+    draw::{Domain, Draws},
+    full::{Settings, World},
+    harness::observer,
+    plan::FaultPlan,
+};
+use http::Method;
+use serde_json::{Value, json};
+use std::{
+    net::{Ipv4Addr, SocketAddrV4},
+    time::Duration,
+};
+
+/// The scenario.
+pub struct Together;
+
+const NAME: &str = "together";
+const SECOND: u64 = 1_000_000_000;
+/// The first seed that lasts a day.
+pub const DAYS_FROM: u64 = 1_000_000_000_000;
+const DAY_NS: u64 = 86_400 * SECOND;
+/// The length of a bout of faults, and of the rush, which has the last one.
+const BOUT_NS: u64 = 20 * SECOND;
+/// The time from one bout of a day to the next.
+const BOUTS_APART_NS: u64 = 1_800 * SECOND;
+/// More than all workloads have together.
+const CLIENTS: u32 = 100;
+const NODES: u32 = 3;
+/// The time that the DHT and Gnutella have after the last fault.
+const OVERLAYS_HEAL: Duration = Duration::from_secs(70);
+const GNUTELLA_PORT: u16 = 6346;
+/// The entities of [`Domain::Workload`] that draw further bouts, the nodes' settings, and the shop's pauses.
+const BOUTS: u64 = 1 << 58;
+const SETTINGS: u64 = BOUTS + 1;
+const SHOP: u64 = BOUTS + 2;
+
+/// The last four are the world's own.
+const MARKS: &[&str] = &[
+    "shop-traded-in-the-rush",
+    "stopped-by-a-failed-sync",
+    "all-nodes-lost-power",
+    "power-failed-in-a-disk-job",
+    "wall-clock-went-back",
+];
+
+impl Scenario for Together {
+    fn info(&self) -> ScenarioInfo {
+        ScenarioInfo {
+            name: NAME.to_owned(),
+            description: "all services on one cluster: a shop, and the clients of eleven scenarios with their checks".to_owned(),
+            finds: ["services that disturb each other", "orders that services disagree about"].map(str::to_owned).to_vec(),
+            lanes: vec![lane(NAME, Lane::Full, 2, MARKS)],
+        }
+    }
+
+    fn run(&self, run: &Run) -> Outcome {
+        let settings = Settings::new(full_plan(run, plan), CLIENTS);
+        in_full_lane(NAME, run, settings, MARKS, simulate)
+    }
+}
+
+/// Draws bouts of faults, each like the plan of another scenario: one at the start, and one in the rush.
+fn plan(seed: u64) -> FaultPlan {
+    let mut menu = cluster::menu(NAME, BOUT_NS, 600 * SECOND);
+    // The workloads' deadlines are made for a cluster that serves them alone, and steps of clocks add up over a day.
+    (menu.max_delay_ns, menu.max_loss, menu.max_step_ns) = (2_000_000, 0.01, 20 * SECOND);
+    menu.node_counts = vec![NODES];
+    let mut plan = FaultPlan::draw(seed, &menu);
+    plan.network.bytes_per_second = None;
+    plan.faults.clear();
+    let (short, mut draws) = (plan.clone(), Draws::new(seed, Domain::Workload, BOUTS));
+    plan.horizon_ns = if seed < DAYS_FROM {
+        2 * BOUT_NS
+    } else {
+        DAY_NS
+    };
+    let rush = plan.horizon_ns - BOUT_NS;
+    for start in (0..rush).step_by(BOUTS_APART_NS as usize).chain([rush]) {
+        for fault in short.vary(&menu, 0, draws.range(0, u64::MAX)).faults {
+            let until = fault.kind.lasts().then(|| start + fault.ends(BOUT_NS));
+            plan.add(start + fault.at_ns, until, fault.kind);
+        }
+    }
+    cluster::spare_clients(&mut plan);
+    plan
+}
+
+/// Switches everything on, with the settings that the workloads need. Raft has its timing of production.
+fn config(plan: &FaultPlan, node: u32, draws: &mut Draws) -> NodeConfig {
+    let mut config = cluster::config(node, plan.nodes, &choose(plan, None));
+    for adapt in [
+        ledger::full::adapt,
+        invoices::adapt,
+        search::full::adapt,
+        columns::full::adapt,
+        models::adapt,
+        crawler::adapt,
+    ] {
+        adapt(node, &mut config);
+    }
+    etcd::adapt(&mut config, draws);
+    let usual = NodeConfig::default();
+    (config.raft, config.limits) = (usual.raft, usual.limits);
+    config.raft.snapshot_entries = draws.magnitude(300, 3_000);
+    config.raft.keep_entries = draws.magnitude(10, 300);
+    (config.payouts.enabled, config.experiments.enabled) = (true, true);
+    (config.dht.enabled, config.blobs.enabled) = (true, true);
+    let others = || (0..plan.nodes).filter(|other| *other != node).map(name);
+    let dht_port = config.dht.listen.port();
+    config.dht.bootstrap = others().map(|it| format!("{it}:{dht_port}")).collect();
+    config.gnutella.listen = Some(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, GNUTELLA_PORT));
+    config.gnutella.peers = others().map(|it| format!("{it}:{GNUTELLA_PORT}")).collect();
+    config
+}
+
+async fn simulate(world: World) -> u64 {
+    let (plan, mut draws) = (
+        world.plan(),
+        Draws::new(world.plan().seed, Domain::Workload, SETTINGS),
+    );
+    for node in 0..plan.nodes {
+        let (outside, config) = (world.clone(), config(&plan, node, &mut draws));
+        world.machine(&name(node), move |host| {
+            let rig = Rig {
+                observer: Some(observer(&outside, node, Nobody)),
+                ..Rig::default()
+            };
+            cluster::live_tended(outside.clone(), host, node, config.clone(), rig)
+        });
+    }
+    let own = world.clone();
+    let shop = world.client("shop", move |host| async move {
+        let result = keep_shop(&own, &host).await;
+        result.unwrap_or_else(|fault| {
+            let property = match fault {
+                Fault::Wrong(_) => "books-agree",
+                Fault::Refused(_) => "refusal",
+                Fault::Unanswered(_) | Fault::Stage(_) => "liveness",
+            };
+            own.fail(property, format!("shop: {fault}"), None);
+            0
+        })
+    });
+    world.sleep_until(rush(&world)).await;
+    let of = |name| world.for_workload(name);
+    let workloads = [
+        // Users of etcd would close the other interfaces to clients without keys.
+        etcd::work(of("etcd"), None).boxed_local(),
+        clocks::full::work(of("clocks")).boxed_local(),
+        documents::full::work(of("documents")).boxed_local(),
+        flags::work(of("flags")).boxed_local(),
+        experiments::analyse(of("experiments")).boxed_local(),
+        ledger::full::work(of("ledger")).boxed_local(),
+        invoices::work(of("invoices")).boxed_local(),
+        search::full::work(of("search")).boxed_local(),
+        columns::full::work(of("columns")).boxed_local(),
+        models::work(of("models")).boxed_local(),
+        crawler::work(of("crawler")).boxed_local(),
+        look_at_overlays(of("overlays")).boxed_local(),
+    ];
+    join_all(workloads).await.into_iter().sum::<u64>() + shop.await.unwrap_or(0)
+}
+
+/// Returns the time at which the other scenarios' clients come.
+fn rush(world: &World) -> Duration {
+    world
+        .horizon()
+        .saturating_sub(Duration::from_nanos(BOUT_NS))
+}
+
+/// Checks after the last fault that the nodes have found each other again, in the DHT and in Gnutella. Returns the number of requests.
+async fn look_at_overlays(world: World) -> u64 {
+    world.sleep_until(world.horizon() + OVERLAYS_HEAL).await;
+    let own = world.clone();
+    let looked = world.client("inspector", move |host| async move {
+        let mut person = Person::new(own, host, 0);
+        let mut ask = async |node, method, target: &str, body: String| {
+            let answer = person.send(Some(node), method, target, body).await?;
+            serde_json::from_slice::<Value>(&answer).ok()
+        };
+        let item = json!({"text": NAME}).to_string();
+        let stored = ask(0, Method::POST, "/v1/dht/items", item).await?;
+        let target = format!("/v1/dht/items/{}", stored["target"].as_str()?);
+        let mut told = Vec::new();
+        for node in 0..NODES as usize {
+            let item = ask(node, Method::GET, &target, String::new()).await?;
+            let peers = ask(node, Method::GET, "/v1/gnutella/peers", String::new()).await?;
+            told.push((item, peers));
+        }
+        for (item, peers) in told {
+            person.check(item["text"] == NAME, "item-found", || item.to_string())?;
+            person.check(peers["links"] != json!([]), "liveness", || {
+                peers.to_string()
+            })?;
+        }
+        Some(person.requests)
+    });
+    looked.await.flatten().unwrap_or(0)
+}
+
+/// Opens the shop, serves visitors until the last fault is over, and audits it. Returns the number of its requests.
+async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
+    let listener = host.network.listen((Ipv4Addr::UNSPECIFIED, 80).into());
+    let _site = serve_site(host, listener.await?);
+    let settings = holdfast_demo::Settings {
+        endpoints: endpoints(world.plan().nodes),
+        site: "http://shop".to_owned(),
+        // The invoices' clerks book in euros and francs.
+        currency: "DKK",
+        patience: Duration::from_secs(120),
+    };
+    let shop = Shop::new(host, settings);
+    Box::pin(shop.open()).await?;
+    let visits = async {
+        let mut pauses = Pauses::new(world, 0);
+        while pauses.next().await {
+            Box::pin(shop.visit()).await?;
+            if (rush(world)..world.horizon()).contains(&world.now()) {
+                world.mark("shop-traded-in-the-rush");
+            }
+        }
+        Ok::<_, Fault>(())
+    };
+    let notes = async {
+        let mut pauses = Pauses::new(world, 1);
+        while pauses.next().await {
+            shop.note(format!("It is {:?}.", world.now())).await?;
+        }
+        Ok(())
+    };
+    try_join(visits, notes).await?;
+    Box::pin(shop.audit()).await?;
+    Ok(shop.requests())
+}
+
+/// The pauses of somebody in the shop: short ones during a bout of faults, and a minute on average between bouts.
+struct Pauses<'a> {
+    world: &'a World,
+    draws: Draws,
+    /// The number of turns that are still owed, so that a shop that opens late is tried, too.
+    owed: u32,
+}
+
+impl Pauses<'_> {
+    fn new(world: &World, person: u64) -> Pauses<'_> {
+        Pauses {
+            world,
+            draws: Draws::new(world.plan().seed, Domain::Workload, SHOP + person),
+            owed: 20,
+        }
+    }
+
+    /// Waits for the next turn. Returns false if there is none.
+    async fn next(&mut self) -> bool {
+        let (now, rush) = (
+            self.world.now().as_nanos() as u64,
+            rush(self.world).as_nanos() as u64,
+        );
+        let is_calm = now < rush && now % BOUTS_APART_NS > BOUT_NS;
+        let pause = match is_calm {
+            true => {
+                let next_bout = now.next_multiple_of(BOUTS_APART_NS).min(rush);
+                self.draws.range(1, 120 * SECOND).min(next_bout - now)
+            }
+            false => self.draws.range(1, SECOND),
+        };
+        self.world.sleep(Duration::from_nanos(pause)).await;
+        self.owed = self.owed.saturating_sub(1);
+        self.owed > 0 || self.world.now() < self.world.horizon()
+    }
+}
