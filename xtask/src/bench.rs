@@ -9,7 +9,11 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::path::Path;
 
 /// The benchmarks, with what each measures.
-pub const BENCHES: [(&str, &str); 26] = [
+pub const BENCHES: [(&str, &str); 27] = [
+    (
+        "together",
+        "all services on one cluster: memory and CPU while nobody asks; each service beside the others, and alone",
+    ),
     (
         "sim",
         "the simulator: messages and simulated time per CPU second in each lane",
@@ -119,7 +123,7 @@ pub const BENCHES: [(&str, &str); 26] = [
 /// Measure speed, beside rivals where there are any; without a name, list what can be measured
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark: sim, echo, log, raft, etcd, large, http, page, job, kademlia, gnutella, clocks, documents, groups, ledger, snapshots, operations, flags, search, columns, crawl, invoices, payouts, experiments, models or links
+    /// Which benchmark
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -161,7 +165,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let etcd = etcd.map(|home| home.to_string_lossy().into_owned());
     let script = root.join(format!("scenarios/benches/{name}.py"));
     let mut arguments = match name.as_str() {
-        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" => {
+        "columns" | "crawl" | "invoices" | "payouts" | "experiments" | "models" | "together" => {
             vec![script.to_str().expect("the workspace's path is UTF-8")]
         }
         "gnutella" => vec!["bench"],
@@ -249,6 +253,10 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
         ]);
+    }
+    if name == "together" {
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
+        return Ok(vec![Worker::new("python3".into()).with_engine(engine)]);
     }
     if name == "search" {
         tools::provide(&[tools::WORDNET], output)?;

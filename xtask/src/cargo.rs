@@ -63,6 +63,7 @@ pub fn build(
 ) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
     let mut cargo = command(root);
     cargo.arg("build").args(ENGINE);
+    crate::rustc::set_up(&mut cargo)?;
     for binary in binaries {
         cargo.args(["--bin", binary]);
     }
@@ -70,7 +71,12 @@ pub fn build(
 }
 
 /// The scenarios that need heavy crates, each with such a crate.
-pub const HEAVY: [(&str, &str); 2] = [("search", "tantivy"), ("columns", "sqlparser")];
+pub const HEAVY: [(&str, &str); 4] = [
+    ("search", "tantivy"),
+    ("columns", "sqlparser"),
+    ("experiments", "sqlparser"),
+    ("together", "tantivy"),
+];
 
 /// True if the heavy crates have been compiled here. To leave them out would then only cost another build.
 pub fn has_heavy() -> bool {

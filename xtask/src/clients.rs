@@ -195,6 +195,8 @@ fn install_python(home: &Path, client: &Client) -> Result<bool, XtaskError> {
         "pip",
         "install",
         "--quiet",
+        // Python compiles the few modules that a test imports.
+        "--no-compile",
         "--disable-pip-version-check",
     ]);
     pip.args(["--retries", "1", "--timeout", "20"]);

@@ -1,4 +1,4 @@
-//! Compiles tests without optimisation for `cargo xtask test`. The crates under test stay optimised.
+//! Compiles tests without optimisation, and the command line of `engine` with little. The crates under them stay optimised.
 //!
 //! The largest test compiles in a sixth of the time. Tests of protocols and most of storage are small and compute much, and stay optimised, too.
 //!
@@ -16,6 +16,9 @@ const WRAPPER: &str = "RUSTC_WRAPPER";
 const IS_COMPILER: &str = "HOLDFAST_XTASK_IS_RUSTC";
 const OPTIMISED: &str = "opt-level=3";
 const PLAIN: &str = "opt-level=0";
+const LIGHT: &str = "opt-level=1";
+/// The first file of the command line, which only calls the node's library.
+const COMMAND_LINE: &str = "engine/node/src/main.rs";
 /// Folders whose tests stay optimised, from the workspace's root.
 const COMPUTING: [&str; 4] = [
     "engine/protocols/",
@@ -50,19 +53,24 @@ pub fn run_as_compiler() {
     std::process::exit(2);
 }
 
-/// The arguments of the compiler, changed if they are for a test.
+/// The arguments of the compiler, changed if they are for a test or for the command line.
 fn without_optimisation(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let is_test = arguments.iter().any(|argument| argument == "--test");
     let computes = |argument: &OsString| {
         let path = argument.to_string_lossy();
         COMPUTING.iter().any(|folder| path.starts_with(folder))
     };
-    if is_test && !arguments.iter().any(computes) {
-        let levels = arguments.iter_mut();
-        levels
-            .filter(|argument| *argument == OPTIMISED)
-            .for_each(|argument| *argument = PLAIN.into());
-    }
+    let level = if is_test && !arguments.iter().any(computes) {
+        PLAIN
+    } else if arguments.iter().any(|argument| argument == COMMAND_LINE) {
+        LIGHT
+    } else {
+        return arguments;
+    };
+    let levels = arguments
+        .iter_mut()
+        .filter(|argument| *argument == OPTIMISED);
+    levels.for_each(|argument| *argument = level.into());
     arguments
 }
 
@@ -71,13 +79,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_tests_are_compiled_without_optimisation() {
+    fn only_tests_and_the_command_line_are_optimised_less() {
         let words = |text: &str| text.split(' ').map(OsString::from).collect::<Vec<_>>();
         let library = words("--crate-name a src/lib.rs --crate-type lib -C opt-level=3");
         assert_eq!(without_optimisation(library.clone()), library);
         let test = words("--crate-name a engine/node/tests/a.rs -C opt-level=3 --test");
         let plain = words("--crate-name a engine/node/tests/a.rs -C opt-level=0 --test");
         assert_eq!(without_optimisation(test), plain);
+        let program = without_optimisation(words("engine/node/src/main.rs -C opt-level=3"));
+        assert_eq!(program, words("engine/node/src/main.rs -C opt-level=1"));
         let computes = words("--crate-name a engine/protocols/a/tests/a.rs -C opt-level=3 --test");
         assert_eq!(without_optimisation(computes.clone()), computes);
     }

@@ -57,18 +57,16 @@ const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
 const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
 
 /// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
-const LIFTED: [(&str, &str); 22] = [
+const LIFTED: &[(&str, &str)] = &[
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
     ("engine/node/src/production.rs", "*"),
-    ("engine/node/src/production/files.rs", "*"),
-    ("engine/node/src/production/service.rs", "*"),
+    ("engine/node/src/production/", "*"),
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.
     ("engine/node/predict/src/files.rs", "*"),
     // Hyper's timer trait speaks of `Instant`: the anchor between its time and the host's.
-    ("engine/http/src/rt.rs", "Instant::now"),
     ("engine/http/src/rt.rs", "Instant::now"),
     // Checks a shared library before the system's loader reads it; no simulation runs it.
     (
@@ -80,8 +78,6 @@ const LIFTED: [(&str, &str); 22] = [
         "engine/services/models/runtimes/src/native.rs",
         "std::thread",
     ),
-    // Only lets other threads run first, which changes nothing in a simulation.
-    ("engine/services/kv/src/store/files/run.rs", "std::thread"),
     // A run needs a thread of its own, whose hash maps madsim can seed.
     ("sim/src/full/run.rs", "std::thread"),
     // Many runs at once, each on a thread of its own anyway.

@@ -138,7 +138,9 @@ impl<'a> Hunt<'a> {
         let what = format!("{} {}", place.scenario, place.info.lane);
         let Range { start, end } = share.seeds;
         let length = (end - start).div_ceil(4 * self.parallel as u64);
-        let largest = share.until.map_or(LARGEST_JOB, |_| LARGEST_TIMED_JOB);
+        // A lane with few seeds by default has slow ones.
+        let timed = (place.info.default_seeds / 4).clamp(1, LARGEST_TIMED_JOB);
+        let largest = share.until.map_or(LARGEST_JOB, |_| timed);
         let first = self.parallel;
         let chunks = chunks(share.seeds.clone(), length.clamp(1, largest));
         // Every worker gets one, however little time there is.

@@ -3,11 +3,15 @@
 //! Tests that start the engine find it in `HOLDFAST_ENGINE`. A test that cannot run where it is appends a line to the
 //! file that `HOLDFAST_SKIPS` names, and passes: what was skipped is told at the end, so that it cannot hide.
 
-use crate::{Output, Verdict, XtaskError, cargo, clients, rustc, tools};
+mod programs;
+mod queue;
+
+use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
+use queue::{Queue, Setting};
 use serde::Serialize;
-use std::io::{BufRead, BufReader, Write};
+use std::ffi::OsString;
+use std::io::Write;
 use std::path::Path;
-use std::process::Stdio;
 
 pub use holdfast_fixtures::{ENGINE, SKIPS, skip};
 
@@ -44,7 +48,7 @@ struct Report<'a> {
     #[serde(flatten)]
     tally: &'a Tally,
     /// Parts whose tests did not build, or whose test process died.
-    broken: &'a [&'a str],
+    broken: &'a [String],
     /// What did not run here, and why.
     skipped: &'a [String],
 }
@@ -66,6 +70,13 @@ pub struct Tally {
 }
 
 impl Tally {
+    fn add(&mut self, other: Tally) {
+        self.passed += other.passed;
+        self.failed += other.failed;
+        self.ignored += other.ignored;
+        self.failures.extend(other.failures);
+    }
+
     /// Takes in a line of a test binary's output.
     pub fn read(&mut self, line: &str) {
         if let Some(name) = line
@@ -93,64 +104,109 @@ impl Tally {
     }
 }
 
+/// The tools and clients of others that tests start.
+#[derive(Default)]
+struct Provided {
+    /// The variables that tell where clients are.
+    variables: Vec<(&'static str, OsString)>,
+    /// A line for each that cannot be installed.
+    missing: Vec<String>,
+}
+
+fn provide(root: &Path, output: Output) -> Result<Provided, XtaskError> {
+    let line =
+        |program, need| format!("{program} is missing, and cannot be installed here: {need}");
+    let mut provided = Provided::default();
+    for tool in tools::provide(&tools::TOOLS, output)? {
+        provided.missing.push(line(tool.program, tool.needed_for));
+    }
+    for client in CLIENTS.into_iter().chain(clients::declared(root)?) {
+        match clients::ensure(root, &client, output)? {
+            Some(place) => provided.variables.push((client.variable, place.into())),
+            None => provided
+                .missing
+                .push(line(client.program, client.needed_for)),
+        }
+    }
+    Ok(provided)
+}
+
+/// Builds and runs all tests. Returns their counts, and the parts that did not build or whose process died.
+fn run_all(
+    root: &Path,
+    setting: &Setting,
+    output: Output,
+) -> Result<(Tally, Vec<String>), XtaskError> {
+    let mut terminal: Box<dyn Write> = match output {
+        Output::Text => Box::new(std::io::stdout()),
+        Output::Json => Box::new(std::io::stderr()),
+    };
+    let mut front = Queue::new(setting, &mut terminal);
+    let mut programs = front.build(root, "engine", &cargo::ENGINE)?;
+    programs.extend(front.build(root, "tools", &cargo::TOOLS)?);
+    let (computing, waiting): (Vec<_>, Vec<_>) =
+        programs.into_iter().partition(|one| one.computes());
+    let behind = || {
+        // On Linux this holds for this thread, and for the processes that it starts. Without it, tests only disturb each other more.
+        let _ = rustix::process::setpriority_process(None, 19);
+        let mut printed = Vec::new();
+        let mut queue = Queue::new(setting, &mut printed);
+        queue.run(&computing)?;
+        let reports = queue.build(root, "reports", &cargo::REPORTS)?;
+        queue.run(&reports)?;
+        queue.run_examples_in_comments(root)?;
+        Ok::<_, XtaskError>((queue.end(), printed))
+    };
+    let (ran, behind) = std::thread::scope(|scope| {
+        let behind = scope.spawn(behind);
+        (
+            front.run(&waiting),
+            behind.join().expect("it does not panic"),
+        )
+    });
+    let ((counted, died), printed) = ran.and(behind)?;
+    let (mut tally, mut broken) = front.end();
+    tally.add(counted);
+    broken.extend(died);
+    terminal
+        .write_all(&printed)
+        .map_err(XtaskError::io("print what tests print"))?;
+    Ok((tally, broken))
+}
+
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let missing = tools::provide(&tools::TOOLS, output)?;
-    let mut places = Vec::new();
-    let mut absent = Vec::new();
-    for client in CLIENTS.into_iter().chain(clients::declared(root)?) {
-        match clients::ensure(root, &client, output)? {
-            Some(program) => places.push((client.variable, program)),
-            None => absent.push(client),
-        }
-    }
-    // `seeds` too: that the worker builds is worth a test, and whoever runs tests runs seeds next.
-    let binaries = cargo::build(root, &["engine", "seeds"], output)?;
+    // Installing mostly waits for the network, so it runs beside the compiler.
+    let (binaries, provided) = std::thread::scope(|scope| {
+        let provided = scope.spawn(|| provide(root, output));
+        // `seeds` too: that the worker builds is worth a test, and whoever runs tests runs seeds next.
+        let binaries = cargo::build(root, &["engine", "seeds"], output);
+        (binaries, provided.join().expect("it does not panic"))
+    });
+    let (
+        binaries,
+        Provided {
+            mut variables,
+            missing,
+        },
+    ) = (binaries?, provided?);
     let skips = root.join("target/skipped-tests.txt");
     let what = format!("write {}", skips.display());
     std::fs::write(&skips, "").map_err(XtaskError::io(what))?;
-
-    let mut tally = Tally::default();
-    let mut broken = Vec::new();
-    for (name, selection) in [
-        ("engine", &cargo::ENGINE[..]),
-        ("tools", &cargo::TOOLS),
-        ("reports", &cargo::REPORTS),
-    ] {
-        let mut command = cargo::command(root);
-        command.args(["test", "--no-fail-fast"]).args(selection);
-        command.args(&arguments.filter);
-        command.env(ENGINE, &binaries["engine"]).env(SKIPS, &skips);
-        command.envs(places.iter().map(|(variable, program)| (variable, program)));
-        if std::env::var_os(THREADS).is_none() {
-            let threads = cargo::processors().max(MANY_THREADS);
-            command.env(THREADS, threads.to_string());
-        }
-        rustc::set_up(&mut command)?;
-        let before = tally.failed;
-        let succeeded = follow(&mut command, &mut tally, output)?;
-        if !succeeded && tally.failed == before {
-            broken.push(name);
-        }
+    variables.extend([
+        (ENGINE, binaries["engine"].clone().into()),
+        (SKIPS, skips.clone().into()),
+    ]);
+    if std::env::var_os(THREADS).is_none() {
+        let threads = cargo::processors().max(MANY_THREADS);
+        variables.push((THREADS, threads.to_string().into()));
     }
+    let filter = arguments.filter.clone();
+    let (tally, broken) = run_all(root, &Setting { variables, filter }, output)?;
     let skipped = std::fs::read_to_string(&skips)
         .map_err(XtaskError::io(format!("read {}", skips.display())))?;
-    let mut skipped: Vec<String> = skipped.lines().map(without_prefix).collect();
-    for tool in missing {
-        let line = format!(
-            "{} is missing, and cannot be installed here: {}",
-            tool.program, tool.needed_for
-        );
-        skipped.push(line);
-    }
-    for client in absent {
-        let line = format!(
-            "{} is missing, and cannot be installed here: {}",
-            client.program, client.needed_for
-        );
-        skipped.push(line);
-    }
+    let skipped: Vec<String> = skipped.lines().map(without_prefix).chain(missing).collect();
     let passed = tally.failed == 0 && broken.is_empty();
     match output {
         Output::Text => print!("{}", closing(&tally, &broken, &skipped)),
@@ -172,33 +228,8 @@ fn without_prefix(line: &str) -> String {
     line.trim_start_matches("SKIPPED: ").to_string()
 }
 
-/// Runs tests, passes their output on, and counts. Returns whether cargo was content.
-fn follow(
-    command: &mut std::process::Command,
-    tally: &mut Tally,
-    output: Output,
-) -> Result<bool, XtaskError> {
-    let mut child = command
-        .stdout(Stdio::piped())
-        .spawn()
-        .map_err(XtaskError::io("start cargo"))?;
-    let stdout = child.stdout.take().expect("it was piped");
-    let mut terminal: Box<dyn Write> = match output {
-        Output::Text => Box::new(std::io::stdout().lock()),
-        Output::Json => Box::new(std::io::stderr().lock()),
-    };
-    for line in BufReader::new(stdout).split(b'\n') {
-        let line = line.map_err(XtaskError::io("read what tests print"))?;
-        let line = String::from_utf8_lossy(&line);
-        writeln!(terminal, "{line}").map_err(XtaskError::io("print what tests print"))?;
-        tally.read(&line);
-    }
-    let status = child.wait().map_err(XtaskError::io("wait for cargo"))?;
-    Ok(status.success())
-}
-
 /// The last lines: what failed, what was skipped, and the counts.
-pub fn closing(tally: &Tally, broken: &[&str], skipped: &[String]) -> String {
+pub fn closing(tally: &Tally, broken: &[String], skipped: &[String]) -> String {
     let mut lines = vec![String::new()];
     for name in &tally.failures {
         lines.push(format!("FAILED: {name}"));
@@ -259,7 +290,7 @@ mod tests {
             text,
             "\nSKIPPED: http: curl is missing\ntest: PASSED, 7 passed, 0 failed, 1 skipped\n"
         );
-        let text = closing(&tally, &["engine"], &[]);
+        let text = closing(&tally, &["engine".into()], &[]);
         assert!(
             text.contains("FAILED: tests of the engine did not build"),
             "{text}"
