@@ -90,18 +90,21 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
         Ok(()) => Ok(value),
         Err(error) => Err((String::new(), error)),
     });
-    ended.map_err(|(place, error)| {
-        let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
-        let told = in_words_of_json(&error.to_string(), is_json);
-        // In a list, the column alone does not tell which of many it is.
-        let place = match place.contains('[') {
-            true => format!("{place}: "),
-            false => String::new(),
-        };
-        Problem::bad_request(format!(
-            "the body is not the JSON expected here: {place}{told}"
-        ))
-    })
+    ended.map_err(|(place, error)| unexpected(bytes, &place, &error))
+}
+
+/// The refusal of a body that could not be decoded at `place`.
+fn unexpected(bytes: &[u8], place: &str, error: &serde_json::Error) -> Problem {
+    let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
+    let told = in_words_of_json(&error.to_string(), is_json);
+    // In a list, the column alone does not tell which of many it is.
+    let place = match place.contains('[') {
+        true => format!("{place}: "),
+        false => String::new(),
+    };
+    Problem::bad_request(format!(
+        "the body is not the JSON expected here: {place}{told}"
+    ))
 }
 
 /// Rewrites serde's message in the words of JSON, without names of Rust types.

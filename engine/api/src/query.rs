@@ -61,7 +61,7 @@ pub fn percent_encode(bytes: &[u8]) -> String {
 
 /// The parameters of a query. Each is taken once; [`finish`](Query::finish) refuses those that nobody took, since a
 /// misspelt limit must not go unnoticed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Query {
     parameters: BTreeMap<String, Bytes>,
     asked: Vec<&'static str>,

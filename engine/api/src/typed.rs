@@ -284,16 +284,15 @@ impl Operation {
 
 /// Reads a request. The message says at which member it is wrong.
 fn read_members<T: DeserializeOwned>(request: &Value) -> Result<T, String> {
-    serde_path_to_error::deserialize(request).map_err(|error| {
-        let (place, fault) = (
-            error.path().to_string(),
-            in_words_of_json(&error.inner().to_string(), true),
-        );
-        match place.as_str() {
-            "." => fault,
-            _ => format!("{place}: {fault}"),
-        }
-    })
+    serde_path_to_error::deserialize(request).map_err(with_place)
+}
+
+fn with_place(error: serde_path_to_error::Error<serde_json::Error>) -> String {
+    let fault = in_words_of_json(&error.inner().to_string(), true);
+    match error.path().to_string().as_str() {
+        "." => fault,
+        place => format!("{place}: {fault}"),
+    }
 }
 
 const fn types_of<T: Typed>() -> Types {
@@ -312,45 +311,95 @@ const fn types_of<T: Typed>() -> Types {
 }
 
 /// Carries out a typed operation.
+// Each operation has its own copy of this function, so all that does not depend on its types is in other functions.
 pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (request, body) = read::<T>(&mut call).await?;
+    let Given { named, query, body } = given(T::PATH, &mut call).await?;
+    // With constant conditions, only one of the three decoders is compiled for a request.
+    let request = if const { !has_body::<T>() } {
+        members::decode(named, query)?
+    } else if const { has_parameters(T::PATH) } {
+        read_joined(&joined(named, &body)?)?
+    } else {
+        decode(&body)?
+    };
+    let answer = T::carry_out(asked(&mut call, &body)?, request).await?;
+    let response = match call.operation.reply.status {
+        204 => Response::new(ReplyBody::Full(None)),
+        _ => json_reply(&answer.reply),
+    };
+    let (headers, next) = (answer.headers, answer.next);
+    Ok(finish(&call, response, headers, next, answer.is_replayed))
+}
+
+const fn has_body<T: Typed>() -> bool {
+    let operation = T::OPERATION;
+    let has_body = operation.request.is_some();
+    // A constant function cannot drop it.
+    std::mem::forget(operation);
+    has_body
+}
+
+const fn has_parameters(template: &str) -> bool {
+    let mut rest = template.as_bytes();
+    while let [first, others @ ..] = rest {
+        if *first == b'{' {
+            return true;
+        }
+        rest = others;
+    }
+    false
+}
+
+/// The members of a request, not yet decoded.
+struct Given {
+    /// Those in the path.
+    named: Vec<(String, Bytes)>,
+    query: Query,
+    /// Empty if the operation has none.
+    body: Bytes,
+}
+
+async fn given(template: &str, call: &mut Call<'_>) -> Result<Given, Problem> {
+    let mut query = Query::parse(call.head.uri.query())?;
+    let named = parameters_of(template).map(|name| (name.to_owned(), call.path.get(name)));
+    let (named, mut body) = (named.collect(), Bytes::new());
+    if call.operation.request.is_some() {
+        std::mem::take(&mut query).finish()?;
+        body = call.json_body().await?;
+    }
+    Ok(Given { named, query, body })
+}
+
+fn asked<'a>(call: &mut Call<'a>, body: &Bytes) -> Result<Asked<'a>, Problem> {
     let caller = match call.operation.effect {
-        Effect::Change => Some(call.caller(&body)?),
+        Effect::Change => Some(call.caller(body)?),
         Effect::Read => None,
     };
     let identity = call.identity.take();
-    let asked = Asked {
+    Ok(Asked {
         backend: call.backend,
         parts: call.parts,
         identity: identity.expect("typed operations ask for a scope"),
         caller,
-    };
-    let answer = T::carry_out(asked, request).await?;
-    let status = call.operation.reply.status;
-    let mut response = match status {
-        204 => Response::new(ReplyBody::Full(None)),
-        _ => json_reply(&answer.reply),
-    };
-    *response.status_mut() = StatusCode::from_u16(status).expect("a table has statuses");
-    for (name, value) in answer.headers {
+    })
+}
+
+/// Sets the status and the headers of a response.
+fn finish(
+    call: &Call<'_>,
+    mut response: Response<ReplyBody>,
+    headers: Vec<(HeaderName, String)>,
+    next: Option<String>,
+    is_replayed: bool,
+) -> Response<ReplyBody> {
+    let status = StatusCode::from_u16(call.operation.reply.status);
+    *response.status_mut() = status.expect("a table has statuses");
+    for (name, value) in headers {
         let value = HeaderValue::from_str(&value).expect("a header is ASCII");
         response.headers_mut().insert(name, value);
     }
-    note_replay(&mut response, answer.is_replayed);
-    Ok(call.paged(response, answer.next.as_deref()))
-}
-
-/// Reads the request; returns it and the raw body.
-async fn read<T: Typed>(call: &mut Call<'_>) -> Result<(T::Request, Bytes), Problem> {
-    let query = Query::parse(call.head.uri.query())?;
-    let named = parameters_of(T::PATH).map(|name| (name.to_owned(), call.path.get(name)));
-    let named: Vec<(String, Bytes)> = named.collect();
-    if call.operation.request.is_none() {
-        return Ok((members::decode(named, query)?, Bytes::new()));
-    }
-    query.finish()?;
-    let body = call.json_body().await?;
-    Ok((joined(named, &body)?, body))
+    note_replay(&mut response, is_replayed);
+    call.paged(response, next.as_deref())
 }
 
 /// A JSON value in whose objects no name stands twice.
@@ -416,10 +465,7 @@ impl<'de> Deserialize<'de> for Distinct {
 }
 
 /// Joins the members of the path with those of the JSON body.
-fn joined<T: DeserializeOwned>(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<T, Problem> {
-    if named.is_empty() {
-        return decode(body);
-    }
+fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
     let Distinct(Value::Object(mut all)) = decode(body)? else {
         unreachable!("only objects are decoded");
     };
@@ -430,7 +476,11 @@ fn joined<T: DeserializeOwned>(named: Vec<(String, Bytes)>, body: &[u8]) -> Resu
             return Err(Problem::bad_request(detail));
         }
     }
-    read_members(&all.into())
+    Ok(all.into())
+}
+
+fn read_joined<T: DeserializeOwned>(request: &Value) -> Result<T, Problem> {
+    read_members(request)
         .map_err(|error| Problem::bad_request(format!("the request is not as expected: {error}")))
 }
 
@@ -531,7 +581,8 @@ mod tests {
         let body = body.expect("a change has one");
         assert_eq!(body, br#"{"note":"x&y","size":3}"#);
         let named = || vec![("id".to_owned(), Bytes::from("a/b c"))];
-        assert_eq!(joined(named(), &body), Ok(thing));
+        let read = |body: &[u8]| read_joined::<Thing>(&joined(named(), body)?);
+        assert_eq!(read(&body), Ok(thing));
         for bad in [
             r#"{"id":"c","size":3}"#,
             r#"{"size":-3}"#,
@@ -540,7 +591,7 @@ mod tests {
             r#"{"size":3,"x":1}"#,
             "[]",
         ] {
-            assert!(joined::<Thing>(named(), bad.as_bytes()).is_err(), "{bad}");
+            assert!(read(bad.as_bytes()).is_err(), "{bad}");
         }
     }
 }
