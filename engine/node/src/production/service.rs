@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The id of the user root.
 const ROOT: u32 = 0;
 /// The names in a data folder, by their beginning.
-const OWN_NAMES: [&str; 12] = [
+const OWN_NAMES: [&str; 13] = [
     "lock",
     "identity",
     "replica",
@@ -25,6 +25,7 @@ const OWN_NAMES: [&str; 12] = [
     "gnutella",
     "peers",
     "roster",
+    "pause-after-recovery",
     "lost+found",
 ];
 

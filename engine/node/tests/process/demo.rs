@@ -93,7 +93,7 @@ fn the_story_is_told_its_commands_work_and_nothing_is_left() {
     );
     let answers = shell(&script, own.path());
     for expected in [
-        "Clip-on reading lamp",
+        "Clip-on reading *lamp*",
         "income:sales:EUR",
         "The packer has seen",
         "lava-lamp",
