@@ -5,6 +5,7 @@
 
 mod programs;
 mod queue;
+mod terminal;
 
 use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
 use queue::{Queue, Setting};
@@ -12,6 +13,7 @@ use serde::Serialize;
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
+use terminal::Blocking;
 
 pub use holdfast_fixtures::{ENGINE, SKIPS, skip};
 
@@ -138,8 +140,8 @@ fn run_all(
     output: Output,
 ) -> Result<(Tally, Vec<String>), XtaskError> {
     let mut terminal: Box<dyn Write> = match output {
-        Output::Text => Box::new(std::io::stdout()),
-        Output::Json => Box::new(std::io::stderr()),
+        Output::Text => Box::new(Blocking(std::io::stdout())),
+        Output::Json => Box::new(Blocking(std::io::stderr())),
     };
     let mut front = Queue::new(setting, &mut terminal);
     let mut programs = front.build(root, "engine", &cargo::ENGINE)?;
