@@ -1,0 +1,176 @@
+//! `engine demo`, and the shop's audit.
+#![cfg(all(feature = "columns", feature = "search"))]
+
+use crate::process::engine::{ENGINE, Engine};
+use holdfast_demo::{Fault, Settings, Shop, serve_site};
+use holdfast_fixtures::free_ports;
+use holdfast_host::tokio_host;
+use std::{
+    io::{BufRead, BufReader},
+    net::{TcpListener, TcpStream},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+fn demo(port: u16, temporary: &Path) -> Command {
+    let mut command = Command::new(ENGINE);
+    command.args(["demo", "--port", &port.to_string()]);
+    command.env("TMPDIR", temporary).stdin(Stdio::null());
+    command
+}
+
+/// Runs lines of a shell in which `engine` is the binary.
+fn shell(script: &str, folder: &Path) -> String {
+    let script = format!("engine() {{ {ENGINE} \"$@\"; }}\n{script}");
+    let mut bash = Command::new("bash");
+    let output = bash
+        .args(["-e", "-c", &script])
+        .current_dir(folder)
+        .output();
+    let output = output.expect("there is bash");
+    assert!(output.status.success(), "{script}\n{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[test]
+fn the_story_is_told_its_commands_work_and_nothing_is_left() {
+    let [temporary, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+    let (port, browser) = (free_ports(7)[0], own.path().join("browser"));
+    std::fs::write(&browser, "#!/bin/sh\necho \"$1\" > \"$0.url\"\n").expect("written");
+    std::fs::set_permissions(&browser, PermissionsExt::from_mode(0o755)).expect("set");
+    let mut command = demo(port, temporary.path());
+    // This would keep a node from starting.
+    command.env("HOLDFAST_AUTH__MODE", "none-of-them");
+    let child = command
+        .env("BROWSER", &browser)
+        .stdout(Stdio::piped())
+        .spawn();
+    let mut child = child.expect("it starts");
+    let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
+    let lines = lines.map(|line| line.expect("text"));
+    let lines = Vec::from_iter(lines.take_while(|line| !line.starts_with("Ctrl-C")));
+    // The demo and its nodes end with the test, also if it fails.
+    let demo = Stopped(child);
+
+    // The page shows the same story, but for times, ports and the node that leads.
+    let page = include_str!("../../../demo/README.md");
+    let told = lines.join("\n");
+    for topic in [
+        "models ",
+        "invoices ",
+        "payouts ",
+        "ledger ",
+        "sql ",
+        "checked ",
+    ] {
+        let written = page
+            .lines()
+            .find_map(|line| line.split_once(&format!(" s  {topic}")));
+        let (_, written) = written.expect("the page has it");
+        assert!(told.contains(written), "{written} in {told}");
+    }
+    assert!(told.contains("the leader, is killed"), "{told}");
+
+    let is_command = |line: &&String| line.starts_with("  engine") || line.starts_with("  export");
+    let invited = Vec::from_iter(lines.iter().filter(is_command).map(String::as_str));
+    let written = page.split("```").find_map(|block| block.strip_prefix("sh"));
+    let script = format!(
+        "{}\n{}",
+        invited.join("\n"),
+        written.expect("it has commands")
+    );
+    let answers = shell(&script, own.path());
+    for expected in [
+        "Clip-on reading *lamp*",
+        "income:sales:EUR",
+        "The packer has seen",
+        "lava-lamp",
+    ] {
+        assert!(answers.contains(expected), "{expected} in {answers}");
+    }
+    // Both verbs work in every service, and a contradiction fails also if nobody reads of it.
+    let endpoint = format!("export HOLDFAST_ENDPOINT=127.0.0.1:{port}");
+    let script = "engine invoices get order-6; engine payouts show order-6
+        engine ledger open assets:cash:EUR
+        engine ledger book odd --debit assets:cash:EUR=5 --credit income:sales:EUR=5 2>&1 || true
+        engine ledger reverse invoice:order-6:1
+        engine invoices prove order-6 2>&1 | true; echo \"code ${PIPESTATUS[0]}\"";
+    let answers = shell(&format!("{endpoint}\n{script}"), own.path());
+    assert!(
+        answers.contains("`assets:cash:EUR` is in ledger 1, `income:sales:EUR` is in ledger 978"),
+        "{answers}"
+    );
+    assert!(answers.ends_with("code 1\n"), "{answers}");
+    let opened = std::fs::read_to_string(browser.with_extension("url"));
+    assert_eq!(
+        opened.expect("a browser ran"),
+        format!("http://127.0.0.1:{port}/\n")
+    );
+
+    drop(demo);
+    assert!((port..port + 7).all(|port| TcpStream::connect(("127.0.0.1", port)).is_err()));
+    assert_eq!(temporary.path().read_dir().expect("a folder").count(), 0);
+}
+
+/// A process that gets SIGTERM when this is dropped.
+struct Stopped(std::process::Child);
+
+impl Drop for Stopped {
+    fn drop(&mut self) {
+        let _ = Command::new("sh")
+            .args(["-c", &format!("kill {}", self.0.id())])
+            .status();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_port_that_is_taken_is_named() {
+    let (temporary, first) = (tempfile::tempdir().expect("a folder"), free_ports(7)[0]);
+    for port in [first + 1, first + 6] {
+        let _taken = TcpListener::bind(("127.0.0.1", port)).expect("it is free");
+        let output = demo(first, temporary.path()).output().expect("it runs");
+        let told = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{told}");
+        assert!(
+            told.contains(&format!("port {port}")) && told.contains("--port"),
+            "{told}"
+        );
+    }
+}
+
+#[test]
+fn the_audit_sees_a_sale_that_is_there_twice() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = Engine::start_with(folder.path(), &["--set", "ledger.enabled=true"]);
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
+    runtime.block_on(Box::pin(async {
+        let listener = host.network.listen(([127, 0, 0, 1], 0).into()).await;
+        let site = serve_site(&host, listener.expect("a port"));
+        let settings = Settings {
+            endpoints: vec![engine.address.clone()],
+            site: format!("http://{}", site.address()),
+            currency: "EUR",
+            patience: Duration::from_secs(60),
+        };
+        let shop = Shop::new(&host, settings);
+        shop.open().await.expect("it opens");
+        for _ in 0..10 {
+            shop.visit().await.expect("a visit");
+        }
+        shop.audit().await.expect("all agree");
+        let twice = "INSERT INTO sales SELECT * FROM sales LIMIT 1";
+        shell(
+            &format!("engine sql --endpoint {} '{twice}'", engine.address),
+            folder.path(),
+        );
+        let fault = shop.audit().await;
+        assert!(
+            matches!(&fault, Err(Fault::Wrong(words)) if words.contains("sales")),
+            "{fault:?}"
+        );
+    }));
+}

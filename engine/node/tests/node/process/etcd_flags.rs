@@ -1,0 +1,366 @@
+//! `engine etcd`, started as wrappers and operators start etcd.
+
+use crate::process::engine::{ENGINE, run, succeed, wait_for, within};
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
+use holdfast_fixtures::free_ports;
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+use std::{
+    fs,
+    io::{Read, Write},
+    net::TcpStream,
+    path::PathBuf,
+    process::{Child, Command, Stdio},
+};
+use tempfile::TempDir;
+
+const READY: &str = "ready to serve client requests";
+
+/// A member's process, which is killed when it is dropped.
+struct Member {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Member {
+    /// Starts a command in `folder`, and waits until it listens.
+    fn start(folder: &TempDir, command: &mut Command) -> Member {
+        let log = tempfile::NamedTempFile::new_in(folder).and_then(|file| Ok(file.keep()?));
+        let (file, log) = log.expect("a file");
+        let child = command.current_dir(folder).stderr(file).spawn();
+        let child = child.expect("it starts");
+        let mut member = Member { child, log };
+        member.await_line("listening for client requests on");
+        member
+    }
+
+    fn log(&self) -> String {
+        fs::read_to_string(&self.log).expect("text")
+    }
+
+    #[track_caller]
+    fn await_line(&mut self, words: &str) {
+        wait_for(words, || {
+            let ended = self.child.try_wait().expect("it is our child");
+            assert_eq!(ended, None, "{}", self.log());
+            self.log().contains(words)
+        });
+    }
+
+    #[track_caller]
+    fn stop(mut self) {
+        succeed(Command::new("kill").arg(self.child.id().to_string()));
+        let status = self.child.wait().expect("it is our child");
+        assert_eq!(status.code(), Some(0), "{}", self.log());
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn etcd(flags: &str) -> Command {
+    let mut command = Command::new(ENGINE);
+    command.arg("etcd").args(flags.split_whitespace());
+    command
+}
+
+fn url(port: u16) -> String {
+    format!("http://localhost:{port}")
+}
+
+/// The status and the body of an answer.
+fn ask(port: u16, request: &str, body: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
+    let length = body.len();
+    write!(
+        stream,
+        "{request} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}"
+    )
+    .expect("sent");
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).expect("it answers");
+    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    (head[9..12].parse().expect("a status"), body.to_owned())
+}
+
+/// Calls the JSON gateway, again while the cluster is unavailable.
+#[track_caller]
+fn call(port: u16, path: &str, request: &Value) -> Value {
+    let mut answer = (0, String::new());
+    wait_for(path, || {
+        answer = ask(port, &format!("POST /v3/{path}"), &request.to_string());
+        answer.0 != 503
+    });
+    assert_eq!(answer.0, 200, "{path}: {}", answer.1);
+    serde_json::from_str(&answer.1).expect("JSON")
+}
+
+fn put(port: u16, value: &str) {
+    let request = json!({"key": "YQ==", "value": BASE64.encode(value)});
+    call(port, "kv/put", &request);
+}
+
+#[track_caller]
+fn assert_has(port: u16, value: &str) {
+    let answer = call(port, "kv/range", &json!({"key": "YQ=="}));
+    assert_eq!(answer["kvs"][0]["value"], BASE64.encode(value));
+}
+
+/// The members, sorted by name.
+fn members(port: u16) -> Vec<Value> {
+    let list = call(port, "cluster/member/list", &json!({}));
+    let mut members = list["members"].as_array().expect("a list").clone();
+    members.sort_by_key(|member| member["name"].to_string());
+    members
+}
+
+#[test]
+fn one_member_starts_by_flags_by_variables_and_by_a_file() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(4));
+    let [client, second, metrics, peer] = [0, 1, 2, 3].map(|at| url(ports[at]));
+    let mut member = Member::start(
+        &folder,
+        &mut etcd(&format!(
+            "-name one --listen-client-urls={client},{second} --advertise-client-urls {client} --listen-peer-urls {peer} \
+             --listen-metrics-urls {metrics} --max-wals 3 --enable-v2 --max-txn-ops 1"
+        )),
+    );
+    member.await_line(&format!(
+        "insecure client requests on 127.0.0.1:{}",
+        ports[1]
+    ));
+    for line in [
+        READY,
+        "serving client traffic insecurely",
+        "--enable-v2 --max-wals",
+    ] {
+        assert!(member.log().contains(line), "{line} in {}", member.log());
+    }
+    put(ports[1], "first");
+    assert_has(ports[0], "first");
+    let listed = members(ports[0]);
+    assert_eq!(listed[0]["name"], "one");
+    assert_eq!(listed[0]["clientURLs"], json!([client]));
+    assert_eq!(listed[0]["peerURLs"], json!([peer]));
+    let range = json!({"request_range": {"key": "YQ=="}});
+    let two = json!({"success": [range, range]}).to_string();
+    assert!(
+        ask(ports[0], "POST /v3/kv/txn", &two)
+            .1
+            .contains("too many operations")
+    );
+    assert!(
+        ask(ports[2], "GET /metrics", "")
+            .1
+            .contains("etcd_server_has_leader 1")
+    );
+    assert_eq!(ask(ports[2], "GET /health", "").0, 200);
+    assert_eq!(
+        ask(ports[2], "POST /v3/kv/range", r#"{"key":"YQ=="}"#).0,
+        404
+    );
+    member.stop();
+
+    let link = folder.path().join("etcd");
+    std::os::unix::fs::symlink(ENGINE, &link).expect("a link");
+    let version = succeed(Command::new(&link).arg("--version"));
+    assert!(version.starts_with("etcd Version: 3.5.13\n") && version.contains("Holdfast"));
+    let variables = [
+        ("ETCD_NAME", "one"),
+        ("ETCD_LISTEN_CLIENT_URLS", &second),
+        ("ETCD_LISTEN_PEER_URLS", &peer),
+        ("ETCD_SERVICE_HOST", "etcd"),
+    ];
+    let mut member = Member::start(&folder, Command::new(&link).envs(variables));
+    member.await_line(READY);
+    assert_has(ports[1], "first");
+    drop(member);
+
+    let text =
+        format!("data-dir: one.etcd\nlisten-client-urls: {client}\nlisten-peer-urls: {peer}\n");
+    fs::write(folder.path().join("etcd.yml"), text).expect("written");
+    let member = Member::start(
+        &folder,
+        &mut etcd("--config-file etcd.yml --data-dir other"),
+    );
+    assert_has(ports[0], "first");
+    assert!(
+        member
+            .log()
+            .contains("ignored beside a configuration file: --data-dir")
+    );
+}
+
+#[test]
+fn three_members_gain_a_fourth_lose_one_and_start_again() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(8));
+    let (clients, peers) = ports.split_at(4);
+    let command = |at: usize, count: usize, more: &str| {
+        let cluster: Vec<_> = (0..count)
+            .map(|n| format!("m{n}={}", url(peers[n])))
+            .collect();
+        let (client, peer, cluster) = (url(clients[at]), url(peers[at]), cluster.join(","));
+        etcd(&format!(
+            "--name m{at} --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer} \
+             --initial-advertise-peer-urls {peer} --initial-cluster {cluster} {more}"
+        ))
+    };
+    let token = "--initial-cluster-token test";
+    let start = |at, count, more: &str| Member::start(&folder, &mut command(at, count, more));
+    let mut running = Vec::from([0, 1, 2].map(|at| start(at, 3, token)));
+    running.iter_mut().for_each(|one| one.await_line(READY));
+    put(clients[0], "three");
+
+    let added = call(
+        clients[1],
+        "cluster/member/add",
+        &json!({"peerURLs": [url(peers[3])]}),
+    );
+    let joining = "--initial-cluster-state existing";
+    let refused = command(3, 4, joining)
+        .current_dir(&folder)
+        .output()
+        .expect("it runs");
+    let told = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        told.contains("needs the cluster's --initial-cluster-token"),
+        "{told}"
+    );
+    assert!(!folder.path().join("m3.etcd").exists());
+    running.push(start(3, 4, &format!("{joining} {token}")));
+    running[3].await_line(READY);
+    assert_has(clients[3], "three");
+    wait_for("its vote", || members(clients[3])[3]["isLearner"] != true);
+    let four = members(clients[3]);
+    assert_eq!(
+        (&four[3]["name"], &four[3]["ID"]),
+        (&json!("m3"), &added["member"]["ID"])
+    );
+
+    call(
+        clients[1],
+        "cluster/member/remove",
+        &json!({"ID": four[0]["ID"]}),
+    );
+    let has_left = |port: &u16| members(*port).len() == 3;
+    wait_for("the removal", || clients[1..].iter().all(has_left));
+    put(clients[3], "four");
+    running.clear();
+
+    // With these flags, empty folders would be three other clusters.
+    let mut running = [1, 2, 3].map(|at| start(at, at + 1, "--initial-cluster-token other"));
+    running.iter_mut().for_each(|one| one.await_line(READY));
+    assert_has(clients[2], "four");
+    assert_eq!(members(clients[1]), four[1..]);
+}
+
+#[test]
+fn refusals_name_their_cause_and_write_nothing() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (data, client, peer) = (within(&folder, "data"), url(ports[0]), url(ports[1]));
+    let refusal = |flags: &[&str]| {
+        let own = [
+            "etcd",
+            "--data-dir",
+            &data,
+            "--listen-client-urls",
+            &client,
+            "--listen-peer-urls",
+            &peer,
+        ];
+        let (code, told) = run(&[&own, flags].concat());
+        assert_eq!(code, Some(2), "{told}");
+        told
+    };
+    assert!(refusal(&["--nmae", "a"]).contains("--nmae. Did you mean --name?"));
+    assert!(refusal(&["--client-cert-auth"]).contains("--client-cert-auth is not supported"));
+    assert!(refusal(&["--heartbeat-interval=900"]).contains("half of --election-timeout"));
+    assert!(!fs::exists(&data).expect("known"));
+    fs::create_dir_all(format!("{data}/member/wal")).expect("made");
+    assert!(refusal(&[]).contains("engine kv import"));
+    assert_eq!(fs::read_dir(&data).expect("a folder").count(), 1);
+}
+
+#[test]
+fn a_snapshot_as_etcdctl_saves_it_is_restored() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (client, peer) = (url(ports[0]), url(ports[1]));
+    let flags = format!("--listen-client-urls {client} --listen-peer-urls {peer}");
+    let member = Member::start(&folder, &mut etcd(&flags));
+    put(ports[0], "saved");
+    let id = members(ports[0])[0]["ID"].clone();
+    let mut bytes = Vec::new();
+    for line in ask(ports[0], "POST /v3/maintenance/snapshot", "{}")
+        .1
+        .lines()
+    {
+        let piece: Value = serde_json::from_str(line).expect("JSON");
+        let blob = piece["result"]["blob"].as_str().unwrap_or_default();
+        bytes.extend(BASE64.decode(blob).expect("base64"));
+    }
+    drop(member);
+    let (padded, hash) = bytes.split_at(bytes.len() - 32);
+    assert_eq!(
+        (padded.len() % 512, digest(&SHA256, padded).as_ref()),
+        (0, hash)
+    );
+
+    let (file, data) = (within(&folder, "snapshot.db"), within(&folder, "restored"));
+    let restore = |bytes: &[u8]| {
+        fs::write(&file, bytes).expect("written");
+        run(&["restore", &file, "--data", &data, "--peer-url", &peer])
+    };
+    let bbolt = [&[0; 16][..], &[0xed, 0xda, 0x0c, 0xed], &[0; 4076]].concat();
+    for (bytes, words) in [
+        (&[padded, &[7; 32]].concat()[..], "SHA-256"),
+        (&bytes[..bytes.len() - 1], "behind its end"),
+        (&bbolt, "a bbolt file"),
+    ] {
+        let (code, told) = restore(bytes);
+        assert!(code == Some(1) && told.contains(words), "{told}");
+    }
+    assert_eq!(restore(&bytes), (Some(0), String::new()));
+    let _member = Member::start(&folder, &mut etcd(&format!("{flags} --data-dir restored")));
+    assert_has(ports[0], "saved");
+    assert_eq!(members(ports[0])[0]["ID"], id);
+}
+
+#[test]
+fn a_locked_command_ends_with_its_lock_and_the_folder_is_closed_to_older_programs() {
+    let (folder, ports) = (TempDir::new().expect("a folder"), free_ports(2));
+    let (client, peer) = (url(ports[0]), url(ports[1]));
+    let flags = format!(
+        "--listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls {peer}"
+    );
+    let mut member = Member::start(&folder, &mut etcd(&flags));
+    member.await_line(READY);
+    let kv = |arguments: &[&str]| {
+        let mut command = Command::new(ENGINE);
+        command.current_dir(&folder).stdin(Stdio::null());
+        command.args(["--endpoint", &client, "kv"]).args(arguments);
+        command
+    };
+    succeed(&mut kv(&["grant", "30s"]));
+    let ended = kv(&["lock", "job", "--ttl", "10", "--", "sh", "-c", "exit 7"]).status();
+    assert_eq!(ended.expect("it runs").code(), Some(7));
+
+    // The child of the command keeps the pipe open as long as it lives.
+    let script = "sleep 600 & touch begun; wait";
+    let mut holder = kv(&["lock", "job", "--", "sh", "-c", script]);
+    let holder = holder.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    wait_for("the command", || folder.path().join("begun").exists());
+    let second = kv(&["lock", "job", "--wait", "50ms", "--", "true"]).output();
+    assert_eq!(second.expect("it runs").status.code(), Some(1));
+    succeed(&mut kv(&["delete", "job/", "--prefix"]));
+    let told = holder.and_then(Child::wait_with_output).expect("it ends");
+    assert!(String::from_utf8_lossy(&told.stderr).contains("the lock is lost"));
+
+    member.stop();
+    let identity = fs::read_to_string(folder.path().join("default.etcd/identity"));
+    assert!(identity.expect("it is there").contains("format = 3"));
+    Member::start(&folder, &mut etcd(&flags)).await_line(READY);
+}

@@ -1,0 +1,73 @@
+//! A key-value store that has outgrown its memory.
+
+use crate::process::{
+    bounds::import,
+    engine::{ANY_PORTS, ENGINE, Engine, refused_start, succeed, wait_for, within},
+};
+use std::{fs, path::Path, process::Command};
+
+/// With their values, they weigh more than a restore holds in memory.
+const KEYS: usize = 32_000;
+const SETTINGS: [&str; 3] = [
+    "--set=kv.memory_bytes=8MiB",
+    "--set=kv.history_bytes=0",
+    "--set=kv.history_versions=0",
+];
+
+fn start(data: &Path) -> Engine {
+    Engine::start_with(data, &[&ANY_PORTS[..], &SETTINGS].concat())
+}
+
+#[test]
+fn a_store_in_files_outlives_a_kill_a_restore_and_a_compaction() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (data, backup) = (folder.path().join("data"), within(&folder, "backup"));
+    let node = start(&data);
+    let pair = |n| (format!("{}/{n:05}", n % 4), format!("{n:2000}"));
+    import(&node, &folder, (0..KEYS).map(pair));
+    assert!(node.metric("holdfast_kv_file_bytes") > 30e6);
+    let all = node.kv_out(&["export"]);
+    assert_eq!(all.lines().count(), KEYS);
+    node.kill();
+    let node = start(&data);
+    assert!(node.kv_out(&["export"]) == all);
+
+    node.out(&["backup", &backup]);
+    let restored = within(&folder, "restored");
+    succeed(Command::new(ENGINE).args(["restore", &backup, "--data", &restored]));
+    let copy = start(Path::new(&restored));
+    assert!(copy.metric("holdfast_kv_file_bytes") > 60e6);
+    assert!(copy.kv_out(&["export"]) == all);
+    copy.stop();
+
+    for prefix in ["0/", "1/", "2/"] {
+        node.kv_out(&["delete", prefix, "--prefix"]);
+    }
+    let revision = node.metric("holdfast_kv_revision").to_string();
+    node.kv_out(&["compact", &revision]);
+    wait_for("smaller files", || {
+        node.metric("holdfast_kv_file_bytes") < 25e6
+    });
+    wait_for("removed files to be closed", || {
+        let open = fs::read_dir(format!("/proc/{}/fd", node.process())).into_iter();
+        let mut paths = open
+            .flatten()
+            .flatten()
+            .flat_map(|one| fs::read_link(one.path()));
+        !paths.any(|path| path.to_string_lossy().ends_with(".history (deleted)"))
+    });
+    let left = node.kv_out(&["export"]);
+    assert!(left.lines().count() == KEYS / 4 && all.ends_with(&left));
+    let too_long = node.kv(&["get", &"k".repeat(70_000)]);
+    assert_eq!(too_long.status.code(), Some(1), "{too_long:?}");
+    node.stop();
+
+    for file in fs::read_dir(data.join("replica/state")).expect("a folder") {
+        let path = file.expect("a file").path();
+        if path.extension().is_some_and(|kind| kind == "keys") {
+            fs::remove_file(path).expect("removed");
+        }
+    }
+    let (_, told) = refused_start(&data, &[]);
+    assert!(told.contains("lacks the .keys file"), "{told}");
+}

@@ -1,0 +1,523 @@
+//! Members that come, go, and lose their disks, as an operator sees it.
+
+use crate::process::engine::{ENGINE, Engine, delayed_syncs, run, wait_for, within};
+use holdfast_fixtures::free_ports;
+use std::{
+    io::{BufRead, BufReader, Write},
+    net::TcpStream,
+    path::{Path, PathBuf},
+    process::{Command, Output},
+};
+
+/// Far longer than anything takes.
+const LONG: [&str; 2] = ["--timeout", "60s"];
+
+/// Nodes of one cluster by their numbers, from 1 on, and where their peers find them.
+struct Cluster {
+    folder: tempfile::TempDir,
+    ports: Vec<u16>,
+}
+
+impl Cluster {
+    fn new(nodes: usize) -> Cluster {
+        Cluster {
+            folder: tempfile::tempdir().expect("a folder"),
+            ports: free_ports(nodes),
+        }
+    }
+
+    fn data(&self, node: usize) -> PathBuf {
+        self.folder.path().join(node.to_string())
+    }
+
+    fn peer(&self, node: usize) -> String {
+        format!("127.0.0.1:{}", self.ports[node - 1])
+    }
+
+    /// The arguments of a node that knows these members, without its data folder.
+    fn arguments(&self, node: usize, members: &[usize]) -> Vec<String> {
+        let mut arguments = vec!["--listen".to_owned(), "127.0.0.1:0".into()];
+        arguments.extend(["--id".into(), node.to_string()]);
+        // As on a machine that others reach: there, a node alone waits for members before it begins a cluster.
+        let listen = format!("0.0.0.0:{}", self.ports[node - 1]);
+        arguments.extend(["--peer-listen".into(), listen, "--insecure-peers".into()]);
+        for member in members {
+            arguments.extend(["--peer".into(), format!("{member}={}", self.peer(*member))]);
+        }
+        arguments
+    }
+
+    /// Starts a node that knows these members.
+    fn start(&self, node: usize, members: &[usize]) -> Engine {
+        let arguments = self.arguments(node, members);
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        Engine::start_with(&self.data(node), &arguments)
+    }
+
+    /// Starts a node that knows these members, expects it to fail, and returns its output.
+    fn refusal(&self, node: usize, members: &[usize]) -> String {
+        let data = self.data(node);
+        let serve = ["serve", "--data", data.to_str().expect("text")];
+        let arguments = self.arguments(node, members);
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let (code, words) = run(&[&serve, &arguments[..]].concat());
+        assert!(code.is_some_and(|code| code > 0), "{words}");
+        words
+    }
+
+    /// Adds node 2 to the cluster of `first`, and waits until it has the data.
+    fn add_second(&self, first: &Engine, second: &Engine) {
+        told(&cluster(&[first, second], &["add", "2", &self.peer(2)]));
+        assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    }
+
+    /// Three members that serve.
+    fn three(&self) -> Vec<Engine> {
+        let nodes: Vec<Engine> = (1..=3).map(|node| self.start(node, &[1, 2, 3])).collect();
+        nodes[0].kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+        nodes
+    }
+}
+
+/// `engine cluster ...`, told of these nodes.
+fn cluster(nodes: &[&Engine], arguments: &[&str]) -> Output {
+    let mut command = Command::new(ENGINE);
+    command.arg("cluster").args(arguments);
+    for node in nodes {
+        command.args(["--endpoint", &node.address]);
+    }
+    command.output().expect("the binary runs")
+}
+
+#[track_caller]
+fn told(output: &Output) -> String {
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+fn recover(data: &Path, rest: &[&str]) -> Output {
+    let data = data.to_str().expect("text");
+    cluster(&[], &[&["recover", "--data", data], rest].concat())
+}
+
+#[test]
+fn a_dead_member_is_replaced_by_one_command() {
+    let place = Cluster::new(4);
+    let mut nodes = place.three();
+    nodes.remove(2).kill();
+    nodes.push(place.start(4, &[1, 2, 4]));
+    let all: Vec<&Engine> = nodes.iter().collect();
+    let table = told(&cluster(&all, &["replace", "3", "4", &place.peer(4)]));
+    assert!(table.contains("4     voter"), "{table}");
+    assert!(!table.contains("\n3 "), "{table}");
+    // The old one is not needed any more, and one of the others may go.
+    nodes.remove(1).kill();
+    nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
+    assert_eq!(nodes[1].kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
+    let last = cluster(&[&nodes[0]], &["remove", "9"]);
+    assert_eq!(last.status.code(), Some(1), "{last:?}");
+}
+
+#[test]
+fn a_member_that_has_lost_its_disk_is_filled_again() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    nodes.remove(2).kill();
+    std::fs::remove_dir_all(place.data(3)).expect("removed");
+    nodes.push(place.start(3, &[1, 2, 3]));
+    assert_eq!(nodes[2].kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    nodes.remove(1).kill();
+    nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
+}
+
+#[test]
+fn one_node_goes_on_when_the_others_are_lost_for_good() {
+    let place = Cluster::new(3);
+    let running = recover(&place.data(1), &["--accept-loss"]);
+    assert_eq!(
+        running.status.code(),
+        Some(2),
+        "there is nothing: {running:?}"
+    );
+    for node in place.three() {
+        node.stop();
+    }
+    let careless = recover(&place.data(1), &[]);
+    assert_eq!(careless.status.code(), Some(2), "{careless:?}");
+    let words = told(&recover(&place.data(1), &["--accept-loss"]));
+    assert!(words.contains("node 1 is the only member"), "{words}");
+    let alone = place.start(1, &[1, 2, 3]);
+    assert_eq!(alone.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    std::fs::remove_dir_all(place.data(2)).expect("removed");
+    let second = place.start(2, &[1, 2]);
+    place.add_second(&alone, &second);
+}
+
+/// It was told no peers, so it cannot ask anybody: the others, who call it, show that it is not the beginning.
+#[test]
+fn the_first_node_of_a_grown_cluster_does_not_begin_it_anew() {
+    let place = Cluster::new(2);
+    let first = place.start(1, &[]);
+    first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+    let second = place.start(2, &[1, 2]);
+    told(&cluster(&[&first, &second], &["add", "2", &place.peer(2)]));
+    first.kill();
+    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    let words = place.refusal(1, &[]);
+    assert!(words.contains("was the disk lost?"), "{words}");
+}
+
+/// Node 1 founded the cluster alone. It comes back without data, later it leaves for good, and others go on.
+#[test]
+fn founders_may_lose_their_disks_and_leave() {
+    let place = Cluster::new(4);
+    let first = place.start(1, &[]);
+    first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+    let second = place.start(2, &[1, 2]);
+    place.add_second(&first, &second);
+    let third = place.start(3, &[1, 2, 3]);
+    told(&cluster(
+        &[&first, &second, &third],
+        &["add", "3", &place.peer(3)],
+    ));
+    first.kill();
+    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    let first = place.start(1, &[1, 2, 3]);
+    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    // The new node is told only of those that stay.
+    let fourth = place.start(4, &[2, 3, 4]);
+    let all = [&first, &second, &third, &fourth];
+    told(&cluster(&all, &["replace", "1", "4", &place.peer(4)]));
+    assert_eq!(fourth.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+    first.kill();
+    third.kill();
+    std::fs::remove_dir_all(place.data(3)).expect("removed");
+    let third = place.start(3, &[2, 3, 4]);
+    assert_eq!(third.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+}
+
+/// The two old members are a majority of the cluster as it was before the recovery.
+#[test]
+fn data_that_a_cluster_went_on_without_are_not_served() {
+    let place = Cluster::new(3);
+    for node in place.three() {
+        node.stop();
+    }
+    told(&recover(&place.data(3), &["--accept-loss"]));
+    let alone = place.start(3, &[1, 2, 3]);
+    alone.kv_out(&[&["put", "a", "alone"], &LONG[..]].concat());
+    for node in 1..=2 {
+        let words = place.refusal(node, &[1, 2, 3]);
+        assert!(
+            words.contains("went on without this folder's data"),
+            "{words}"
+        );
+    }
+    // Together they would be a majority while the other one is away.
+    alone.stop();
+    for node in 1..=2 {
+        place.refusal(node, &[1, 2, 3]);
+    }
+    let alone = place.start(3, &[1, 2, 3]);
+    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    let first = place.start(1, &[1, 2, 3]);
+    told(&cluster(&[&alone], &["add", "1", &place.peer(1)]));
+    let read = first.kv_out(&[&["get", "a"], &LONG[..]].concat());
+    assert_eq!(read, "alone");
+}
+
+#[test]
+fn a_member_that_was_removed_by_mistake_is_taken_back_while_it_runs() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    let all: Vec<&Engine> = nodes.iter().collect();
+    told(&cluster(&all, &["remove", "3"]));
+    let table = told(&cluster(&all, &["add", "3", &place.peer(3)]));
+    assert!(table.contains("3     voter"), "{table}");
+    nodes.remove(1).kill();
+    nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
+}
+
+#[test]
+fn a_start_without_peers_uses_those_of_the_last_one() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    nodes.remove(1).stop();
+    let second = place.start(2, &[]);
+    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+}
+
+/// Its disk was replaced, and its configuration was forgotten.
+#[test]
+fn a_member_does_not_begin_a_cluster_of_its_own() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    nodes.remove(1).kill();
+    std::fs::remove_dir_all(place.data(2)).expect("removed");
+    let words = place.refusal(2, &[]);
+    assert!(words.contains("was the disk lost?"), "{words}");
+    let second = place.start(2, &[1, 2, 3]);
+    assert_eq!(second.kv_out(&[&["get", "a"], &LONG[..]].concat()), "1");
+}
+
+#[test]
+fn a_removed_node_says_so_and_does_not_go_on_beside_the_others() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    told(&cluster(&[&nodes[0]], &["remove", "3"]));
+    let third = nodes.remove(2);
+    let patience = ["--timeout", "20s"];
+    let refused = third.kv(&[&["put", "a", "2"], &patience[..]].concat());
+    let words = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert!(
+        words.contains("no member of the cluster any more"),
+        "{words}"
+    );
+    let table = told(&cluster(&[&third], &["status"]));
+    assert!(table.contains("it was removed from the cluster"), "{table}");
+    third.stop();
+    let refused = recover(&place.data(3), &["--accept-loss"]);
+    let words = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert!(
+        words.contains("recover one of the members [1, 2]"),
+        "{words}"
+    );
+    told(&recover(&place.data(3), &["--accept-loss", "--removed"]));
+    let words = place.refusal(3, &[1, 2, 3]);
+    assert!(
+        words.contains("the cluster still works on nodes"),
+        "{words}"
+    );
+}
+
+/// The recovered node is told nobody's address, so it learns of the others only when they call it.
+#[test]
+fn a_recovery_by_mistake_does_not_harm_the_others() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    nodes.remove(0).kill();
+    let careless = recover(&place.data(1), &[]);
+    let words = String::from_utf8_lossy(&careless.stderr).into_owned();
+    assert!(words.contains("up to entry"), "{words}");
+    told(&recover(&place.data(1), &["--accept-loss"]));
+    let words = place.refusal(1, &[1]);
+    assert!(words.contains("the cluster still works"), "{words}");
+    nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
+    for node in nodes {
+        node.stop();
+    }
+    let words = place.refusal(1, &[1]);
+    assert!(words.contains("recovered by mistake"), "{words}");
+    let others = [place.start(2, &[1, 2, 3]), place.start(3, &[1, 2, 3])];
+    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    let first = place.start(1, &[1, 2, 3]);
+    assert_eq!(first.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
+    drop(others);
+}
+
+#[test]
+fn a_node_without_data_joins_a_cluster_that_was_recovered_after_its_first_start() {
+    let place = Cluster::new(3);
+    let first = place.start(1, &[]);
+    first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+    place.start(2, &[1, 2]).stop();
+    first.stop();
+    told(&recover(&place.data(1), &["--accept-loss"]));
+    let first = place.start(1, &[]);
+    let second = place.start(2, &[1, 2]);
+    place.add_second(&first, &second);
+}
+
+#[test]
+fn of_two_recovered_nodes_the_one_with_the_newer_data_goes_on() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    nodes.remove(2).kill();
+    nodes[0].kv_out(&[&["put", "a", "2"], &LONG[..]].concat());
+    for node in nodes {
+        node.stop();
+    }
+    told(&recover(&place.data(1), &["--accept-loss"]));
+    told(&recover(&place.data(3), &["--accept-loss"]));
+    let newer = std::thread::scope(|scope| {
+        let newer = scope.spawn(|| place.start(1, &[1, 2, 3]));
+        let words = place.refusal(3, &[1, 2, 3]);
+        assert!(words.contains("nodes [1] were recovered, too"), "{words}");
+        newer.join().expect("it starts")
+    });
+    assert_eq!(newer.kv_out(&[&["get", "a"], &LONG[..]].concat()), "2");
+}
+
+/// Its first start names two founders, for the cluster of one is down.
+#[test]
+fn a_node_that_started_before_its_cluster_answered_joins_it() {
+    let place = Cluster::new(2);
+    let first = place.start(1, &[]);
+    first.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+    first.stop();
+    let second = place.start(2, &[1, 2]);
+    let first = place.start(1, &[]);
+    place.add_second(&first, &second);
+}
+
+#[test]
+fn a_node_whose_folder_is_removed_stops() {
+    let place = Cluster::new(1);
+    let node = place.start(1, &[]);
+    node.kv_out(&[&["put", "a", "1"], &LONG[..]].concat());
+    std::fs::remove_dir_all(place.data(1)).expect("removed");
+    let (status, words) = node.wait();
+    assert_eq!(status.code(), Some(1), "{words}");
+    assert!(words.contains("is gone"), "{words}");
+}
+
+#[test]
+fn a_node_without_a_leader_says_more_than_one_that_is_down() {
+    let place = Cluster::new(3);
+    let node = place.start(1, &[1, 2, 3]);
+    let mut command = Command::new(ENGINE);
+    command.args([
+        "kv",
+        "get",
+        "a",
+        "--timeout",
+        "2s",
+        "--endpoint",
+        &node.address,
+    ]);
+    let told = command.args(["--endpoint", &place.peer(2)]).output();
+    let told = told.expect("the binary runs");
+    let words = String::from_utf8_lossy(&told.stderr);
+    assert_eq!(told.status.code(), Some(1), "{words}");
+    assert!(words.contains("error: No leader is known"), "{words}");
+}
+
+#[test]
+fn all_members_may_move_at_once() {
+    let mut place = Cluster::new(3);
+    let with_ledger = |place: &Cluster| -> Vec<Engine> {
+        let start = |node: usize| {
+            let mut arguments = place.arguments(node, &[1, 2, 3]);
+            arguments.extend(["--set".to_owned(), "ledger.enabled=true".into()]);
+            let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+            Engine::start_with(&place.data(node), &arguments)
+        };
+        (1..=3).map(start).collect()
+    };
+    let open = |nodes: &[Engine], account: &str| {
+        let mut command = Command::new(ENGINE);
+        command.args(["ledger", "open", account]).args(LONG);
+        command.args(["--endpoint", &nodes[0].address]);
+        told(&command.output().expect("the binary runs"));
+    };
+    let mut nodes = with_ledger(&place);
+    open(&nodes, "1");
+    // The log knows where one of them is, since it has moved before.
+    nodes.remove(0).kill();
+    place.ports[0] = free_ports(1)[0];
+    nodes.insert(0, place.start(1, &[1, 2, 3]));
+    told(&cluster(
+        &[&nodes[1], &nodes[2]],
+        &["add", "1", &place.peer(1)],
+    ));
+    nodes.into_iter().for_each(Engine::kill);
+    place.ports = free_ports(3);
+    let nodes = with_ledger(&place);
+    open(&nodes, "2");
+    nodes[1].out(&["cluster", "lead", "2"]);
+    wait_for("the new address", || {
+        nodes[1]
+            .out(&["cluster", "status"])
+            .contains(&place.peer(1))
+    });
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_has_an_alarm_and_hands_all_groups_over() {
+    let place = Cluster::new(3);
+    // The disk of a process hangs while there is a file with its id.
+    let hang = r#"char name[4096]; __builtin_sprintf(name, MARK "%d", getpid()); while (!access(name, F_OK)) usleep(10000);"#;
+    let (library, mark) = delayed_syncs(&place.folder, hang);
+    let nodes = [1, 2, 3].map(|node| {
+        let mut command = Command::new(ENGINE);
+        command
+            .args(["serve", "--set", "ledger.enabled=true", "--data"])
+            .arg(place.data(node));
+        command
+            .args(place.arguments(node, &[1, 2, 3]))
+            .env("LD_PRELOAD", &library);
+        Engine::spawn(command)
+    });
+    nodes[0].out(&["ledger", "open", "1"]);
+    let leaders = |node: &Engine| {
+        let status = node.status();
+        [&status["leader"], &status["groups"][0]["leader"]].map(|leader| leader.as_u64())
+    };
+    let id = leaders(&nodes[0])[1].expect("the ledger has a leader");
+    let (hung, other) = (&nodes[id as usize - 1], &nodes[id as usize % 3]);
+    other.out(&["cluster", "lead", &id.to_string()]);
+    let mark = format!("{mark}{}", hung.process());
+    std::fs::write(&mark, "").expect("written");
+    other.out(&["kv", "put", "a", "1"]);
+    other.out(&["ledger", "open", "2"]);
+    wait_for("an alarm", || {
+        hung.out(&["status"]).contains("has been under way")
+    });
+    wait_for("other leaders", || {
+        leaders(other)
+            .iter()
+            .all(|leader| leader.is_some_and(|leader| leader != id))
+    });
+    other.out(&["kv", "put", "a", "2"]);
+    std::fs::remove_file(&mark).expect("removed");
+    assert_eq!(hung.out(&["kv", "get", "a"]), "2");
+}
+
+#[test]
+fn a_watch_ends_at_a_member_that_is_removed_or_cut_off() {
+    let place = Cluster::new(3);
+    let mut nodes = place.three();
+    let watch = |node: &Engine| {
+        let mut stream = TcpStream::connect(&node.address).expect("it listens");
+        let request = b"GET /v1/kv/watch?prefix=z&from_revision=1 HTTP/1.0\r\n\r\n";
+        stream.write_all(request).expect("it reads");
+        BufReader::new(stream)
+            .lines()
+            .map(|line| line.expect("a line"))
+    };
+    let (cut_off, removed) = (watch(&nodes[0]), watch(&nodes[2]));
+    told(&cluster(&[&nodes[0]], &["remove", "3"]));
+    nodes.remove(1).kill();
+    for lines in [removed, cut_off] {
+        // Beside the head, that is a minute of progress.
+        let last = lines.take(20).last().expect("a line");
+        assert!(
+            last.contains("closing") && last.contains("knows no leader"),
+            "{last}"
+        );
+    }
+}
+
+#[test]
+fn a_backup_that_is_restored_on_two_peers_raises_an_alarm() {
+    let place = Cluster::new(2);
+    let backup = within(&place.folder, "backup");
+    Engine::start(&place.folder.path().join("old")).out(&["backup", &backup]);
+    for node in ["1", "2"] {
+        let data = within(&place.folder, node);
+        assert_eq!(
+            run(&["restore", &backup, "--data", &data, "--id", node]).0,
+            Some(0)
+        );
+    }
+    let first = place.start(1, &[1, 2]);
+    // Told of the first, it would refuse to start, unless both start at the same moment.
+    let second = place.start(2, &[2]);
+    wait_for("an alarm", || first.alarms() == ["other-cluster"]);
+    second.stop();
+    std::fs::remove_dir_all(place.data(2)).expect("removed");
+    let second = place.start(2, &[1, 2]);
+    wait_for("its end", || first.alarms().is_empty());
+    first.out(&["kv", "put", "a", "1"]);
+    place.add_second(&first, &second);
+}

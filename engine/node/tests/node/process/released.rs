@@ -1,0 +1,18 @@
+//! What earlier versions wrote and offered, as recorded beside the checkout: the data opens whole, and nothing that they had
+//! is gone.
+
+use crate::process::engine::ENGINE;
+use std::process::Command;
+
+#[test]
+fn promises_of_released_versions_are_kept() {
+    let Some(check) = holdfast_fixtures::public("released/check.py") else {
+        return;
+    };
+    let Ok(output) = Command::new("python3").arg(check).arg(ENGINE).output() else {
+        return holdfast_fixtures::skip("promises of released versions: there is no python3");
+    };
+    let told = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{told}");
+    assert!(told.contains("0 broken promises"), "{told}");
+}

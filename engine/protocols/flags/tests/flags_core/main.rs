@@ -1,0 +1,5 @@
+//! Integration tests of flag evaluation.
+
+mod cases;
+mod formats;
+mod rules;

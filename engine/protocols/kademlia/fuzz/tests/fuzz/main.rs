@@ -1,0 +1,4 @@
+//! Integration tests of the fuzz targets.
+
+mod corpus;
+mod mutate;

@@ -1,0 +1,5 @@
+//! Integration tests of the statistical functions.
+
+mod boundaries;
+mod cases;
+mod properties;

@@ -1,0 +1,5 @@
+//! Integration tests of the replica.
+
+mod durable;
+mod handle;
+mod leader_change;

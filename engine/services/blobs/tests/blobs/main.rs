@@ -1,0 +1,4 @@
+//! Integration tests of the blob store.
+
+mod fetch;
+mod store;

@@ -1,0 +1,4 @@
+//! Integration tests of the feature flag service.
+
+mod agreement;
+mod service;

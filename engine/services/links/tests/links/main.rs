@@ -1,0 +1,4 @@
+//! Integration tests of the link checker.
+
+mod report;
+mod tables;

@@ -1,0 +1,12 @@
+//! Integration tests of the scenarios.
+
+mod chaos;
+mod doors;
+mod explore;
+mod lanes;
+mod links;
+mod lychee;
+mod mixed;
+mod namespaces;
+mod regressions;
+mod served;

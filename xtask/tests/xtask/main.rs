@@ -1,0 +1,6 @@
+//! Integration tests of the `cargo xtask` commands.
+
+mod bugs;
+mod dist;
+mod lint;
+mod simulate;
