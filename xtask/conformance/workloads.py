@@ -5,6 +5,7 @@ import hashlib
 import json
 import struct
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
@@ -35,6 +36,10 @@ SETUP: list[tuple[str, str, Json]] = [
 
 class Site(BaseHTTPRequestHandler):
     """`/pages/N` has the title N and a broken link to `/missing/N`."""
+
+    def handle(self) -> None:
+        with suppress(ConnectionError):  # Nodes may disconnect before they have read the response.
+            super().handle()
 
     def do_GET(self) -> None:
         directory, _, name = self.path.rpartition("/")
