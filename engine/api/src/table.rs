@@ -71,6 +71,22 @@ impl Service {
     }
 }
 
+/// Exports a constant [`Service`] as `SERVICE`.
+///
+/// As a `static`, its handlers are compiled in the service's crate and not in the node. But rustc generates code for every
+/// static, used or not, so in the crate's unit tests it is a `const`: they then compile only what they call.
+#[macro_export]
+macro_rules! export_service {
+    ($service:expr) => {
+        /// The service's part of the route table.
+        #[cfg(not(test))]
+        pub static SERVICE: $crate::table::Service = $service;
+        /// The service's part of the route table.
+        #[cfg(test)]
+        pub const SERVICE: $crate::table::Service = $service;
+    };
+}
+
 /// Lists paths with their [`Typed`](crate::Typed) operations: a line for each path, first the one that reads. The text before them is
 /// the name under which requests are counted.
 #[macro_export]

@@ -74,7 +74,7 @@ impl<'a> Asked<'a> {
             identity: Identity::of_the_node(),
             caller: Some(Caller {
                 actor: service.to_owned(),
-                operation: T::OPERATION.id.to_owned(),
+                operation: const { T::OPERATION.for_callers() }.id.to_owned(),
                 idempotency: None,
             }),
         }
@@ -184,6 +184,17 @@ const IDEMPOTENCY: &[Parameter] = &[Parameter::header(
 )];
 
 impl Operation {
+    /// Removes the handler and the schemas. A crate that names the whole constant compiles its own copy of all of them.
+    pub(crate) const fn for_callers(mut self) -> Operation {
+        self.run = |_| unreachable!("only route tables run operations");
+        self.types = None;
+        self.reply = Reply::nothing("");
+        if let Some(body) = &mut self.request {
+            body.content = self.reply.content;
+        }
+        self
+    }
+
     /// A read of tables. `about` describes the reply.
     pub const fn read<T: Typed>(
         id: &'static str,

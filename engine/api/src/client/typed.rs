@@ -16,7 +16,8 @@ use serde_json::{Map, Value};
 impl Client {
     /// Calls an operation. A change carries its own `Idempotency-Key`, so a retry is not carried out twice.
     pub async fn ask<T: Typed>(&self, request: &T::Request) -> Result<T::Reply, ClientError> {
-        self.ask_at(T::PATH, &T::OPERATION, typed::members(request))
+        let operation = const { T::OPERATION.for_callers() };
+        self.ask_at(T::PATH, &operation, typed::members(request))
             .await
     }
 

@@ -22,8 +22,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::fmt::Write;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "clocks",
     about: "Keys that keep concurrent writes beside each other, and events with their vector clocks. A write replaces the \
             values that its author has read, as its `context` says, and no others.",

@@ -25,8 +25,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "documents",
     about: "Documents that many people edit at once: texts, rich texts, maps, arrays and XML. Clients of Yjs edit them over \
             WebSocket: `new WebsocketProvider(\"ws://HOST:7480/v1/documents\", NAME, doc)`.",

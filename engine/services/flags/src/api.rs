@@ -28,8 +28,9 @@ use crate::{
 };
 use holdfast_api::{Parts, Scope, table::Service, typed_paths};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "flags",
     about: "Feature flags in flagd's format: who gets which variant. Official clients of OpenFeature ask at `/ofrep/v1`.",
     paths: typed_paths!("flags":

@@ -18,8 +18,9 @@ use http::{Method, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "keys",
     about: "API keys that every node of the cluster takes. A key can be given no scope that the key does not have which \
             asks for it, but it may outlive that one. Keys that a node's configuration lists are not among these.",

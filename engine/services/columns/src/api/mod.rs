@@ -22,8 +22,9 @@ pub use tables::{
     ColumnReply, List, ListReply, ListRequest, Show, TableReply, TableRequest, TableSummary,
 };
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "columns",
     about: "Tables that are stored by column and asked in SQL. The clients of PostgreSQL and ClickHouse use them on ports of their own.",
     paths: &[

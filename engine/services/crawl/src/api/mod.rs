@@ -15,8 +15,9 @@ pub use jobs::{
 };
 pub use sitemaps::{FileReply, FileRequest, SitemapFile, SitemapReply, SitemapRequest, Sitemaps};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "crawl",
     about: "Crawl jobs, their pages and their sitemaps. URLFrontier's clients use the frontier over gRPC.",
     paths: typed_paths!("crawl":

@@ -19,8 +19,10 @@ use holdfast_api::{
     typed_paths,
 };
 
-/// The service's part of the route table. The node adds its tables, since it gives them the flags.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+/// The node adds its tables, since it gives them the flags.
+const DEFINITION: Service = Service {
     name: "experiments",
     about: "A/B tests and factorial experiments: their plans, their exposures and events, and their reports.",
     paths: &joined::<{ uploads::PATHS.len() + TYPED.len() }>(uploads::PATHS, TYPED),

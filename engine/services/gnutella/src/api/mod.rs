@@ -21,8 +21,9 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use std::{path::PathBuf, time::Duration};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "gnutella",
     about: "This node in a Gnutella network, where `gnutella.listen` is set: shared files, searches by words, and downloads by SHA-1.",
     paths: &joined::<{ TYPED.len() + file::PATHS.len() }>(TYPED, file::PATHS),

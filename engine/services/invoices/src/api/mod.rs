@@ -45,8 +45,9 @@ use holdfast_tables::Reader;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "invoices",
     about: "Invoices from draft to paid, as EN 16931 wants them, with their entries in the ledger. Amounts in replies are whole numbers of \
             the minor unit, such as cents. A draft has them as they are to stand on the invoice.",

@@ -14,8 +14,9 @@ use holdfast_api::{
 };
 use http::Method;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "kv",
     about: "A replicated, multi-version key-value store. Keys are any bytes, percent-encoded in paths, queries and \
             JSON; values are any bytes, base64 in JSON.",

@@ -56,8 +56,9 @@ use holdfast_api::{
 use holdfast_ledger::Ledger;
 use holdfast_tables::{Reader, SqlError};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "ledger",
     about: "Double-entry bookkeeping: accounts, and transfers between them that are final. Amounts are whole numbers of the smallest \
             unit, such as cents. Ids are chosen by the client, so that a request which is sent again has no second effect.",

@@ -13,8 +13,9 @@ use holdfast_api::{
 };
 use http::Method;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "links",
     about: "The broken-link checker. A job crawls a site, checks each different target once, and has a result for every \
             link of every page. Times are texts of RFC 3339.",

@@ -28,8 +28,9 @@ use holdfast_http::{CodingError, Decoder};
 use http::header;
 use std::ops::ControlFlow;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "models",
     about: "Machine-learning models: their versions, who gets which, and the log of their predictions. Predictions are asked for under /v2.",
     paths: &joined::<{ upload::PATHS.len() + TYPED.len() }>(upload::PATHS, TYPED),

@@ -80,8 +80,9 @@ use holdfast_tables::Reader;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "payouts",
     about: "Payouts over ACH, SEPA and wire, with their reservations in the ledger and their reconciliation. Amounts are texts in the \
             currency's main unit, such as \"12.50\".",

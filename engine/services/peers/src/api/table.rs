@@ -14,8 +14,9 @@ use holdfast_api::{
 };
 use http::Method;
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "dht",
     about: "This node as one of the BitTorrent DHT (BEP 5, BEP 44, BEP 51), where `[dht]` of its configuration says so. What \
             it does there is its own: the cluster replicates none of it.",

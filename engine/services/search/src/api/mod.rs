@@ -19,8 +19,9 @@ pub use indexes::{
 pub use query::{Facet, Find, FindReply, FindRequest, Found, QueryOperator, QuerySyntax};
 pub use words::{Complete, CompleteReply, CompleteRequest};
 
-/// The service's part of the route table.
-pub static SERVICE: Service = Service {
+holdfast_api::export_service!(DEFINITION);
+
+const DEFINITION: Service = Service {
     name: "search",
     about: "Full-text search in JSON documents, with Lucene's query syntax. Elasticsearch's clients use it under /elasticsearch.",
     paths: typed_paths!("search":
