@@ -8,10 +8,7 @@ use holdfast_sim::{
     plan::{DiskProfile, PowerCutProfile},
 };
 use holdfast_sqlite::{Database, Error, Migration, Mutant, Options, Schema, forget_randomness};
-use std::{
-    path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::path::Path;
 
 const PATH: &str = "/data/bank.db";
 const ACCOUNTS: i64 = 20;

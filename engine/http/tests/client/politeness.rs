@@ -60,7 +60,7 @@ async fn ask_all(lab: &Lab, client: &holdfast_http::Client, site: &Site, count: 
 /// Checks that each request came no earlier than all gaps before it allow, which are in milliseconds.
 ///
 /// The time between two requests proves nothing, since a busy server may see the first one late. The simulator
-/// checks each gap (`sim/tests/sim/full/politeness.rs`).
+/// checks each gap (`sim/tests/sim/full/{http,politeness}.rs`).
 #[track_caller]
 fn check_distances(began: Moment, starts: &[Moment], gaps: &[u32]) {
     assert_eq!(starts.len(), gaps.len() + 1);
