@@ -255,3 +255,46 @@ fn the_data_in_the_page_is_the_timeline_in_order() {
     assert_eq!(data["texts"][label], "append 3 @17");
     assert_eq!(data["violations"][0][1], 1);
 }
+
+#[test]
+fn runs_are_compared_on_their_common_seeds() {
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, seeds: std::ops::Range<u64>, cpu_ns: u64| {
+        let lanes = seeds.flat_map(|seed| [record(Lane::Fast, seed), record(Lane::Full, seed)]);
+        let mut records: Vec<_> = lanes
+            .map(|record| SeedRecord { cpu_ns, ..record })
+            .collect();
+        records[0].trace_hash = name.into();
+        let path = directory.path().join(name);
+        frame::write_parquet(&records, &path).unwrap();
+        path
+    };
+    let before = write("before", 0..10, 1_000_000_000);
+    let compare = |after| {
+        std::process::Command::new(env!("CARGO_BIN_EXE_compare-runs"))
+            .args([before.clone(), after])
+            .output()
+            .unwrap()
+    };
+
+    let table = String::from_utf8(compare(write("after", 6..20, 1_500_000_000)).stdout).unwrap();
+    let rows: Vec<String> = table
+        .lines()
+        .skip(2)
+        .map(|line| Vec::from_iter(line.split_whitespace()).join(" "))
+        .collect();
+    assert_eq!(
+        rows,
+        [
+            "raft-kv fast 4 1 4.00 6.00 1.50",
+            "raft-kv full 4 0 4.00 6.00 1.50"
+        ]
+    );
+
+    let disjoint = compare(write("disjoint", 10..12, 1));
+    assert!(!disjoint.status.success());
+    assert_eq!(
+        String::from_utf8_lossy(&disjoint.stderr),
+        "the runs have no seed in common\n"
+    );
+}

@@ -16,12 +16,10 @@ pub mod experiments;
 pub mod flags;
 pub mod gnutella;
 pub mod groups;
-mod info;
 pub mod invoices;
 pub mod kademlia;
 pub mod ledger;
 pub mod links;
-mod machine;
 pub mod models;
 pub mod operations;
 pub mod payouts;
@@ -36,114 +34,12 @@ pub mod together;
 pub mod web;
 mod zoo;
 
-use holdfast_record::{Lane, SeedRecord, Timeline, worker::ScenarioInfo};
+use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::plan::{FaultPlan, Menu};
+use holdfast_worker::{RunOptions, info, machine};
 
+pub use holdfast_worker::{BLACK_BOX, Outcome, Source};
 pub use zoo::{MUTANTS, Planted, Switch, find as find_mutant, mutants};
-
-/// Properties that are seen from outside: in what clients were told, in what replicas applied and became, and in
-/// silence. The others look into the workings of Raft, and see a bug before it has done any harm.
-pub const BLACK_BOX: &[&str] = &[
-    "amplification",
-    "announce",
-    "announces-what-it-has",
-    "answers",
-    "blob-answer",
-    "blob-bytes",
-    "blob-found",
-    "blob-list",
-    "blob-lost",
-    "blob-quota",
-    "books-agree",
-    "bounded",
-    "busy-loop",
-    "cluster-serves",
-    "convergence",
-    "coverage",
-    "download",
-    "drafts-left",
-    "equal-state",
-    "exactly-once",
-    "fetched-bytes",
-    "fetched-once",
-    "finds-closest",
-    "finds-peers",
-    "finds-stored",
-    "hops",
-    "idle-traffic",
-    "intention",
-    "item-found",
-    "item-told",
-    "lease-keys",
-    "lease-time",
-    "linearizability",
-    "list-found",
-    "list-goes-back",
-    "list-right",
-    "list-signed",
-    "liveness",
-    "lookup-budget",
-    "lookup-ends",
-    "lookup-messages",
-    "lookup-result",
-    "lookup-time",
-    "members-agree",
-    "members-known",
-    "model",
-    "never-put",
-    "no-panic",
-    "numbering",
-    "one-cas-wins",
-    "one-holder",
-    "own-id",
-    "peers-told",
-    "permissions",
-    "polite-gap",
-    "put-stores",
-    "quota-honest",
-    "read-after-put",
-    "real-time-order",
-    "recall",
-    "recorded-once",
-    "recovery",
-    "refusal",
-    "refusals",
-    "refuses-malformed",
-    "register",
-    "reply-length",
-    "revisit-in-time",
-    "robots-obeyed",
-    "samples",
-    "scope",
-    "state-machine-safety",
-    "storage",
-    "token",
-    "unanswered",
-    "unasked-answer",
-    "watch",
-    "webhooks",
-    "well-formed",
-    "witness",
-];
-
-/// What to run.
-#[derive(Clone, Debug)]
-pub enum Source {
-    /// Everything drawn from a seed.
-    Seed(u64),
-    /// A fault plan as it is written; its seed draws the rest.
-    Plan(FaultPlan),
-}
-
-impl Source {
-    /// The seed from which whatever is not in the plan is drawn.
-    pub fn seed(&self) -> u64 {
-        match self {
-            Source::Seed(seed) => *seed,
-            Source::Plan(plan) => plan.seed,
-        }
-    }
-}
 
 /// One run to make.
 #[derive(Clone, Debug)]
@@ -160,13 +56,14 @@ pub struct Run {
     pub timeline: bool,
 }
 
-/// What a run led to.
-#[derive(Clone, Debug)]
-pub struct Outcome {
-    /// Its record.
-    pub record: SeedRecord,
-    /// What the report's page shows, when that was asked for.
-    pub timeline: Option<Timeline>,
+impl Run {
+    /// The run without its planted bug.
+    fn options(&self) -> RunOptions {
+        let mut options = RunOptions::new(self.lane, self.source.clone());
+        options.black_box = self.black_box;
+        options.timeline = self.timeline;
+        options
+    }
 }
 
 /// A scenario: something to simulate in one lane or in both.
@@ -194,7 +91,13 @@ pub trait Scenario: Sync {
 }
 
 /// All scenarios.
-pub static SCENARIOS: &[&dyn Scenario] = &[
+#[cfg(not(test))]
+pub static SCENARIOS: &[&dyn Scenario] = ALL;
+/// All scenarios. A static would compile them all again for the unit tests.
+#[cfg(test)]
+pub const SCENARIOS: &[&dyn Scenario] = ALL;
+
+const ALL: &[&dyn Scenario] = &[
     &raft_kv::RaftKv,
     &clocks::Clocks,
     &documents::Documents,

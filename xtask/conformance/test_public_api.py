@@ -88,7 +88,9 @@ def document(directory: Path, base: str, root: str, cases: list[str]) -> Path:
 
 class PublicApiTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        temporary = tempfile.TemporaryDirectory()
+        self.addCleanup(temporary.cleanup)
+        self.directory = Path(temporary.name)
 
     def check(self, old: Path, new: Path, code: int) -> str:
         command = [sys.executable, "-B", str(Path(__file__).with_name("public_api.py")), str(old), str(new)]

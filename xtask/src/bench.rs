@@ -6,7 +6,8 @@ use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
 use holdfast_record::worker::BenchRow;
 use holdfast_reports::table::{Align, Table, short, wrapped};
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 /// The benchmarks, with what each measures.
 pub const BENCHES: [(&str, &str); 27] = [
@@ -199,26 +200,20 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 }
 
 /// Installs a client that a service declares, and tells where it is.
-fn declared_client(
-    root: &Path,
-    name: &str,
-    output: Output,
-) -> Result<Option<std::path::PathBuf>, XtaskError> {
+fn declared_client(root: &Path, name: &str, output: Output) -> Result<Option<PathBuf>, XtaskError> {
     let declared = clients::declared(root)?;
     let client = declared.iter().find(|client| client.program == name);
     clients::ensure(root, client.expect("a service declares it"), output)
 }
 
-/// The programs that measure this together.
+/// The programs of a benchmark. All are release builds, in which our code and its peers are optimised alike.
 fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, XtaskError> {
     if name == "echo" {
-        // As a release, in which all three simulators and tokio are optimised alike.
         let options = ["--features", "rivals", "--release"];
         let echo = cargo::build_alone(root, "holdfast-echo-bench", "echo", &options, output)?;
         return Ok(vec![Worker::new(echo)]);
     }
     if name == "gnutella" {
-        // As a release: zlib and the hash tables are hardly optimised in other builds.
         let overlay = cargo::build_release(
             root,
             "holdfast-gnutella-scenario",
@@ -228,7 +223,6 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
         return Ok(vec![Worker::new(overlay)]);
     }
     if name == "etcd" || name == "large" {
-        // As releases: HTTP/2 and tokio are hardly optimised in other builds.
         let load = cargo::build_release(root, "holdfast-etcd-bench", "etcd-bench", output)?;
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![Worker::new(load).with_engine(engine)]);
@@ -248,7 +242,6 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     if let Some((home, rival)) = python {
         let home =
             home.ok_or_else(|| XtaskError::Usage(format!("this needs Python, for {rival}")))?;
-        // As it ships: polars, SQLite, gzip and krilla are hardly optimised in other builds.
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
@@ -260,9 +253,8 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     }
     if name == "search" {
         tools::provide(&[tools::WORDNET], output)?;
-        // As a release, in which the index and tantivy are optimised alike.
         let wordnet = cargo::build_release(root, "holdfast-search-bench", "wordnet", output)?;
-        let engine = cargo::build_one(root, "engine", output)?;
+        let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![Worker::new(wordnet).with_engine(engine)]);
     }
     let binaries: &[&str] = match name {
@@ -273,14 +265,34 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     };
     let mut programs = Vec::new();
     if name == "documents" {
-        let (package, options) = ("holdfast-documents-bench", ["--features", "rivals"]);
+        let (package, options) = (
+            "holdfast-documents-bench",
+            ["--features", "rivals", "--release"],
+        );
         let traces = cargo::build_alone(root, package, "traces", &options, output)?;
         programs.push(Worker::new(traces));
     }
-    let mut built = cargo::build(root, binaries, output)?;
-    let program = built.remove(binaries[0]).expect("cargo::build checks");
+    let mut built = build(root, binaries, output)?;
+    let program = built.remove(binaries[0]).expect("the build checks");
     programs.push(Worker::new(program));
     Ok(programs)
+}
+
+/// Builds binaries of `holdfast-benches`, and the engine if it is named, into one directory.
+fn build(
+    root: &Path,
+    binaries: &[&str],
+    output: Output,
+) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
+    let mut command = cargo::command(root);
+    command.args([
+        "build",
+        "--release",
+        "--package=holdfast-benches",
+        "--package=holdfast-node",
+    ]);
+    command.args(binaries.iter().flat_map(|name| ["--bin", name]));
+    cargo::built(&mut command, binaries, output)
 }
 
 fn list() -> String {

@@ -1,34 +1,43 @@
 //! Cargo, as a command.
 
 use crate::{Output, XtaskError};
-use cargo_metadata::Message;
-use std::collections::BTreeMap;
-use std::io::BufReader;
+use cargo_metadata::{Artifact, Message, MetadataCommand, Package};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// All packages that are not tools. Features are chosen for a selection of packages as a whole, so everything that is
-/// built of the engine is built with this selection: with one of its own, each would compile again what they share.
-pub const ENGINE: [&str; 5] = [
-    "--workspace",
-    "--exclude",
-    "xtask",
-    "--exclude",
-    "holdfast-reports",
-];
-/// The tools, as `cargo xtask` itself was built.
-pub const TOOLS: [&str; 2] = ["--package", "xtask"];
-/// The reports with all features: alone, since together the tools would be built once more, with polars.
-/// They have little to compute, so the parts of polars that are optimised for the engine are not for them.
-pub const REPORTS: [&str; 7] = [
-    "--package",
-    "holdfast-reports",
-    "--config=profile.dev.package.polars-arrow.opt-level=0",
-    "--config=profile.dev.package.polars-buffer.opt-level=0",
-    "--config=profile.dev.package.polars-compute.opt-level=0",
-    "--config=profile.dev.package.polars-parquet.opt-level=0",
-    "--config=profile.dev.package.polars-utils.opt-level=0",
-];
+/// Cargo resolves features for the selected packages as a whole. Selecting this package too gives every selection the same
+/// features, so that no dependency is compiled twice.
+pub(crate) const FEATURES: &str = "holdfast-features";
+
+/// The directory for build output and installed clients.
+pub(crate) fn target_directory(root: &Path) -> PathBuf {
+    root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
+/// Lists the packages of the workspace at `root`, without resolving dependencies.
+pub(crate) fn members(root: &Path) -> Result<Vec<Package>, XtaskError> {
+    let mut metadata = MetadataCommand::new();
+    metadata.manifest_path(root.join("Cargo.toml")).no_deps();
+    Ok(metadata.exec()?.packages)
+}
+
+/// Lists each package in the dependency tree that `options` select, as `name vX.Y.Z` and its features.
+pub(crate) fn tree(
+    root: &Path,
+    options: &[&str],
+) -> Result<BTreeSet<(String, String)>, XtaskError> {
+    let mut cargo = command(root);
+    cargo
+        .args(["tree", "--color=never", "--prefix=none", "--format={p}|{f}"])
+        .args(options);
+    let text = crate::stdout_of(&mut cargo)?;
+    let packages = text.lines().filter_map(|line| {
+        let (package, features) = line.trim_end_matches(" (*)").rsplit_once('|')?;
+        Some((package.split(" (").next()?.to_owned(), features.to_owned()))
+    });
+    Ok(packages.collect())
+}
 
 /// A `cargo` command in the workspace at `root`.
 ///
@@ -62,53 +71,14 @@ pub fn build(
     output: Output,
 ) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
     let mut cargo = command(root);
-    cargo.arg("build").args(ENGINE);
-    crate::rustc::set_up(&mut cargo)?;
+    cargo.args(["build", "--workspace"]);
     for binary in binaries {
         cargo.args(["--bin", binary]);
     }
     built(&mut cargo, binaries, output)
 }
 
-/// The scenarios that need heavy crates, each with such a crate.
-pub const HEAVY: [(&str, &str); 4] = [
-    ("search", "tantivy"),
-    ("columns", "sqlparser"),
-    ("experiments", "sqlparser"),
-    ("together", "tantivy"),
-];
-
-/// True if the heavy crates have been compiled here. To leave them out would then only cost another build.
-pub fn has_heavy() -> bool {
-    let folder = std::env::current_exe().map(|xtask| xtask.with_file_name("deps"));
-    let files = folder
-        .and_then(std::fs::read_dir)
-        .into_iter()
-        .flatten()
-        .flatten();
-    let names: Vec<String> = files
-        .filter_map(|file| file.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".rlib"))
-        .collect();
-    HEAVY.iter().all(|(_, library)| {
-        names
-            .iter()
-            .any(|name| name.starts_with(&format!("lib{library}-")))
-    })
-}
-
-/// Builds one binary without the heavy crates, and tells where it is.
-pub fn build_light(root: &Path, binary: &str, output: Output) -> Result<PathBuf, XtaskError> {
-    let mut cargo = command(root);
-    cargo
-        .arg("build")
-        .args(ENGINE)
-        .args(["--no-default-features", "--bin", binary]);
-    let mut built = built(&mut cargo, &[binary], output)?;
-    Ok(built.remove(binary).expect("built checks that it is there"))
-}
-
-/// Builds a package's binary as it ships, and tells where it is.
+/// Builds a package's binary as `cargo install` does, and tells where it is.
 pub fn build_release(
     root: &Path,
     package: &str,
@@ -133,32 +103,48 @@ pub fn build_alone(
     Ok(built.remove(binary).expect("built checks that it is there"))
 }
 
-fn built(
+/// Runs a build and returns the executables that it produced. Cargo prints its own errors.
+pub(crate) fn executables(
     cargo: &mut Command,
-    binaries: &[&str],
+    what: &str,
     output: Output,
-) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
+) -> Result<Vec<(Artifact, PathBuf)>, XtaskError> {
     cargo.arg("--message-format=json-render-diagnostics");
     if output == Output::Json {
         cargo.arg("--quiet");
     }
-    let what = binaries.join(", ");
-    let mut child = cargo
-        .stdout(Stdio::piped())
-        .spawn()
-        .map_err(XtaskError::io("start cargo"))?;
-    let stdout = child.stdout.take().expect("it was piped");
-    let mut built = BTreeMap::new();
-    for message in Message::parse_stream(BufReader::new(stdout)) {
+    let finished = cargo
+        .stderr(Stdio::inherit())
+        .output()
+        .map_err(XtaskError::io("run cargo"))?;
+    if !finished.status.success() {
+        return Err(XtaskError::Build(what.to_owned()));
+    }
+
+    let mut executables = Vec::new();
+    for message in Message::parse_stream(&finished.stdout[..]) {
         let message = message.map_err(XtaskError::io("read what cargo built"))?;
         if let Message::CompilerArtifact(artifact) = message
-            && let Some(executable) = artifact.executable
+            && let Some(path) = artifact.executable.clone()
         {
-            built.insert(artifact.target.name, executable.into_std_path_buf());
+            executables.push((artifact, path.into()));
         }
     }
-    let status = child.wait().map_err(XtaskError::io("wait for cargo"))?;
-    if !status.success() || binaries.iter().any(|b| !built.contains_key(*b)) {
+    Ok(executables)
+}
+
+/// Runs a build that must produce `binaries`, and returns their paths by name.
+pub(crate) fn built(
+    cargo: &mut Command,
+    binaries: &[&str],
+    output: Output,
+) -> Result<BTreeMap<String, PathBuf>, XtaskError> {
+    let what = binaries.join(", ");
+    let built: BTreeMap<_, _> = executables(cargo, &what, output)?
+        .into_iter()
+        .map(|(artifact, path)| (artifact.target.name, path))
+        .collect();
+    if binaries.iter().any(|name| !built.contains_key(*name)) {
         return Err(XtaskError::Build(what));
     }
     Ok(built)

@@ -1,4 +1,4 @@
-//! What a developer does with Holdfast, as commands: `cargo xtask simulate | explore | chaos | bugs | check | maelstrom | test | lint | bench | fuzz | dist`.
+//! What a developer does with Holdfast, as commands: `cargo xtask --help` lists them.
 //!
 //! The tools link the reports and know the engine only as binaries that they build and run: editing a protocol rebuilds
 //! the worker, never this. Nothing here is shipped. The types that matter are [`worker::Worker`], which turns
@@ -16,19 +16,21 @@ pub mod cargo;
 pub mod chaos;
 pub mod check;
 pub mod clients;
+pub mod compare;
+pub mod conformance;
 pub mod crew;
 pub mod dist;
 pub mod explore;
 pub mod fuzz;
 pub mod lint;
 pub mod maelstrom;
-pub mod rustc;
 pub mod simulate;
 pub mod test;
 pub mod tools;
 pub mod worker;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// What a command came to, if it could do its work at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +100,33 @@ pub fn workspace_root() -> Result<PathBuf, XtaskError> {
         .find(|dir| dir.join("xtask/Cargo.toml").is_file() && dir.join("engine").is_dir())
         .map(PathBuf::from)
         .ok_or_else(|| XtaskError::Usage(format!("{} is not inside the workspace", here.display())))
+}
+
+/// Runs a program and returns its standard output. If it fails, the error contains its standard error.
+fn stdout_of(command: &mut Command) -> Result<String, XtaskError> {
+    let what = format!("run {}", command.get_program().display());
+    let output = command.output().map_err(XtaskError::io(&what))?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(XtaskError::io(what)(std::io::Error::other(message.trim())));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Runs a program that prints its own results, and returns whether it succeeded.
+fn succeeds(command: &mut Command) -> Result<bool, XtaskError> {
+    let what = format!("run {}", command.get_program().display());
+    Ok(command.status().map_err(XtaskError::io(what))?.success())
+}
+
+fn read_text(path: &Path) -> Result<String, XtaskError> {
+    std::fs::read_to_string(path).map_err(XtaskError::io(format!("read {}", path.display())))
+}
+
+/// Parses JSON that was read from `path`.
+fn parse_json<T: serde::de::DeserializeOwned>(path: &Path, text: &str) -> Result<T, XtaskError> {
+    serde_json::from_str(text)
+        .map_err(|error| XtaskError::Usage(format!("{}: {error}", path.display())))
 }
 
 /// How a command tells what it found.

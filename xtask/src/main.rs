@@ -3,8 +3,8 @@
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 use xtask::{
-    Verdict, XtaskError, bench, bugs, chaos, check, dist, explore, fuzz, lint, maelstrom, simulate,
-    test, workspace_root,
+    Verdict, XtaskError, bench, bugs, chaos, check, compare, conformance, dist, explore, fuzz,
+    lint, maelstrom, simulate, test, workspace_root,
 };
 
 #[derive(Parser)]
@@ -24,12 +24,15 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     Simulate(simulate::Arguments),
+    Merge(simulate::merge::Arguments),
+    Compare(compare::Arguments),
     Explore(explore::Arguments),
     Chaos(chaos::Arguments),
     Bugs(bugs::Arguments),
     Check(check::Arguments),
     Maelstrom(maelstrom::Arguments),
     Test(test::Arguments),
+    Conformance(conformance::Arguments),
     Lint(lint::Arguments),
     Bench(bench::Arguments),
     Fuzz(fuzz::Arguments),
@@ -37,7 +40,6 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    xtask::rustc::run_as_compiler();
     let Arguments { command } = Arguments::parse();
     match run(command) {
         Ok(Verdict::Passed) => ExitCode::SUCCESS,
@@ -53,6 +55,9 @@ fn run(command: Command) -> Result<Verdict, XtaskError> {
     let root = workspace_root()?;
     match command {
         Command::Simulate(arguments) => simulate::run(&root, &arguments),
+        Command::Merge(arguments) => simulate::merge::run(&root, &arguments),
+        Command::Compare(arguments) => compare::run(&root, &arguments),
+        Command::Conformance(arguments) => conformance::run(&root, &arguments),
         Command::Explore(arguments) => explore::run(&root, &arguments),
         Command::Chaos(arguments) => chaos::run(&root, &arguments),
         Command::Bugs(arguments) => bugs::run(&root, &arguments),

@@ -1,7 +1,7 @@
 //! Programs that tests need beside cargo's crates: found, installed where that is possible, or missed aloud.
 
 use crate::{Output, XtaskError};
-use std::path::Path;
+use rustix::process::geteuid;
 use std::process::{Command, Stdio};
 
 /// A program that some tests start.
@@ -16,7 +16,12 @@ pub struct Tool {
 }
 
 /// Every such program.
-pub const TOOLS: [Tool; 11] = [
+pub const TOOLS: [Tool; 12] = [
+    Tool {
+        program: "ip",
+        package: "iproute2",
+        needed_for: "real nodes in network namespaces",
+    },
     Tool {
         program: "curl",
         package: "curl",
@@ -81,10 +86,19 @@ pub const WORDNET: Tool = Tool {
     needed_for: "the benchmark of search",
 };
 
-/// Looks for `tools` and installs what is missing, if this is root on a system with apt. Returns what is missing then.
+/// Installs the missing `tools` if this is root on a system with apt. Returns those that are still missing.
 pub fn provide(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> {
+    if geteuid().is_root() {
+        install(tools, output)
+    } else {
+        Ok(missing(tools))
+    }
+}
+
+/// Works like [`provide`], and uses passwordless sudo for other users than root.
+pub(crate) fn install(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> {
     let missing = missing(tools);
-    if missing.is_empty() || !is_there("apt-get") || !is_root()? {
+    if missing.is_empty() || !is_there("apt-get") {
         return Ok(missing);
     }
     let packages: Vec<&str> = missing.iter().map(|tool| tool.package).collect();
@@ -97,7 +111,8 @@ pub fn provide(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> 
     Ok(self::missing(tools))
 }
 
-fn missing(tools: &[Tool]) -> Vec<Tool> {
+/// Returns those of `tools` that are not installed.
+pub(crate) fn missing(tools: &[Tool]) -> Vec<Tool> {
     let missing = tools.iter().filter(|tool| !is_there(tool.program));
     missing.copied().collect()
 }
@@ -108,22 +123,15 @@ pub fn is_there(program: &str) -> bool {
     std::env::split_paths(&path).any(|folder: std::path::PathBuf| folder.join(program).is_file())
 }
 
-/// Whether the effective user is root; never on systems without /proc.
-fn is_root() -> Result<bool, XtaskError> {
-    let status = Path::new("/proc/self/status");
-    if !status.exists() {
-        return Ok(false);
-    }
-    let text = std::fs::read_to_string(status).map_err(XtaskError::io("read /proc/self/status"))?;
-    let ids = text.lines().find_map(|line| line.strip_prefix("Uid:"));
-    Ok(ids.and_then(|ids| ids.split_whitespace().nth(1)) == Some("0"))
-}
-
 fn apt_get(arguments: &[&str], packages: &[&str]) -> Result<bool, XtaskError> {
-    let status = Command::new("apt-get")
+    let mut command = Command::new("env");
+    if !geteuid().is_root() {
+        command.args(["sudo", "--non-interactive", "env"]);
+    }
+    let status = command
+        .args(["DEBIAN_FRONTEND=noninteractive", "apt-get"])
         .args(arguments)
         .args(packages)
-        .env("DEBIAN_FRONTEND", "noninteractive")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .status()

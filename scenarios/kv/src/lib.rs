@@ -7,3 +7,89 @@ pub mod fast;
 mod requests;
 pub mod settings;
 pub mod workload;
+
+use holdfast_record::Lane;
+use holdfast_record::worker::{LaneInfo, ScenarioInfo};
+use holdfast_sim::plan::{FaultPlan, Menu, Recipe, Twist};
+use holdfast_worker::record::{cpu_ns, failure, record};
+use holdfast_worker::{BLACK_BOX, Outcome, RunOptions, Source, info::lane};
+
+/// The name of the scenario.
+pub const NAME: &str = "raft-kv";
+
+/// Describes the scenario and its fast lane.
+pub fn info() -> ScenarioInfo {
+    ScenarioInfo {
+        name: NAME.into(),
+        description: "a replicated key-value store: linearizable, exactly once, whatever fails"
+            .into(),
+        finds: [
+            "acknowledged writes that are lost",
+            "stale reads",
+            "commands carried out twice",
+            "replicas that differ",
+            "nodes that do not start again",
+        ]
+        .map(String::from)
+        .into(),
+        lanes: vec![LaneInfo {
+            varies: true,
+            ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
+        }],
+    }
+}
+
+/// The faults that plans are drawn from.
+pub fn menu(lane: Lane) -> Menu {
+    let mut menu = Menu::new(NAME);
+    let more = [Recipe::SyncError, Recipe::Ambush, Recipe::LoseDisk];
+    menu.recipes.extend(more);
+    if lane == Lane::Fast {
+        // A minute in all, most of it under faults.
+        menu.horizon_ns = 42_000_000_000;
+        menu.liveness_ns = 18_000_000_000;
+        menu.outcasts = 0.3;
+        // One in eight begins with a single founder.
+        menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
+        menu.spares = 0.25;
+        menu.upgrades = 0.3;
+        menu.max_drift_ppm = 200_000;
+        menu.recipes
+            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
+        menu.twists = vec![
+            (Twist::TinyLimits, 0.25),
+            (Twist::OddRequests, 0.25),
+            (Twist::LongWaits, 0.2),
+        ];
+    }
+    menu
+}
+
+/// Runs one seed or plan in the fast lane.
+pub fn run(
+    run: &RunOptions,
+    mutant: Option<holdfast_replica::Mutant>,
+    kv_mutant: Option<holdfast_kv::Mutant>,
+) -> Outcome {
+    let began = cpu_ns();
+    let mut plan = match &run.source {
+        Source::Seed(seed) => FaultPlan::draw(*seed, &menu(Lane::Fast)),
+        Source::Plan(plan) => plan.clone(),
+    };
+    plan.lane = Lane::Fast;
+
+    let mut record = record(NAME, Lane::Fast, &plan);
+    let options = fast::Options {
+        mutant,
+        kv_mutant,
+        heeded: run.black_box.then_some(BLACK_BOX),
+        timeline: run.timeline,
+    };
+    let ended = fast::run(plan, &options, &mut record);
+    record.failure = ended.broken.as_ref().map(failure);
+    record.cpu_ns = cpu_ns() - began;
+    Outcome {
+        record,
+        timeline: ended.timeline,
+    }
+}

@@ -4,20 +4,17 @@
 //! TigerBeetle's protocol.
 
 mod clerk;
-mod fast;
 pub(crate) mod full;
 
-use crate::{Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, zoo::zoo};
-use holdfast_ledger_service::Mutant;
-use holdfast_record::{
-    Lane,
-    worker::{LaneInfo, ScenarioInfo},
+use crate::{
+    Outcome, Planted, Run, Scenario, Switch::OfScenario, info::lane, record::own_bug, zoo::zoo,
 };
+use holdfast_ledger_scenario::{self as fast, NAME};
+use holdfast_ledger_service::Mutant;
+use holdfast_record::{Lane, worker::ScenarioInfo};
 
 /// The scenario.
 pub struct Ledger;
-
-const NAME: &str = "ledger";
 
 const BUGS: &[Planted] = zoo! {
     "ledger" Full {
@@ -70,28 +67,9 @@ const BUGS: &[Planted] = zoo! {
 
 impl Scenario for Ledger {
     fn info(&self) -> ScenarioInfo {
-        let marks = fast::MARKS.iter().map(|mark| mark.to_string());
-        ScenarioInfo {
-            name: NAME.to_owned(),
-            description: "a double-entry ledger on a cluster, used through TigerBeetle's protocol"
-                .to_owned(),
-            finds: [
-                "transfers that are lost or made twice",
-                "balances that do not add up",
-            ]
-            .map(str::to_owned)
-            .to_vec(),
-            lanes: vec![
-                LaneInfo {
-                    lane: Lane::Fast,
-                    default_seeds: 300,
-                    varies: false,
-                    mark_every: marks.clone().map(|mark| (mark, 30)).collect(),
-                    marks: marks.collect(),
-                },
-                lane(NAME, Lane::Full, 40, full::MARKS),
-            ],
-        }
+        let mut info = fast::info();
+        info.lanes.push(lane(NAME, Lane::Full, 40, full::MARKS));
+        info
     }
 
     fn planted(&self) -> &'static [Planted] {
@@ -100,7 +78,7 @@ impl Scenario for Ledger {
 
     fn run(&self, run: &Run) -> Outcome {
         match run.lane {
-            Lane::Fast => fast::run(run),
+            Lane::Fast => fast::run(&run.options(), own_bug(run, &Mutant::ALL, |bug| bug as u8)),
             Lane::Full => full::run(run),
         }
     }

@@ -9,21 +9,17 @@ pub(crate) use holdfast_kv_scenario::settings;
 pub use holdfast_kv_scenario::workload;
 
 use crate::{
-    BLACK_BOX, Outcome, Planted, Run, Scenario, Source,
+    Outcome, Planted, Run, Scenario,
     info::lane,
-    record::{cpu_ns, failure, record},
+    record::{cpu_ns, full_plan},
 };
-use holdfast_kv_scenario::fast;
-use holdfast_record::{
-    Lane,
-    worker::{LaneInfo, ScenarioInfo},
-};
-use holdfast_sim::plan::{FaultPlan, Menu, Recipe, Twist};
+use holdfast_kv_scenario::{NAME, fast, menu};
+use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_sim::plan::{FaultPlan, Menu};
 
 /// The scenario.
 pub struct RaftKv;
 
-const NAME: &str = "raft-kv";
 /// In the full lane, one in so many seeds has no faults.
 const CALM: u64 = 8;
 
@@ -39,27 +35,9 @@ impl RaftKv {
 
 impl Scenario for RaftKv {
     fn info(&self) -> ScenarioInfo {
-        ScenarioInfo {
-            name: NAME.into(),
-            description: "a replicated key-value store: linearizable, exactly once, whatever fails"
-                .into(),
-            finds: [
-                "acknowledged writes that are lost",
-                "stale reads",
-                "commands carried out twice",
-                "replicas that differ",
-                "nodes that do not start again",
-            ]
-            .map(String::from)
-            .into(),
-            lanes: vec![
-                LaneInfo {
-                    varies: true,
-                    ..lane(NAME, Lane::Fast, 2_000, fast::MARKS)
-                },
-                lane(NAME, Lane::Full, 50, full::MARKS),
-            ],
-        }
+        let mut info = holdfast_kv_scenario::info();
+        info.lanes.push(lane(NAME, Lane::Full, 50, full::MARKS));
+        info
     }
 
     fn menu(&self, lane: Lane) -> Option<Menu> {
@@ -74,20 +52,19 @@ impl Scenario for RaftKv {
     }
 
     fn run(&self, run: &Run) -> Outcome {
+        if run.lane == Lane::Fast {
+            let replica_bug = run.mutant.and_then(Planted::replica);
+            let kv_bug = run.mutant.and_then(Planted::kv);
+            return holdfast_kv_scenario::run(&run.options(), replica_bug, kv_bug);
+        }
+
         let began = cpu_ns();
-        let mut plan = match &run.source {
-            Source::Seed(seed) => RaftKv::plan(run.lane, *seed),
-            Source::Plan(plan) => plan.clone(),
-        };
-        plan.lane = run.lane;
-        // Whole nodes are judged by asking them, so they always get time to recover.
-        if run.lane == Lane::Full && plan.liveness_ns == 0 {
+        let mut plan = full_plan(run, |seed| RaftKv::plan(Lane::Full, seed));
+        // Whole nodes are checked through requests, so they always get time to recover.
+        if plan.liveness_ns == 0 {
             plan.liveness_ns = menu(Lane::Full).liveness_ns;
         }
-        let mut outcome = match run.lane {
-            Lane::Fast => in_fast_lane(plan, run),
-            Lane::Full => full::run(plan, run),
-        };
+        let mut outcome = full::run(plan, run);
         outcome.record.cpu_ns = cpu_ns() - began;
         outcome
     }
@@ -98,46 +75,4 @@ fn calm(seed: u64) -> FaultPlan {
     let mut plan = FaultPlan::quiet(NAME, seed, 3, 2_000_000_000);
     (plan.liveness_ns, plan.network.delay_min_ns) = (14_000_000_000, 3_000_000);
     plan
-}
-
-/// What may befall the replicas.
-fn menu(lane: Lane) -> Menu {
-    let mut menu = Menu::new(NAME);
-    let more = [Recipe::SyncError, Recipe::Ambush, Recipe::LoseDisk];
-    menu.recipes.extend(more);
-    if lane == Lane::Fast {
-        // A minute in all, most of it under faults.
-        menu.horizon_ns = 42_000_000_000;
-        menu.liveness_ns = 18_000_000_000;
-        menu.outcasts = 0.3;
-        // One in eight begins with a single founder.
-        menu.node_counts = vec![3, 5, 3, 5, 3, 5, 3, 1];
-        menu.spares = 0.25;
-        menu.upgrades = 0.3;
-        menu.max_drift_ppm = 200_000;
-        menu.recipes
-            .extend([Recipe::LateNews, Recipe::CutCandidates, Recipe::Amnesia]);
-        menu.twists = vec![
-            (Twist::TinyLimits, 0.25),
-            (Twist::OddRequests, 0.25),
-            (Twist::LongWaits, 0.2),
-        ];
-    }
-    menu
-}
-
-fn in_fast_lane(plan: FaultPlan, run: &Run) -> Outcome {
-    let mut record = record(NAME, Lane::Fast, &plan);
-    let options = fast::Options {
-        mutant: run.mutant.and_then(Planted::replica),
-        kv_mutant: run.mutant.and_then(Planted::kv),
-        heeded: run.black_box.then_some(BLACK_BOX),
-        timeline: run.timeline,
-    };
-    let ended = fast::run(plan, &options, &mut record);
-    record.failure = ended.broken.as_ref().map(failure);
-    Outcome {
-        record,
-        timeline: ended.timeline,
-    }
 }

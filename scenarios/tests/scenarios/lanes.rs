@@ -63,6 +63,7 @@ fn what_stands_in_every_node_of_the_full_lane_sees_a_commit_by_counting() {
         let seed = seed.to_string();
         let mutant = "commit-old-term-by-counting";
         let run = ["run", "raft-kv", "--lane", "full", "--seed", &seed];
+        println!("seed {seed}");
         seeds(&[&run[..], &["--mutant", mutant]].concat()).failure
     });
     let failure = found.expect("one seed in a few shows it");

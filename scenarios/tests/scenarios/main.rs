@@ -1,5 +1,6 @@
 //! Integration tests of the scenarios.
 
+mod catalog;
 mod chaos;
 mod doors;
 mod explore;

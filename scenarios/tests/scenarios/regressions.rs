@@ -92,9 +92,10 @@ fn faults(planted: &Planted, seed: Option<&u64>, cleared: &Cleared) -> Vec<Strin
             faults.push(format!("{name}: two runs differ"));
         }
     }
-    let mut tries = 0..TRIES;
-    if !tries.any(|again| run(planted, seed, again, true).failure.is_some()) {
-        faults.push(format!("{name} is not found"));
+    match (0..TRIES).find(|again| run(planted, seed, *again, true).failure.is_some()) {
+        None => faults.push(format!("{name} is not found")),
+        Some(0) => {}
+        Some(again) => println!("{name}: found after {again} retries; update its seed or plan"),
     }
     faults
 }

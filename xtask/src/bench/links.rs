@@ -1,15 +1,15 @@
 //! Link checkers side by side.
 
 use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo, clients, tools};
+use crate::{Output, Verdict, XtaskError, clients, tools};
 use holdfast_record::worker::CheckerRow;
 use holdfast_reports::table::{Align, Table, wrapped};
 use std::path::{Path, PathBuf};
 
 /// Gives the benchmark the checkers that there are, and prints what came of it.
 pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
-    let mut programs = cargo::build(root, &["benches", "engine"], output)?;
-    let mut take = |name: &str| programs.remove(name).expect("cargo::build checks");
+    let mut programs = super::build(root, &["benches", "engine"], output)?;
+    let mut take = |name: &str| programs.remove(name).expect("the build checks");
     let worker = Worker::new(take("benches"));
     let mut arguments = vec!["links".to_string(), "--json".to_string()];
     let mut give = |name: &str, program: Option<PathBuf>| match program {

@@ -120,6 +120,7 @@ impl Room {
                 Services,
                 Node,
                 Sim,
+                Hunt,
                 Scenarios,
                 Record,
             ],
@@ -181,6 +182,8 @@ const SQL: [&str; 3] = ["holdfast-sqlite", "rusqlite", "libsqlite3-sys"];
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let metadata = MetadataCommand::new()
         .manifest_path(root.join("Cargo.toml"))
+        // Other platforms' crates would have to be downloaded first.
+        .other_options(["--filter-platform=host-tuple".to_owned()])
         .exec()?;
     Ok(House::new(&metadata).findings())
 }
@@ -209,6 +212,10 @@ impl<'a> House<'a> {
     fn findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for member in &self.members {
+            // It has no code, and exists to depend on everything.
+            if *member.name == crate::cargo::FEATURES {
+                continue;
+            }
             let Some(room) = self.room(member) else {
                 findings.push(Finding {
                     file: self.manifest(member),

@@ -6,8 +6,11 @@
 //! and cannot be lifted by an `allow`.
 
 pub mod conventions;
+mod external;
+mod features;
 pub mod floors;
 pub mod source;
+pub(crate) mod tests;
 pub mod tokens;
 
 use crate::{Output, Verdict, XtaskError, cargo};
@@ -15,16 +18,30 @@ use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Check formatting, clippy, the floors between rooms and the conventions of the source
+/// Cargo's subcommands with their options. `--quick` runs only the first.
+const CARGO_CHECKS: [(&str, &str); 3] = [
+    ("fmt", "--all --check"),
+    (
+        "clippy",
+        "--workspace --lib --bins --tests --examples -- -D warnings",
+    ),
+    // Nothing else in CI compiles the node without its heavy services, as the first `simulate` does.
+    ("check", "--workspace --no-default-features --bin seeds"),
+];
+
+/// Check formatting, clippy, layering, source conventions, licences, workflows and scripts
 ///
 /// Floors come from `cargo metadata`: which room may build on which, and what must not be in whose tree. The source of
 /// the engine and of the simulator may not touch files, sockets, threads, clocks or chance but through the `Host`.
 /// Every finding names its place, its rule and what to do instead.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Leave clippy out, which has to check the whole workspace first
+    /// Leave out clippy and third-party linters
     #[arg(long)]
     pub quick: bool,
+    /// Fail if a third-party linter cannot be installed, instead of skipping it
+    #[arg(long, conflicts_with = "quick")]
+    pub strict: bool,
     /// Print one JSON document instead of lines for a person
     #[arg(long)]
     pub json: bool,
@@ -63,8 +80,10 @@ impl fmt::Display for Finding {
 #[derive(Debug, Serialize)]
 struct Report {
     passed: bool,
-    /// Cargo's own checks: which ran, and whether each passed. What they found is on standard error.
+    /// Cargo's checks and third-party linters: which ran, and whether each passed. What they found is on standard error.
     cargo: Vec<(&'static str, bool)>,
+    /// Linters that are not available.
+    skipped: Vec<&'static str>,
     findings: Vec<Finding>,
 }
 
@@ -77,38 +96,38 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     if output == Output::Text {
         findings.iter().for_each(|finding| println!("{finding}"));
     }
-    // In the selections in which everything is built: another one would check all dependencies once more.
-    let clippy = |selection: &[&'static str]| {
-        let flags = ["--all-targets", "--", "-D", "warnings"];
-        [&["clippy"], selection, &flags].concat()
+    let mut checks = Vec::new();
+    let cargo_checks = if arguments.quick {
+        &CARGO_CHECKS[..1]
+    } else {
+        &CARGO_CHECKS
     };
-    let mut checks = vec![vec!["fmt", "--all", "--check"]];
-    if !arguments.quick {
-        checks.extend([&cargo::ENGINE[..], &cargo::TOOLS, &cargo::REPORTS].map(clippy));
-        // Nothing else checks the build of the first `cargo xtask simulate`.
-        let light = [
-            "--no-default-features",
-            "--bin",
-            "seeds",
-            "--",
-            "-D",
-            "warnings",
-        ];
-        checks.push([&["clippy"], &cargo::ENGINE[..], &light].concat());
+    for (name, options) in cargo_checks {
+        let mut command = cargo::command(root);
+        command.arg(name).args(options.split(' '));
+        checks.push((*name, command));
     }
+    let mut skipped = Vec::new();
+    if !arguments.quick {
+        for linter in external::linters(root)? {
+            match linter.command(root, output)? {
+                Some(command) => checks.push((linter.name, command)),
+                None => skipped.push(linter.name),
+            }
+        }
+    }
+
     let mut results = Vec::new();
-    for check in checks {
-        output.note(&format!("cargo {}", check.join(" ")));
-        let status = cargo::command(root)
-            .args(&check)
-            .stdout(std::io::stderr())
-            .status()
-            .map_err(XtaskError::io("start cargo"))?;
-        results.push((check[0], status.success()));
+    for (name, mut command) in checks {
+        output.note(&format!("running {name}"));
+        results.push((name, crate::succeeds(command.stdout(std::io::stderr()))?));
     }
     let report = Report {
-        passed: findings.is_empty() && results.iter().all(|(_, passed)| *passed),
+        passed: findings.is_empty()
+            && results.iter().all(|(_, passed)| *passed)
+            && (skipped.is_empty() || !arguments.strict),
         cargo: results,
+        skipped,
         findings,
     };
     match output {
@@ -131,6 +150,9 @@ fn closing(report: &Report) -> String {
         };
         words.push(format!("{name}: {verdict}"));
     }
+    for name in &report.skipped {
+        words.push(format!("{name}: SKIPPED, not installed"));
+    }
     format!("lint: {}", words.join("; "))
 }
 
@@ -139,13 +161,15 @@ pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut all = floors::check(root)?;
     all.extend(source::check(root)?);
     all.extend(conventions::check(root)?);
+    all.extend(tests::check(root)?);
+    all.extend(features::check(root)?);
     all.sort();
     Ok(all)
 }
 
 /// The files under `dir` whose names end in one of `endings`, sorted, relative to `root`; build output and hidden
 /// folders are left out.
-fn files(root: &Path, dir: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, XtaskError> {
+pub(crate) fn files(root: &Path, dir: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, XtaskError> {
     let mut found = Vec::new();
     let mut folders = vec![root.join(dir)];
     while let Some(folder) = folders.pop() {
@@ -170,6 +194,5 @@ fn files(root: &Path, dir: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, Xtas
 }
 
 fn read(root: &Path, file: &Path) -> Result<String, XtaskError> {
-    std::fs::read_to_string(root.join(file))
-        .map_err(XtaskError::io(format!("read {}", file.display())))
+    crate::read_text(&root.join(file))
 }

@@ -92,6 +92,9 @@ const LIFTED: &[(&str, &str)] = &[
     // Reads a plan for `--replay`, before anything is simulated.
     ("sim/src/plan/read.rs", "std::fs"),
     // The worker reads plans and writes timelines.
+    ("scenarios/worker/src/cli", "*"),
+    ("scenarios/released/build.rs", "std::fs"),
+    // Runs real processes.
     ("scenarios/src/bin", "*"),
     // Reads the peak of its own memory, after the simulation.
     ("scenarios/gnutella/src/bin", "std::fs"),

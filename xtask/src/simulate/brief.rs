@@ -148,7 +148,7 @@ impl Brief<'_> {
                 "plant a bug that etcd had, and see it found",
             ),
             (
-                format!("cargo xtask simulate{what} --minutes 10 --from 10000"),
+                format!("cargo xtask simulate{what} --minutes 10 --fresh"),
                 "try other seeds, for longer",
             ),
         ]

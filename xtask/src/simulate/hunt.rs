@@ -1,12 +1,13 @@
 //! Many seeds, on all processors, and a sample of them twice.
 
-use super::outcome::{Determinism, Divergence, Folder, Outcome};
+use super::outcome::{Determinism, Divergence, Outcome};
 use super::{Arguments, Place, Search, one};
 use crate::worker::{AfterFailure, Job, Order, Worker};
 use crate::{Output, XtaskError, cargo, crew};
 use holdfast_record::{Lane, SeedRecord};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// How many seeds of a lane run twice, if there are as many.
@@ -51,10 +52,15 @@ impl<'a> Hunt<'a> {
         }
     }
 
-    pub(super) fn run(&self, places: &[Place], folder: Folder) -> Result<Outcome, XtaskError> {
-        let began = Instant::now();
-        let end = self.arguments.time().map(|time| began + time);
-        let mut outcome = Outcome::new(folder, self.arguments.mutant.clone());
+    /// Runs `places` and adds the results to `outcome`. No seed begins after `time`.
+    pub(super) fn run(
+        &self,
+        root: &Path,
+        places: &[Place],
+        time: Option<Duration>,
+        outcome: &mut Outcome,
+    ) -> Result<(), XtaskError> {
+        let end = time.map(|time| Instant::now() + time);
         for (n, place) in places.iter().enumerate() {
             let here = Instant::now();
             let left = end.map(|end| end.saturating_duration_since(here));
@@ -63,23 +69,27 @@ impl<'a> Hunt<'a> {
             let varies =
                 place.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
             let varied = time.filter(|_| varies).map(|time| time / VARIED);
-            let share = self.share(place, time.map(|time| time - varied.unwrap_or_default()))?;
+            let share = self.share(
+                root,
+                place,
+                time.map(|time| time - varied.unwrap_or_default()),
+            )?;
             let (records, determinism) = self.place(place, &share)?;
             let failed = match varied {
-                Some(time) => self.vary(place, &records, time, &mut outcome)?,
+                Some(time) => self.vary(place, &records, time, outcome)?,
                 None => None,
             };
             let told = told(place, &records, here.elapsed());
             outcome.add(place, records, self.arguments.mutant.is_none());
             outcome.determinism.push(determinism);
-            self.page(place, &mut outcome)?;
+            self.page(place, outcome)?;
             self.output.note(&told);
             if let Some(plan) = failed {
                 self.output.note("a varied plan FAILED");
-                one::failed_variant(self.worker, place, &plan, &mut outcome)?;
+                one::failed_variant(self.worker, place, &plan, outcome)?;
             }
         }
-        outcome.finish(began.elapsed())
+        Ok(())
     }
 
     /// Varies the plans that reached rare states, unless a seed has failed. Returns a plan that fails.
@@ -113,18 +123,27 @@ impl<'a> Hunt<'a> {
         Ok(varied.failed)
     }
 
-    fn share(&self, place: &Place, time: Option<Duration>) -> Result<Share, XtaskError> {
+    fn share(
+        &self,
+        root: &Path,
+        place: &Place,
+        time: Option<Duration>,
+    ) -> Result<Share, XtaskError> {
         let from = self.arguments.from;
         let count = match (self.arguments.seeds, self.arguments.minutes) {
             (Some(seeds), _) => seeds,
             (None, Some(_)) => u64::from(u32::MAX),
+            (None, None) if self.arguments.gate => gate_seeds(root, place)?,
             (None, None) => place.info.default_seeds,
         };
         let end = from
             .checked_add(count)
             .ok_or_else(|| XtaskError::Usage(format!("there are no {count} seeds from {from}")))?;
         Ok(Share {
-            seeds: from..end,
+            seeds: self
+                .arguments
+                .shard
+                .map_or(from..end, |shard| shard.of(from..end)),
             until: time.map(|time| Instant::now() + time - time / AGAIN),
         })
     }
@@ -154,9 +173,10 @@ impl<'a> Hunt<'a> {
         };
 
         let ran = records.len() as u64;
-        let most = match share.until {
-            Some(_) => (ran / u64::from(AGAIN - 1)).max(1),
-            None => SAMPLE,
+        let most = if share.until.is_some() || self.arguments.gate {
+            (ran / u64::from(AGAIN - 1)).max(1)
+        } else {
+            SAMPLE
         };
         let slices = sample_of(start..start + ran, most.min(SAMPLE));
         let sampled = slices.iter().map(|s| s.end - s.start).sum();
@@ -234,6 +254,20 @@ impl<'a> Hunt<'a> {
         }
         Ok(())
     }
+}
+
+/// The number of seeds that the gate runs in a place.
+fn gate_seeds(root: &Path, place: &Place) -> Result<u64, XtaskError> {
+    let path = root.join("scenarios/gate.json");
+    let counts: BTreeMap<String, u64> = crate::parse_json(&path, &crate::read_text(&path)?)?;
+    let key = format!("{} {}", place.scenario, place.info.lane);
+    let count = counts.get(&key).copied().filter(|count| *count > 0);
+    count.ok_or_else(|| {
+        XtaskError::Usage(format!(
+            "{}: add a seed count above 0 for \"{key}\"",
+            path.display()
+        ))
+    })
 }
 
 /// The line that says how a place went, for those who watch.

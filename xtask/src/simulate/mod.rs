@@ -6,34 +6,53 @@
 
 mod brief;
 mod hunt;
+mod junit;
+pub mod merge;
 mod one;
 mod outcome;
 mod report;
 mod search;
+mod shard;
 mod smaller;
+mod workers;
 
 pub use brief::Brief;
 pub use hunt::{Hunt, sample};
 pub use outcome::{Broken, Determinism, Divergence, Folder, Outcome, Page, Unreached};
 pub use search::Search;
+pub use shard::Shard;
 pub use smaller::Smaller;
 
 use crate::worker::Worker;
-use crate::{Output, Verdict, XtaskError, cargo};
+use crate::{Output, Verdict, XtaskError};
 use holdfast_record::Lane;
 use holdfast_record::worker::{LaneInfo, ScenarioInfo};
+use serde::{Deserialize, Serialize};
+use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Run scenarios in the deterministic simulator, many seeds or one
 ///
-/// Without arguments: every scenario in both lanes, for a minute and a half in all. Pages, records and a Parquet file go to
-/// reports/runs.
+/// Without arguments, it builds and runs Raft, Kademlia, CRDT documents and the ledger first, then the other scenarios, for
+/// 90 seconds in all. Pages, records, Parquet and JUnit XML go to reports/runs.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
     /// The scenario; all of them when left out
     pub scenario: Option<String>,
+    /// Include search, columns, experiments and together, which a first run leaves out to compile faster
+    #[arg(long, conflicts_with_all = ["scenario", "replay", "report"])]
+    pub all: bool,
+    /// Run the fixed seeds of scenarios/gate.json, as CI does. The verdict depends only on the code's behaviour
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "from", "seed", "replay", "report"])]
+    pub gate: bool,
+    /// Start at a random seed, and print it. Shards need a common --from instead
+    #[arg(long, conflicts_with_all = ["gate", "shard", "from", "seed", "replay", "report"])]
+    pub fresh: bool,
+    /// Run part I of N of the seeds, from 1; `cargo xtask merge` joins the reports
+    #[arg(long, value_name = "I/N", conflicts_with_all = ["seed", "replay", "report"])]
+    pub shard: Option<Shard>,
     /// Where to run: `fast` (the protocol on an event heap) or `full` (the whole engine); both when left out
     #[arg(long, value_name = "LANE")]
     pub lane: Option<Lane>,
@@ -88,22 +107,14 @@ fn minutes(text: &str) -> Result<f64, String> {
 }
 
 impl Arguments {
-    /// False for a first look, and for a scenario that does without heavy crates.
-    fn needs_heavy(&self) -> bool {
-        match &self.scenario {
-            Some(name) => cargo::HEAVY.iter().any(|(heavy, _)| heavy == name),
-            None => {
-                self.minutes.is_some()
-                    || self.seeds.is_some()
-                    || self.replay.is_some()
-                    || self.mutant.is_some()
-            }
-        }
+    /// Whether an option says how many seeds to run, or for how long.
+    fn has_extent(&self) -> bool {
+        self.seeds.is_some() || self.minutes.is_some() || self.gate || self.shard.is_some()
     }
 
     /// How long new seeds may begin; `None` when their number decides.
     fn time(&self) -> Option<Duration> {
-        let nothing_said = self.scenario.is_none() && self.lane.is_none() && self.seeds.is_none();
+        let nothing_said = self.scenario.is_none() && self.lane.is_none() && !self.has_extent();
         match self.minutes {
             Some(minutes) => Some(Duration::from_secs_f64(minutes * 60.0)),
             None => nothing_said.then_some(FIRST_LOOK),
@@ -113,8 +124,9 @@ impl Arguments {
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo xtask simulate                                      everything, for a first look
-  cargo xtask simulate --minutes 30 --from 1000000          everything, for longer, with other seeds
+  cargo xtask simulate                                      a first look
+  cargo xtask simulate --minutes 30 --fresh                 everything, for longer, with new seeds
+  cargo xtask simulate --seeds 1000 --shard 2/8             the second of eight machines
   cargo xtask simulate raft-kv --lane fast --seeds 10000    hunt longer
   cargo xtask simulate raft-kv --lane fast --seed 42        one seed, and its page
   cargo xtask simulate --replay scenarios/regressions/x.json
@@ -124,7 +136,7 @@ Fails (exit code 1) when a property breaks, when a seed that runs twice leaves t
 in twenty times as many seeds as it usually takes. One that a short run misses is told with --tables.";
 
 /// A scenario in a lane.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// The scenario's name.
     pub scenario: String,
@@ -142,15 +154,25 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         return report::run(root, arguments);
     }
     let output = Output::of(arguments.json);
-    let worker = Worker::new(if arguments.needs_heavy() || cargo::has_heavy() {
-        cargo::build_one(root, "seeds", output)?
-    } else {
-        for (scenario, library) in cargo::HEAVY.iter().filter(|_| arguments.scenario.is_none()) {
-            output.note(&format!("leaving out `{scenario}` until {library} is compiled: `cargo xtask simulate {scenario}` does that"));
+    let mut arguments = arguments.clone();
+    if arguments.fresh {
+        // Below 2^48, so that JSON readers keep all digits.
+        arguments.from = RandomState::new().hash_one(()) >> 16;
+        output.note(&format!(
+            "fresh seeds; --from {} repeats them",
+            arguments.from
+        ));
+    }
+
+    let outcome = match &workers::builds(&arguments)[..] {
+        [only] => run_with(&only.compile(root, &arguments)?[0], root, &arguments)?,
+        builds => {
+            let stages = builds
+                .iter()
+                .map(|build| Ok((build.compile(root, &arguments)?, build.time_share())));
+            run_stages(root, &arguments, stages)?
         }
-        cargo::build_light(root, "seeds", output)?
-    });
-    let outcome = run_with(&worker, root, arguments)?;
+    };
     match output {
         Output::Json => println!("{}", crate::json(&outcome)),
         Output::Text if arguments.tables => print!("{outcome}"),
@@ -178,15 +200,58 @@ pub fn run_with(
             bug.scenario
         );
     }
-    let folder = outcome::Folder::create(root, &run_name(arguments))?;
-    if let Some(plan) = &arguments.replay {
-        return one::replay(worker, &scenarios, arguments, plan, folder);
-    }
+    // Validated first: the scenario names the directory that the run replaces.
     let places = places(&scenarios, arguments.scenario.as_deref(), arguments.lane)?;
-    match arguments.seed {
-        Some(seed) => one::seed(worker, &places, arguments, seed, folder),
-        None => Hunt::new(worker, arguments).run(&places, folder),
+    let folder = || Folder::create(root, &run_name(arguments));
+    match (&arguments.replay, arguments.seed) {
+        (Some(plan), _) => one::replay(worker, &scenarios, arguments, plan, folder()?),
+        (None, Some(seed)) => one::seed(worker, &places, arguments, seed, folder()?),
+        (None, None) => run_stages(root, arguments, [Ok((vec![worker.clone()], 1.0))]),
     }
+}
+
+/// Runs seed ranges on one worker after another, each with its share of the time. A worker runs the lanes that no earlier
+/// one had. `stages` may compile lazily, so that the first results appear before the next build starts.
+fn run_stages(
+    root: &Path,
+    arguments: &Arguments,
+    stages: impl IntoIterator<Item = Result<(Vec<Worker>, f64), XtaskError>>,
+) -> Result<Outcome, XtaskError> {
+    let name = run_name(arguments);
+    let suffix = arguments
+        .shard
+        .map(|Shard { index, count }| format!("-shard-{index}-of-{count}"));
+    let folder = Folder::create(root, &format!("{name}{}", suffix.unwrap_or_default()))?;
+    let mut outcome = Outcome::new(folder, arguments.mutant.clone());
+
+    let mut elapsed = Duration::ZERO;
+    for stage in stages {
+        let (workers, share) = stage?;
+        for worker in workers {
+            let mut places = places(
+                &worker.scenarios()?,
+                arguments.scenario.as_deref(),
+                arguments.lane,
+            )?;
+            places.retain(|place| {
+                !outcome
+                    .places()
+                    .iter()
+                    .any(|done| done.holds(&place.scenario, place.info.lane))
+            });
+
+            let started = Instant::now();
+            let time = arguments.time().map(|time| time.mul_f64(share));
+            Hunt::new(&worker, arguments).run(root, &places, time, &mut outcome)?;
+            elapsed += started.elapsed();
+        }
+    }
+
+    let outcome = outcome.finish(elapsed)?;
+    if let Some(shard) = arguments.shard {
+        merge::write_manifest(root, name, shard, &outcome)?;
+    }
+    Ok(outcome)
 }
 
 /// Where to run, in the worker's order.
@@ -257,11 +322,11 @@ fn run_name(arguments: &Arguments) -> String {
             parts.push(format!("{minutes}-minutes-from-{}", arguments.from));
         }
         (None, None, None) if arguments.from > 0 => parts.push(format!("from-{}", arguments.from)),
+        (None, None, None) if arguments.gate => parts.push("gate".into()),
         (None, None, None) => {}
     }
     parts.extend(arguments.mutant.clone());
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    parts.join("-").replace(|c| !plain(c), "-")
+    parts.join("-")
 }
 
 /// The command that runs a plan again.

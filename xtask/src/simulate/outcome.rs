@@ -9,7 +9,7 @@ use holdfast_record::{Lane, SeedRecord, Timeline};
 use holdfast_reports::html;
 use holdfast_reports::summary::{self, Summary};
 use holdfast_reports::table::grouped;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -22,8 +22,10 @@ const TOLD: usize = 3;
 const SURELY: u64 = 20;
 
 /// Where a run leaves its files, relative to the workspace's root for those who read it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
 pub struct Folder {
+    #[serde(skip)]
     root: PathBuf,
     relative: PathBuf,
 }
@@ -31,7 +33,10 @@ pub struct Folder {
 impl Folder {
     /// An empty folder in `reports/runs`, in place of what a run of that name left there.
     pub(super) fn create(root: &Path, name: &str) -> Result<Self, XtaskError> {
-        let relative = Path::new("reports/runs").join(name);
+        let is_plain =
+            |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
+        let relative =
+            Path::new("reports/runs").join(name.replace(|character| !is_plain(character), "-"));
         let path = root.join(&relative);
         let what = |verb: &str| format!("{verb} {}", path.display());
         if path.exists() {
@@ -61,14 +66,8 @@ impl Folder {
     }
 }
 
-impl Serialize for Folder {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.relative.serialize(serializer)
-    }
-}
-
 /// What a simulation came to; `--json` prints it as it is.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outcome {
     /// Whether nothing is wrong.
     pub passed: bool,
@@ -100,7 +99,7 @@ pub struct Outcome {
 }
 
 /// A seed in which a property broke.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
     /// The scenario.
     pub scenario: String,
@@ -124,7 +123,7 @@ pub struct Broken {
 }
 
 /// How the sample of seeds that ran twice compares.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Determinism {
     /// The scenario.
     pub scenario: String,
@@ -137,7 +136,7 @@ pub struct Determinism {
 }
 
 /// A seed that was not the same twice: its trace hashes, with the property that broke if one did.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Divergence {
     /// The seed.
     pub seed: u64,
@@ -148,7 +147,7 @@ pub struct Divergence {
 }
 
 /// A mark that no seed reached.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unreached {
     /// The scenario.
     pub scenario: String,
@@ -161,7 +160,7 @@ pub struct Unreached {
 }
 
 /// A page that was written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// The scenario.
     pub scenario: String,
@@ -342,6 +341,8 @@ impl Outcome {
         holdfast_reports::frame::write_parquet(&self.records, &parquet)?;
         let summary = crate::json(&self) + "\n";
         self.folder.write("summary.json", summary.as_bytes())?;
+        let junit = super::junit::xml(&self).map_err(XtaskError::io("write JUnit XML"))?;
+        self.folder.write("junit.xml", &junit)?;
         let overview = super::brief::overview(&self);
         self.folder.write(OVERVIEW, overview.as_bytes())?;
         Ok(self)

@@ -2,12 +2,12 @@
 
 use holdfast_record::{Lane, SeedRecord};
 use holdfast_reports::table::grouped;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
 /// The states that seeds and varied plans reached in one place.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Search {
     /// The scenario.
     pub scenario: String,

@@ -6,12 +6,12 @@ use crate::XtaskError;
 use crate::worker::{Cause, SHRINK_SECONDS, Worker};
 use holdfast_record::TimelineEvent;
 use holdfast_reports::story::{story, turning};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
 
 /// A shrunk run. Pairs of numbers are before and after shrinking.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Smaller {
     /// The number of faults.
     pub faults: (usize, usize),

@@ -1,110 +1,118 @@
-//! The test programs that cargo builds, and the two queues in which they run.
-//!
-//! Tests that start nodes mostly wait, and need the processor soon when they wake. Their programs run one after the other. Those that only
-//! compute run beside them at the lowest priority, and so use the time in which the others wait.
+//! Selects packages, builds their test binaries, and lists the tests in them.
 
-use crate::{XtaskError, cargo, rustc};
-use cargo_metadata::Message;
-use std::io::BufReader;
+use crate::{Output, XtaskError, cargo, lint};
+use cargo_metadata::{Package, TargetKind};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-/// Folders whose tests only compute, from the workspace's root.
-const COMPUTING: [&str; 8] = [
-    "engine/protocols/",
-    "engine/storage/",
-    "reports/",
-    "scenarios/gnutella/",
-    "scenarios/src/",
-    "scenarios/tests/regressions.rs",
-    "sim/src/",
-    "sim/tests/",
-];
+/// Directories whose tests may start the binary `engine`.
+const ENGINE_USERS: [&str; 4] = ["engine/services", "engine/node", "scenarios", "xtask"];
 
-/// A program with tests.
-#[derive(Debug)]
+/// The packages under test.
+pub struct Selection<'a> {
+    pub root: &'a Path,
+    packages: Vec<Package>,
+}
+
+/// A test binary.
 pub struct Program {
-    /// Its first source file, from the workspace's root.
-    pub source: PathBuf,
+    /// Its name as nextest spells it: the package, then the target unless that is the library.
+    pub id: String,
     executable: PathBuf,
-    /// The folder of its package, in which it runs.
-    package: PathBuf,
+    directory: PathBuf,
+}
+
+impl<'a> Selection<'a> {
+    /// Selects the packages with these names, or all if there are none.
+    pub fn new(root: &'a Path, names: &[String]) -> Result<Self, XtaskError> {
+        let mut packages = cargo::members(root)?;
+        for name in names {
+            if !packages.iter().any(|package| *package.name == *name) {
+                return Err(XtaskError::Usage(format!(
+                    "package `{name}` not found; use the name in its Cargo.toml, such as holdfast-kv"
+                )));
+            }
+        }
+        packages.retain(|package| names.is_empty() || names.contains(&package.name));
+        Ok(Selection { root, packages })
+    }
+
+    pub fn needs_engine(&self) -> bool {
+        let directories = ENGINE_USERS.map(|directory| self.root.join(directory));
+        self.packages.iter().any(|package| {
+            directories
+                .iter()
+                .any(|directory| package.manifest_path.starts_with(directory))
+        })
+    }
+
+    /// Narrows the selection to libraries with doc examples: rustdoc takes seconds to find that a crate has none.
+    pub fn with_doc_examples(&self) -> Result<Option<Self>, XtaskError> {
+        let mut packages = Vec::new();
+        for package in &self.packages {
+            if lint::tests::has_doc_examples(package)? {
+                packages.push(package.clone());
+            }
+        }
+        Ok((!packages.is_empty()).then_some(Selection {
+            root: self.root,
+            packages,
+        }))
+    }
+
+    /// Returns a cargo command for these packages.
+    pub fn cargo(&self, subcommand: &[&str]) -> Command {
+        let mut command = cargo::command(self.root);
+        command
+            .args(subcommand)
+            .args(["--package", cargo::FEATURES]);
+        for package in &self.packages {
+            command.args(["--package", &package.name]);
+        }
+        command
+    }
+
+    pub fn build(&self, output: Output) -> Result<Vec<Program>, XtaskError> {
+        let mut command = self.cargo(&["test", "--tests", "--no-run"]);
+        let mut programs = Vec::new();
+        for (artifact, executable) in cargo::executables(&mut command, "the tests", output)? {
+            let package = self
+                .packages
+                .iter()
+                .find(|package| package.id == artifact.package_id);
+            let Some(package) = package.filter(|_| artifact.profile.test) else {
+                continue;
+            };
+            let id = match &artifact.target.kind[0] {
+                TargetKind::Lib => package.name.to_string(),
+                TargetKind::Test => format!("{}::{}", package.name, artifact.target.name),
+                kind => format!("{}::{kind}/{}", package.name, artifact.target.name),
+            };
+            let directory = artifact.manifest_path.with_file_name("").into();
+            programs.push(Program {
+                id,
+                executable,
+                directory,
+            });
+        }
+        programs.sort_by(|left, right| left.id.cmp(&right.id));
+        Ok(programs)
+    }
 }
 
 impl Program {
-    /// Returns true if its tests neither wait nor have deadlines.
-    pub fn computes(&self) -> bool {
-        COMPUTING
-            .iter()
-            .any(|folder| self.source.starts_with(folder))
-    }
-
     /// Returns the command that runs it as cargo would.
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.executable);
-        command.current_dir(&self.package);
-        command.env("CARGO_MANIFEST_DIR", &self.package);
+        command.current_dir(&self.directory);
+        command.env("CARGO_MANIFEST_DIR", &self.directory);
         command
     }
-}
 
-/// Returns a `cargo test` for a selection of packages.
-pub fn cargo_test(root: &Path, selection: &[&str]) -> Result<Command, XtaskError> {
-    let mut command = cargo::command(root);
-    command.args(["test", "--no-fail-fast"]).args(selection);
-    rustc::set_up(&mut command)?;
-    Ok(command)
-}
-
-/// Builds the tests of a selection of packages, without their examples. Returns `None` if that fails; cargo has then said why.
-pub fn build(root: &Path, selection: &[&str]) -> Result<Option<Vec<Program>>, XtaskError> {
-    let mut command = cargo_test(root, selection)?;
-    command.args([
-        "--tests",
-        "--no-run",
-        "--message-format=json-render-diagnostics",
-    ]);
-    let child = command.stdout(Stdio::piped()).spawn();
-    let mut child = child.map_err(XtaskError::io("start cargo"))?;
-    let stdout = child.stdout.take().expect("it was piped");
-    let mut programs = Vec::new();
-    for message in Message::parse_stream(BufReader::new(stdout)) {
-        let message = message.map_err(XtaskError::io("read what cargo built"))?;
-        if let Message::CompilerArtifact(artifact) = message
-            && let (true, Some(executable)) = (artifact.profile.test, artifact.executable)
-        {
-            let source = artifact.target.src_path.as_std_path();
-            programs.push(Program {
-                source: source.strip_prefix(root).unwrap_or(source).to_owned(),
-                executable: executable.into(),
-                package: artifact.manifest_path.with_file_name("").into(),
-            });
-        }
-    }
-    programs.sort_by(|one, other| one.source.cmp(&other.source));
-    let status = child.wait().map_err(XtaskError::io("wait for cargo"))?;
-    Ok(status.success().then_some(programs))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tests_that_start_nodes_do_not_run_in_the_background() {
-        let computes = |source: &str| {
-            let (executable, package) = Default::default();
-            let source = source.into();
-            Program {
-                source,
-                executable,
-                package,
-            }
-            .computes()
-        };
-        assert!(computes("engine/protocols/raft/tests/raft/main.rs"));
-        assert!(computes("scenarios/tests/regressions.rs"));
-        assert!(!computes("scenarios/tests/chaos/main.rs"));
-        assert!(!computes("engine/node/tests/process/main.rs"));
+    /// Lists the tests that these options of the test harness select.
+    pub fn list(&self, options: &[&str]) -> Result<Vec<String>, XtaskError> {
+        let text = crate::stdout_of(self.command().arg("--list").args(options))?;
+        let names = text.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
     }
 }

@@ -74,7 +74,15 @@ fn what_is_packed_can_be_unpacked_and_serves() {
     let Some(engine) = engine() else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let work = tempfile::tempdir().unwrap();
-    let files = dist::pack(&root, &engine, &work.path().join("dist"), Output::Json).unwrap();
+    let files = dist::pack(
+        &root,
+        &engine,
+        "notices",
+        &work.path().join("dist"),
+        1,
+        Output::Json,
+    )
+    .unwrap();
 
     let tarball = &files[0];
     run(Command::new("tar")
@@ -84,6 +92,10 @@ fn what_is_packed_can_be_unpacked_and_serves() {
         .arg(tarball));
     let name = tarball.file_name().unwrap().to_string_lossy().into_owned();
     let folder = work.path().join(name.trim_end_matches(".tar.gz"));
+    assert_eq!(
+        std::fs::read(folder.join("THIRD-PARTY-NOTICES")).unwrap(),
+        b"notices"
+    );
     answers(
         &folder.join("engine"),
         &folder.join("node.toml"),
@@ -105,6 +117,10 @@ fn what_is_packed_can_be_unpacked_and_serves() {
         .arg("--extract")
         .arg(package)
         .arg(&tree));
+    assert_eq!(
+        std::fs::read(tree.join("usr/share/doc/holdfast/THIRD-PARTY-NOTICES")).unwrap(),
+        b"notices"
+    );
     let unit = std::fs::read_to_string(tree.join("usr/lib/systemd/system/holdfast.service"));
     assert!(
         unit.unwrap()

@@ -421,3 +421,80 @@ fn this_house_keeps_its_floors_and_its_source_asks_the_host() {
     let lines: Vec<String> = found.iter().map(Finding::to_string).collect();
     assert!(lines.is_empty(), "{lines:#?}");
 }
+
+#[test]
+fn tests_that_never_run_are_found() {
+    let house = House::build();
+    house.write("sim/src/plan/draw.rs", "\n#[test]\nfn draws() {}\n");
+    let never = "sim/src/plan/draw.rs:2: [tests] this test never runs";
+    assert!(house.finding().starts_with(never));
+
+    house.write("sim/src/plan.rs", "pub(crate) mod draw;\n");
+    house.append("sim/src/lib.rs", "mod plan;\n");
+    assert_eq!(house.findings(), []);
+
+    house.append("sim/Cargo.toml", "[lib]\ntest = false\n");
+    assert!(house.finding().starts_with(never));
+}
+
+#[test]
+fn doc_examples_that_never_run_are_found() {
+    let house = House::build();
+    house.append("sim/Cargo.toml", "[lib]\ndoctest = false\n");
+    house.append("sim/src/lib.rs", "//! ```text\n//! a\n//! ```\n");
+    assert_eq!(house.findings(), []);
+
+    house.append("sim/src/lib.rs", "//! ```\n//! run();\n//! ```\n");
+    assert!(house.finding().contains("its doc examples never run"));
+}
+
+#[test]
+fn a_second_integration_test_binary_is_found() {
+    let house = House::build();
+    house.write("sim/tests/first.rs", "");
+    house.write("sim/tests/second/main.rs", "");
+    assert!(house.finding().contains("more than one integration test"));
+}
+
+#[test]
+fn a_feature_that_only_some_builds_enable_is_found() {
+    let house = House::build();
+    let plain = "polars = { workspace = true }";
+    let lazy = "polars = { workspace = true, features = [\"lazy\"] }";
+    let workspace = fs::read_to_string(house.root().join("Cargo.toml")).unwrap();
+    house.write(
+        "Cargo.toml",
+        &workspace.replace("members = [", "members = [\"xtask/features\", "),
+    );
+    house.append("../others/polars/Cargo.toml", "[features]\nlazy = []\n");
+    house.append(
+        "reports/Cargo.toml",
+        &format!("[dev-dependencies]\n{lazy}\n"),
+    );
+
+    house.package("xtask/features", "holdfast-features", &[plain]);
+    assert!(house.finding().contains("[features] polars v0.1.0"));
+    house.package("xtask/features", "holdfast-features", &[lazy]);
+    assert_eq!(house.findings(), []);
+}
+
+#[test]
+fn notices_cover_exactly_the_linked_crates() {
+    let house = House::build();
+    let notices = || xtask::dist::notices(&house.root(), "holdfast-scenarios");
+    assert_eq!(
+        notices().unwrap_err().to_string(),
+        "madsim v0.1.0 has no licence"
+    );
+
+    house.write("../others/madsim/LICENSE-MIT", "its own terms");
+    house.write("../others/madsim/vendor/COPYING", "bundled terms");
+    house.write("../others/polars/LICENSE", "polars is not linked");
+    let text = notices().unwrap();
+    assert!(text.contains("madsim v0.1.0\n\nits own terms\n"), "{text}");
+    assert!(text.contains("madsim v0.1.0\n\nbundled terms\n"), "{text}");
+    assert!(
+        !text.contains("polars") && !text.contains("holdfast"),
+        "{text}"
+    );
+}

@@ -3,4 +3,6 @@
 mod bugs;
 mod dist;
 mod lint;
+mod public_api;
+mod shards;
 mod simulate;

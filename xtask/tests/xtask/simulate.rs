@@ -13,7 +13,7 @@ use xtask::XtaskError;
 use xtask::simulate::{Arguments, Outcome, run_with, sample};
 use xtask::worker::Worker;
 
-fn worker() -> Worker {
+pub fn worker() -> Worker {
     Worker::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/worker.sh"))
 }
 
@@ -58,7 +58,7 @@ impl Run {
 }
 
 /// What a user types, without the defaults of clap.
-fn arguments(scenario: &str, lane: Lane) -> Arguments {
+pub fn arguments(scenario: &str, lane: Lane) -> Arguments {
     Arguments {
         scenario: Some(scenario.into()),
         lane: Some(lane),

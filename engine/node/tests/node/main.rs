@@ -1,5 +1,9 @@
 //! Integration tests of the node.
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the tests use real sockets, threads, processes and files")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the tests use real sockets, threads, processes and files"
+)]
 
 mod api;
 mod process;

@@ -31,7 +31,8 @@ fn config(folder: &Path, roots: PathBuf) -> NodeConfig {
     config.node.listen = ([127, 0, 0, 1], 0).into();
     config.node.peer_listen = ([127, 0, 0, 1], 0).into();
     config.links.roots = Some(roots);
-    config.links.timeout = Duration::from_secs(5);
+    // Long enough to parse the endless page up to its limit while other tests use the CPU.
+    config.links.timeout = Duration::from_secs(15);
     config.links.connect_timeout = Duration::from_secs(2);
     config.links.per_host = 16;
     config

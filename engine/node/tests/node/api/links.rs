@@ -1,8 +1,6 @@
 //! The link checker's interface, over a small site on loopback.
 
-use crate::api::{
-    node::{Answer, TestNode, read_head, wait_for},
-};
+use crate::api::node::{Answer, TestNode, read_head, wait_for};
 use crate::site::Site;
 use serde_json::{Value, json};
 use std::{

@@ -69,7 +69,10 @@ fn the_console_is_used_in_a_browser() {
     let printed = make(&["--scope", "*"]);
     let key = printed.lines().next().expect("the key");
     let engine = start(folder.path(), &printed);
-    let script = format!("{}/tests/node/process/console.mjs", env!("CARGO_MANIFEST_DIR"));
+    let script = format!(
+        "{}/tests/node/process/console.mjs",
+        env!("CARGO_MANIFEST_DIR")
+    );
     let mut node = Command::new("node");
     node.arg(script).arg(home).args([port(&engine), key]);
     let output = node.arg(chromium).output().expect("Node.js runs");

@@ -1,8 +1,6 @@
 //! `engine links`: a site checked without a server, and with one.
 
-use crate::process::{
-    engine::{ENGINE, Engine},
-};
+use crate::process::engine::{ENGINE, Engine};
 use crate::site::Site;
 use serde_json::Value;
 use std::{

@@ -14,5 +14,8 @@ fn promises_of_released_versions_are_kept() {
     };
     let told = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{told}");
-    assert!(told.contains("0 broken promises"), "{told}");
+    assert!(
+        told.contains("0 broken promises in versions 1, 16"),
+        "{told}"
+    );
 }

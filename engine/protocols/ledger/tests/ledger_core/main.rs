@@ -1,7 +1,7 @@
 //! Integration tests of the ledger's rules.
 
+mod differential;
 mod long;
-mod model;
 mod sessions;
 mod state;
 mod times;

@@ -57,7 +57,7 @@ async fn etcd_client_for_rust_works() {
         return;
     };
     let root = Path::new(PACKAGE).join("../../../..");
-    let target = root.join("target/clients/etcd-client");
+    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-client");
     let mut cargo = Command::new(env!("CARGO"));
     cargo
         .args(["build", "--quiet", "--locked", "--target-dir"])

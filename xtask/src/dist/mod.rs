@@ -2,17 +2,24 @@
 //!
 //! What goes in lies in `engine/deploy`: the unit of systemd, a sample configuration, and what Debian wants to know.
 
-use crate::{Output, Verdict, XtaskError, cargo, tools};
+mod notices;
+
+pub use notices::notices;
+
+use crate::{Output, Verdict, XtaskError, cargo, stdout_of, tools};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The name of the packages.
 const NAME: &str = "holdfast";
+/// The file with the licences of all linked crates.
+const NOTICES: &str = "THIRD-PARTY-NOTICES";
 
-/// Build the release binary and pack it: a .deb and a tarball in target/dist
+/// Build the fully optimised binary and pack it: a .deb and a tarball in target/dist
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Both hold the engine, its systemd unit and a sample configuration; engine/deploy/README.md says how to install them.
+Both hold the engine, its systemd unit, a sample configuration and third-party licence notices.
+engine/deploy/README.md says how to install them.
 The Debian package is left out where there is no dpkg-deb.")]
 pub struct Arguments {
     /// Print one JSON document: the files
@@ -23,8 +30,22 @@ pub struct Arguments {
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
-    let files = pack(root, &engine, &root.join("target/dist"), output)?;
+    let notices = notices(root, "holdfast-node")?;
+    let engine = cargo::build_alone(
+        root,
+        "holdfast-node",
+        "engine",
+        &["--locked", "--profile=dist"],
+        output,
+    )?;
+    let files = pack(
+        root,
+        &engine,
+        &notices,
+        &root.join("target/dist"),
+        6,
+        output,
+    )?;
     match output {
         Output::Json => println!("{}", crate::json(&files)),
         Output::Text => files.iter().for_each(|file| println!("{}", file.display())),
@@ -32,17 +53,19 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::Passed)
 }
 
-/// Packs the program `engine` into files in `out`, and tells which.
+/// Packs the program `engine` into files in `out`, at a compression `level` from 1 to 9, and returns their paths.
 pub fn pack(
     root: &Path,
     engine: &Path,
+    notices: &str,
     out: &Path,
+    level: u8,
     output: Output,
 ) -> Result<Vec<PathBuf>, XtaskError> {
     let version = env!("CARGO_PKG_VERSION");
     let work = tempfile::tempdir().map_err(XtaskError::io("make a temporary folder"))?;
     let stripped = work.path().join("engine");
-    succeed(Command::new("strip").arg("-o").arg(&stripped).arg(engine))?;
+    stdout_of(Command::new("strip").arg("-o").arg(&stripped).arg(engine))?;
     std::fs::create_dir_all(out).map_err(XtaskError::io(format!("make {}", out.display())))?;
 
     let deploy = root.join("engine/deploy");
@@ -59,22 +82,33 @@ pub fn pack(
         install(&deploy.join(file), &folder.join(file), 0o644)?;
     }
     install(&root.join("LICENSE"), &folder.join("LICENSE"), 0o644)?;
+    let notices_file = work.path().join(NOTICES);
+    std::fs::write(&notices_file, notices).map_err(XtaskError::io("write the licence notices"))?;
+    install(&notices_file, &folder.join(NOTICES), 0o644)?;
     let tarball = out.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "--sort=name", "-C"]);
-    tar.arg(work.path()).arg("-czf").arg(&tarball).arg(&name);
-    succeed(&mut tar)?;
+    tar.arg(work.path())
+        .arg(format!("--use-compress-program=gzip -{level}"));
+    tar.arg("-cf").arg(&tarball).arg(&name);
+    stdout_of(&mut tar)?;
 
     let mut files = vec![tarball];
     if tools::is_there("dpkg-deb") {
-        files.push(debian(root, &stripped, work.path(), out)?);
+        files.push(debian(root, &stripped, work.path(), out, level)?);
     } else {
         output.note("no Debian package: dpkg-deb is missing");
     }
     Ok(files)
 }
 
-fn debian(root: &Path, engine: &Path, work: &Path, out: &Path) -> Result<PathBuf, XtaskError> {
+fn debian(
+    root: &Path,
+    engine: &Path,
+    work: &Path,
+    out: &Path,
+    level: u8,
+) -> Result<PathBuf, XtaskError> {
     let version = env!("CARGO_PKG_VERSION");
     let architecture = match std::env::consts::ARCH {
         "x86_64" => "amd64",
@@ -98,6 +132,11 @@ fn debian(root: &Path, engine: &Path, work: &Path, out: &Path) -> Result<PathBuf
     ] {
         install(&deploy.join(file), &tree.join(place), 0o644)?;
     }
+    install(
+        &work.join(NOTICES),
+        &tree.join("usr/share/doc/holdfast").join(NOTICES),
+        0o644,
+    )?;
     for script in ["postinst", "prerm", "postrm"] {
         let place = tree.join("DEBIAN").join(script);
         install(&deploy.join("debian").join(script), &place, 0o755)?;
@@ -113,8 +152,13 @@ fn debian(root: &Path, engine: &Path, work: &Path, out: &Path) -> Result<PathBuf
 
     let package = out.join(format!("{NAME}_{version}_{architecture}.deb"));
     let mut build = Command::new("dpkg-deb");
-    build.args(["--root-owner-group", "-Zxz", "--build"]);
-    succeed(build.arg(&tree).arg(&package))?;
+    build.args([
+        "--root-owner-group",
+        "-Zxz",
+        &format!("-z{level}"),
+        "--build",
+    ]);
+    stdout_of(build.arg(&tree).arg(&package))?;
     Ok(package)
 }
 
@@ -144,19 +188,6 @@ fn install(from: &Path, to: &Path, mode: u32) -> Result<(), XtaskError> {
 
 fn read(path: &Path) -> Result<Vec<u8>, XtaskError> {
     std::fs::read(path).map_err(XtaskError::io(format!("read {}", path.display())))
-}
-
-/// Runs a program and takes anything but success for an error, with what it said.
-fn succeed(command: &mut Command) -> Result<(), XtaskError> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let start = XtaskError::io(format!("start {program}"));
-    let ended = command.output().map_err(start)?;
-    if ended.status.success() {
-        return Ok(());
-    }
-    let words = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
-    let source = std::io::Error::other(words);
-    Err(XtaskError::io(format!("pack with {program}"))(source))
 }
 
 #[cfg(test)]

@@ -161,7 +161,7 @@ impl Inspector {
     }
 
     fn fail(&mut self, at: u64, node: u32, property: &'static str, message: String) {
-        let is_heeded = !self.is_black_box || crate::BLACK_BOX.contains(&property);
+        let is_heeded = !self.is_black_box || holdfast_worker::BLACK_BOX.contains(&property);
         if is_heeded && self.violation.is_none() {
             self.violation = Some((at, Violation::new(property, message).at(node).when(at)));
         }

@@ -10,7 +10,6 @@ use super::{
     probe::PROBES,
     store::{Mix, Storage},
 };
-use crate::BLACK_BOX;
 use holdfast_kademlia::{Event, Id, LookupId, Request};
 use holdfast_sim::{
     check::Violation,
@@ -19,6 +18,7 @@ use holdfast_sim::{
     overlay::{Addresses, BEGIN, Overlay, Setup},
     sometimes,
 };
+use holdfast_worker::BLACK_BOX;
 use std::{collections::BTreeMap, net::SocketAddrV4, sync::Arc};
 
 const MS: u64 = 1_000_000;

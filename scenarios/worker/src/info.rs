@@ -8,12 +8,12 @@ use std::{collections::BTreeMap, sync::LazyLock};
 type Rates = BTreeMap<String, BTreeMap<String, u64>>;
 
 static RATES: LazyLock<Rates> = LazyLock::new(|| {
-    let json = include_str!("../marks.json");
+    let json = include_str!("../../marks.json");
     serde_json::from_str(json).expect("marks.json is an object of objects of numbers")
 });
 
 /// A scenario's lane, with the rates at which its marks were reached.
-pub(crate) fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str]) -> LaneInfo {
+pub fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str]) -> LaneInfo {
     let rates = RATES.get(&format!("{scenario} {lane}"));
     LaneInfo {
         lane,
@@ -21,24 +21,5 @@ pub(crate) fn lane(scenario: &str, lane: Lane, default_seeds: u64, marks: &[&str
         varies: false,
         marks: marks.iter().map(|mark| mark.to_string()).collect(),
         mark_every: rates.cloned().unwrap_or_default(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::SCENARIOS;
-
-    #[test]
-    fn every_mark_has_a_rate_and_every_rate_a_mark() {
-        for scenario in SCENARIOS.iter() {
-            let info = scenario.info();
-            assert!(!info.finds.is_empty(), "{} finds nothing", info.name);
-            for lane in info.lanes {
-                let mut marks = lane.marks;
-                marks.sort();
-                let rated: Vec<String> = lane.mark_every.into_keys().collect();
-                assert_eq!(marks, rated, "marks.json: {} {}", info.name, lane.lane);
-            }
-        }
     }
 }

@@ -4,13 +4,19 @@ use holdfast_record::TimelineEvent;
 use holdfast_sim::{disk::SimDisk, draw::Draws, marks::Marks, plan::DiskProfile, trace::Trace};
 
 /// The machine, and what a run draws and leaves behind.
-pub(crate) struct Machine {
+#[non_exhaustive]
+pub struct Machine {
+    /// The random source of the workload.
     pub draws: Draws,
+    /// The disk.
     pub disk: SimDisk,
     /// The number of times that it has lost its power.
     pub cuts: u64,
+    /// The simulated time, in nanoseconds.
     pub now: u64,
+    /// The marks reached so far.
     pub marks: Marks,
+    /// The trace of the run.
     pub trace: Trace,
 }
 
@@ -65,8 +71,7 @@ impl Machine {
 }
 
 /// The bytes that another replica would be sent of a disk machine.
-#[cfg(any(feature = "columns", feature = "search"))]
-pub(crate) fn held_bytes(
+pub fn held_bytes(
     held: &holdfast_replica::HeldFile,
     disk: &mut SimDisk,
 ) -> std::io::Result<Vec<u8>> {

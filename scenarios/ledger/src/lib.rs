@@ -1,17 +1,15 @@
 //! The ledger's state on a disk whose machine loses power at any operation, beside the same ledger in memory.
 
-use super::NAME;
-use crate::{
-    Outcome, Run,
-    machine::Machine,
-    record::{Stepped, cpu_ns, in_fast_lane, own_bug},
-};
 use holdfast_host::{Disk, OpenMode, UnixTime, read_file, write_all_at};
 use holdfast_ledger::{
     Account, AccountFilter, BalanceLimits, ChangeEventsFilter, CreateResult, History, Ledger,
     Memory, QueryFilter, Transfer, TransferStatus,
 };
 use holdfast_ledger_service::{Books, BooksOptions, Change, Mutant, results};
+use holdfast_record::{
+    Lane,
+    worker::{LaneInfo, ScenarioInfo},
+};
 use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldPart, KnownParts};
 use holdfast_segments::{SegmentsError, restore};
 use holdfast_sim::check::panics::without_panic;
@@ -21,13 +19,21 @@ use holdfast_sim::{
     draw::{Domain, Draws},
     plan::{DiskProfile, FaultPlan},
 };
+use holdfast_worker::{
+    Outcome, RunOptions,
+    machine::Machine,
+    record::{Stepped, cpu_ns, in_fast_lane},
+};
 use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
 };
 
-pub(super) const MARKS: &[&str] = &[
+/// The name of the scenario.
+pub const NAME: &str = "ledger";
+
+const MARKS: &[&str] = &[
     "account-limited",
     "copied",
     "damaged-file-mended",
@@ -57,10 +63,32 @@ fn broken(property: &'static str, message: impl Into<String>) -> Checked {
     Err(Violation::new(property, message.into()).at(0))
 }
 
-/// Plays a seed.
-pub(super) fn run(run: &Run) -> Outcome {
+/// Describes the scenario and its fast lane.
+pub fn info() -> ScenarioInfo {
+    let marks = MARKS.iter().map(|mark| mark.to_string());
+    ScenarioInfo {
+        name: NAME.to_owned(),
+        description: "a double-entry ledger on a cluster, used through TigerBeetle's protocol"
+            .to_owned(),
+        finds: [
+            "transfers that are lost or made twice",
+            "balances that do not add up",
+        ]
+        .map(str::to_owned)
+        .to_vec(),
+        lanes: vec![LaneInfo {
+            lane: Lane::Fast,
+            default_seeds: 300,
+            varies: false,
+            mark_every: marks.clone().map(|mark| (mark, 30)).collect(),
+            marks: marks.collect(),
+        }],
+    }
+}
+
+/// Runs one seed in the fast lane.
+pub fn run(run: &RunOptions, mutant: Option<Mutant>) -> Outcome {
     let began = cpu_ns();
-    let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
     let seed = run.source.seed();
     let mut world = World::new(seed, mutant, run.timeline);
     let steps = world.machine.draws.magnitude(50, 400);

@@ -4,8 +4,8 @@ use super::{
     RunArgs,
     runner::{Runner, Source},
 };
+use crate::Catalog;
 use holdfast_record::{Lane, SeedRecord, worker::Varied};
-use holdfast_scenarios::find;
 use holdfast_sim::{plan::FaultPlan, search::Corpus};
 use std::{
     path::PathBuf,
@@ -31,13 +31,13 @@ pub struct VaryArgs {
     jobs: usize,
 }
 
-pub fn vary(args: &VaryArgs) -> Result<Varied, String> {
+pub fn vary(catalog: &dyn Catalog, args: &VaryArgs) -> Result<Varied, String> {
     let until = Instant::now() + Duration::from_millis(args.millis);
     let records = std::fs::read(&args.records).map_err(|error| error.to_string())?;
     let records: Vec<SeedRecord> =
         serde_json::from_slice(&records).map_err(|error| error.to_string())?;
     let runner = Runner::new(&args.run)?;
-    let shared = Mutex::new((corpus(&args.run, &records)?, Varied::default()));
+    let shared = Mutex::new((corpus(catalog, &args.run, &records)?, Varied::default()));
     let lock = || shared.lock().expect("no thread panics with it");
     let next = || {
         let (corpus, varied) = &mut *lock();
@@ -68,9 +68,10 @@ pub fn vary(args: &VaryArgs) -> Result<Varied, String> {
     Ok(lock().1.clone())
 }
 
-fn corpus(args: &RunArgs, records: &[SeedRecord]) -> Result<Corpus, String> {
+fn corpus(catalog: &dyn Catalog, args: &RunArgs, records: &[SeedRecord]) -> Result<Corpus, String> {
     let lane = args.lane.unwrap_or(Lane::Fast);
-    let menu = find(&args.scenario).and_then(|scenario| scenario.menu(lane));
+    super::check_names(catalog, args)?;
+    let menu = catalog.menu(&args.scenario, lane);
     let menu = menu.ok_or_else(|| format!("the plans of `{}` cannot be varied", args.scenario))?;
     let mut corpus = Corpus::new(
         menu.clone(),

@@ -9,11 +9,9 @@ mod runner;
 mod shrink;
 mod vary;
 
+use crate::{Catalog, Outcome, RunOptions, Source};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use holdfast_record::Lane;
-use holdfast_scenarios::{
-    Outcome, Run, SCENARIOS, Scenario, Source, Switch, find, find_mutant, mutants,
-};
 use holdfast_sim::plan::FaultPlan;
 use rustix::process::{
     Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
@@ -25,10 +23,6 @@ use std::{
     time::Duration,
 };
 use tracing_subscriber::EnvFilter;
-
-/// A simulated world is many small, short-lived things.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Parser)]
 #[command(name = "seeds", about = "Runs simulated scenarios seed by seed")]
@@ -116,8 +110,9 @@ enum Order {
     Reverse,
 }
 
-fn main() -> ExitCode {
-    match dispatch(Cli::parse().command) {
+/// Runs the command line of a worker.
+pub fn main(catalog: &dyn Catalog) -> ExitCode {
+    match dispatch(catalog, Cli::parse().command) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("seeds: {error}");
@@ -126,21 +121,15 @@ fn main() -> ExitCode {
     }
 }
 
-fn dispatch(command: Command) -> Result<(), String> {
+fn dispatch(catalog: &dyn Catalog, command: Command) -> Result<(), String> {
     match command {
-        Command::List => {
-            let infos: Vec<_> = SCENARIOS.iter().map(|s| s.info()).collect();
-            print_line(&infos)
-        }
-        Command::Mutants => {
-            let infos: Vec<_> = mutants().into_iter().map(|m| m.info()).collect();
-            print_line(&infos)
-        }
-        Command::Run(args) => run(&args),
+        Command::List => print_line(&catalog.scenarios()),
+        Command::Mutants => print_line(&catalog.mutants()),
+        Command::Run(args) => run(catalog, &args),
         Command::Shrink { run, seconds } => {
             print_line(&shrink::smaller(&run, Duration::from_secs(seconds))?)
         }
-        Command::Vary(args) => print_line(&vary::vary(&args)?),
+        Command::Vary(args) => print_line(&vary::vary(catalog, &args)?),
         Command::Explore { run, port, folder } => {
             // The page ends with the command that started it.
             set_parent_process_death_signal(Some(Signal::TERM))
@@ -150,26 +139,36 @@ fn dispatch(command: Command) -> Result<(), String> {
     }
 }
 
-fn run(args: &RunArgs) -> Result<(), String> {
-    let scenario = find(&args.scenario).ok_or_else(|| {
-        let names: Vec<_> = SCENARIOS.iter().map(|s| s.info().name).collect();
-        format!(
+/// Checks that the catalog has the scenario and the planted bug that `args` name.
+fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
+    let scenarios = catalog.scenarios();
+    let names: Vec<&str> = scenarios.iter().map(|info| info.name.as_str()).collect();
+    if !names.contains(&args.scenario.as_str()) {
+        return Err(format!(
             "no scenario `{}`: there are {}",
             args.scenario,
             names.join(", ")
-        )
-    })?;
-    let mutant = match &args.mutant {
-        None => None,
-        Some(name) => Some(find_mutant(name).ok_or_else(|| format!("no planted bug `{name}`"))?),
+        ));
+    }
+
+    let Some(name) = &args.mutant else {
+        return Ok(());
     };
-    // A scenario's own numbers mean other bugs in another scenario.
-    let mutant = mutant.filter(|bug| {
-        bug.scenario == args.scenario || !matches!(bug.switch, Switch::OfScenario(_))
-    });
-    if mutant.is_some() && !cfg!(debug_assertions) {
+    let mutants = catalog.mutants();
+    if !mutants
+        .iter()
+        .any(|bug| bug.name == *name || bug.id == *name)
+    {
+        return Err(format!("no planted bug `{name}`"));
+    }
+    if !cfg!(debug_assertions) {
         return Err("planted bugs exist only in builds with debug assertions".into());
     }
+    Ok(())
+}
+
+fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
+    check_names(catalog, args)?;
     if let Some(filter) = &args.log {
         let filter = EnvFilter::try_new(filter).map_err(|error| format!("--log: {error}"))?;
         let logs = tracing_subscriber::fmt().with_env_filter(filter);
@@ -183,22 +182,21 @@ fn run(args: &RunArgs) -> Result<(), String> {
         setrlimit(Resource::Cpu, limit).map_err(|error| error.to_string())?;
     }
     let lane = args.lane.unwrap_or(Lane::Fast);
-    let one = |lane, source| Run {
+    let one = |lane, source| RunOptions {
         lane,
         source,
-        mutant,
         black_box: args.black_box,
         timeline: args.timeline.is_some(),
     };
     if let Some(path) = &args.replay {
         let plan = runner::load(path)?;
         let lane = args.lane.unwrap_or(plan.lane);
-        check_clients(&plan, scenario.planned_clients(lane, &plan))
+        check_clients(&plan, catalog.planned_clients(&args.scenario, lane, &plan))
             .map_err(|problem| format!("{}: {problem}", path.display()))?;
-        return report(scenario, &one(lane, Source::Plan(plan)), args).map(drop);
+        return report(catalog, one(lane, Source::Plan(plan)), args).map(drop);
     }
     if let Some(seed) = args.seed {
-        return report(scenario, &one(lane, Source::Seed(seed)), args).map(drop);
+        return report(catalog, one(lane, Source::Seed(seed)), args).map(drop);
     }
     let (Some(from), Some(to)) = (args.from, args.to) else {
         return Err(
@@ -213,7 +211,7 @@ fn run(args: &RunArgs) -> Result<(), String> {
             Order::Forward => from + i,
             Order::Reverse => to - 1 - i,
         };
-        let outcome = report(scenario, &one(lane, Source::Seed(seed)), args)?;
+        let outcome = report(catalog, one(lane, Source::Seed(seed)), args)?;
         if args.stop_on_failure && outcome.record.failure.is_some() {
             break;
         }
@@ -232,8 +230,8 @@ fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
     }
 }
 
-fn report(scenario: &dyn Scenario, run: &Run, args: &RunArgs) -> Result<Outcome, String> {
-    let outcome = scenario.run(run);
+fn report(catalog: &dyn Catalog, options: RunOptions, args: &RunArgs) -> Result<Outcome, String> {
+    let outcome = catalog.run(&args.scenario, options, args.mutant.as_deref());
     print_line(&outcome.record)?;
     if let (Some(path), Some(timeline)) = (&args.timeline, &outcome.timeline) {
         let json = serde_json::to_vec(timeline).map_err(|error| error.to_string())?;

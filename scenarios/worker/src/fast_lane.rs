@@ -1,0 +1,56 @@
+//! The catalog of a worker with a single fast lane.
+
+use crate::{Catalog, Outcome, RunOptions};
+use holdfast_record::Lane;
+use holdfast_record::worker::{MutantInfo, ScenarioInfo};
+use holdfast_sim::plan::{FaultPlan, Menu};
+
+/// One scenario's fast lane, without planted bugs. It compiles long before the node does.
+#[non_exhaustive]
+pub struct FastLane {
+    info: ScenarioInfo,
+    run: fn(&RunOptions) -> Outcome,
+    /// See [`Catalog::menu`].
+    pub menu: Option<Menu>,
+    /// See [`Catalog::planned_clients`].
+    pub planned_clients: fn(&FaultPlan) -> u32,
+}
+
+impl FastLane {
+    /// A lane that draws everything from its seed, and follows no plan.
+    pub fn new(info: ScenarioInfo, run: fn(&RunOptions) -> Outcome) -> Self {
+        FastLane {
+            info,
+            run,
+            menu: None,
+            planned_clients: |_| 0,
+        }
+    }
+}
+
+impl Catalog for FastLane {
+    fn scenarios(&self) -> Vec<ScenarioInfo> {
+        vec![self.info.clone()]
+    }
+
+    fn mutants(&self) -> Vec<MutantInfo> {
+        Vec::new()
+    }
+
+    fn menu(&self, _scenario: &str, _lane: Lane) -> Option<Menu> {
+        self.menu.clone()
+    }
+
+    fn planned_clients(&self, _scenario: &str, _lane: Lane, plan: &FaultPlan) -> u32 {
+        (self.planned_clients)(plan)
+    }
+
+    fn run(&self, _scenario: &str, options: RunOptions, _mutant: Option<&str>) -> Outcome {
+        assert_eq!(
+            options.lane,
+            Lane::Fast,
+            "the full lane needs the worker `seeds`"
+        );
+        (self.run)(&options)
+    }
+}

@@ -1,0 +1,38 @@
+//! `cargo xtask conformance`: suites that need a large outside program, which they install and start on loopback.
+
+mod upgrade;
+
+use crate::{Verdict, XtaskError, test};
+use std::path::Path;
+
+/// Run a suite against a large outside program or an earlier release
+///
+/// A suite installs what it needs and starts it on loopback. It fails, and does not skip, if something is missing.
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    suite: Suite,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Suite {
+    /// Compare the key-value store with a real etcd, and run etcd's clients against it
+    #[command(visible_alias = "kv")]
+    Etcd,
+    Upgrade(upgrade::Arguments),
+}
+
+/// Runs the command.
+pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
+    match &arguments.suite {
+        Suite::Etcd => {
+            let tests = test::Arguments {
+                package: vec!["holdfast-kv-conformance".into()],
+                strict: true,
+                ..test::Arguments::default()
+            };
+            test::run(root, &tests)
+        }
+        Suite::Upgrade(arguments) => upgrade::run(root, arguments),
+    }
+}
