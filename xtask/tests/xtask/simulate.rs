@@ -377,3 +377,18 @@ fn a_varied_plan_that_fails_is_kept_and_fails_the_run() {
         assert!(text.contains(needed), "{text}");
     }
 }
+
+#[test]
+fn an_unknown_scenario_deletes_no_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let earlier = root.path().join("reports/runs/earlier");
+    std::fs::create_dir_all(&earlier).unwrap();
+    for name in ["..", ".", "earlier"] {
+        let arguments = Arguments {
+            lane: None,
+            ..arguments(name, Lane::Fast)
+        };
+        assert!(run_with(&worker(), root.path(), &arguments).is_err());
+        assert!(earlier.is_dir(), "{name}");
+    }
+}
