@@ -416,7 +416,10 @@ fn exports_are_what_programs_for_plain_text_accounting_take() {
         let file = folder.join(format);
         let text = shop.says(&["export", "--format", format]);
         std::fs::write(&file, &text).expect("written");
-        let checked = Command::new(program).args(arguments).arg(&file).output();
+        let mut command = Command::new(program);
+        // hledger decodes files according to the locale.
+        command.env("LC_ALL", "C.UTF-8");
+        let checked = command.args(arguments).arg(&file).output();
         let checked = checked.expect("it runs");
         assert!(checked.status.success(), "{checked:?}\n{text}");
         String::from_utf8_lossy(&checked.stdout).into_owned()
