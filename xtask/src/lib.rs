@@ -1,4 +1,4 @@
-//! What a developer does with Holdfast, as commands: `cargo xtask --help` lists them.
+//! The development commands of the workspace: `cargo xtask --help` lists them.
 //!
 //! The tools link the reports and know the engine only as binaries that they build and run: editing a protocol rebuilds
 //! the worker, never this. Nothing here is shipped. The types that matter are [`worker::Worker`], which turns

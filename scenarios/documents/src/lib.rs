@@ -370,7 +370,7 @@ impl World {
     }
 }
 
-/// What the array holds.
+/// The contents of the array.
 fn numbers(document: &Document) -> Vec<u32> {
     let Some(Held::Array(all)) = document.read(&"array".into(), Some(Shape::Array)) else {
         return Vec::new();
