@@ -96,6 +96,14 @@ impl<S: StateMachine> Replica<S> {
             }
         }
         self.had_folders = known.keys().copied().collect();
+
+        // A node that is removed and added again may keep its connection, and would not send the id a second time.
+        if self.raft.role() == Role::Leader && !self.folders.is_empty() {
+            let learners = self.state.group().learners.iter();
+            let is_unknown =
+                |node: &&NodeId| !known.contains_key(*node) && !self.folders.contains_key(*node);
+            self.unasked_folders.extend(learners.filter(is_unknown));
+        }
     }
 
     /// Returns true if the replicated state has the id of a member's folder, or if ids are not used here.

@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use holdfast_raft::{Config, HardState, Membership, NodeId, Role};
 use holdfast_replica::{
-    Command, Consistency, CorruptSnapshot, Message, Outcome, Output, Recovered, Rejection, Replica,
-    RequestId, Settings, State, StateMachine, StoreCommand, StoreDone,
+    Command, Consistency, CorruptSnapshot, GroupCommand, Message, Outcome, Output, Recovered,
+    Rejection, Replica, RequestId, Settings, State, StateMachine, StoreCommand, StoreDone,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
@@ -270,4 +270,44 @@ fn what_a_deposed_leader_had_replicated_is_answered_with_its_outcome() {
         world.replies.get(&request),
         Some(&Ok(Bytes::from_static(b"kept")))
     );
+}
+
+#[test]
+fn a_member_that_is_removed_and_added_again_is_asked_for_its_folder_id() {
+    let mut world = World::new();
+    for replica in world.replicas.values_mut() {
+        for node in 1..=3 {
+            replica.handle_met(node);
+        }
+    }
+    let leader = world.elect();
+    let node = leader % 3 + 1;
+    let run = |world: &mut World| {
+        for _ in 0..100 {
+            assert_eq!(world.elect(), leader);
+        }
+    };
+    let change = |world: &mut World, command: GroupCommand| {
+        let now = world.now;
+        let proposed = world.replica(leader).change_group(now, 0, &command);
+        proposed.expect("it leads");
+        run(world);
+    };
+    // A new leader forgets the ids that it has heard, and asks again.
+    world.replica(leader).handle_folder(leader, 10 + leader);
+    run(&mut world);
+    for member in 1..=3 {
+        world.replica(leader).handle_folder(member, 10 + member);
+    }
+    run(&mut world);
+
+    change(&mut world, GroupCommand::Remove { node });
+    world.replica(leader).unasked_folders();
+    let address = "127.0.0.1:1".to_owned();
+    change(&mut world, GroupCommand::Add { node, address });
+    assert!(world.replica(leader).unasked_folders().contains(&node));
+
+    world.replica(leader).handle_folder(node, 10 + node);
+    run(&mut world);
+    assert!(world.replica(leader).state().group().is_voter(node));
 }
