@@ -16,7 +16,7 @@ use http::{
     request,
 };
 use hyper::body::{Body, Incoming};
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
 
@@ -70,7 +70,7 @@ impl Dispatcher {
             backend: &self.backend,
             parts: &self.parts,
         };
-        let answer = (operation.run)(call).await;
+        let answer = self.isolate((operation.run)(call)).await?;
         if let Err(problem) = &answer {
             // A mistake of the program is one on any route, and no reason to stop.
             debug_assert!(
@@ -102,7 +102,8 @@ impl Dispatcher {
             identity.check(scope)?;
         }
         let request = Request::from_parts(head.clone(), body);
-        Ok(found.call(&self.backend.host, request).await)
+        self.isolate(pin!(found.call(&self.backend.host, request)))
+            .await
     }
 
     /// Passes a gRPC call on to a service that identifies its clients by itself.
@@ -117,9 +118,16 @@ impl Dispatcher {
         if let Some(rate) = &self.rate {
             rate.take(Actor::Anonymous, remote.ip()).check()?;
         }
-        Ok(handler
-            .handle(Request::from_parts(head, body), remote)
-            .await)
+        let request = Request::from_parts(head, body);
+        self.isolate(handler.handle(request, remote)).await
+    }
+
+    /// Runs a handler. A panic fails only this request; its message may hold other clients' data, so only the log has it.
+    async fn isolate<F: Future + Unpin>(&self, handler: F) -> Result<F::Output, Problem> {
+        self.backend.host.isolate(handler).await.map_err(|_| {
+            let detail = "the request handler panicked: see the node's log. A change may or may not have been applied";
+            Problem::new(ProblemKind::Internal, detail)
+        })
     }
 
     /// Checks the rate limit, then the key, then the scope. A client that has a key is counted by it, others by their

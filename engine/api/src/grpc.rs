@@ -110,7 +110,7 @@ impl GrpcServices {
 }
 
 /// Whether a request is a gRPC call.
-pub(crate) fn is_call(headers: &HeaderMap) -> bool {
+pub fn is_call(headers: &HeaderMap) -> bool {
     let content_type = headers.get(header::CONTENT_TYPE);
     content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"))
 }

@@ -393,7 +393,7 @@ impl Problem {
 
     /// The response to a request. The clients of Elasticsearch and of the Open Inference Protocol can read only plain JSON with a
     /// member `error`.
-    pub(crate) fn into_response_for(self, path: &str, request: &HeaderMap) -> Response<ReplyBody> {
+    pub fn into_response_for(self, path: &str, request: &HeaderMap) -> Response<ReplyBody> {
         let accepted = request
             .get(header::ACCEPT)
             .map_or(&[][..], HeaderValue::as_bytes);

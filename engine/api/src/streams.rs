@@ -8,7 +8,7 @@ use hyper::body::{Body, Frame, SizeHint};
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     task::{Context, Poll},
     time::Duration,
 };
@@ -80,7 +80,8 @@ impl Streams {
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("no panic under this lock")
+        // A destructor locks too, and a second panic during unwinding would abort the process.
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -17,11 +17,12 @@ mod disk;
 mod entropy;
 mod network;
 pub mod race;
+mod supervisor;
 mod tasks;
 pub mod tokio_host;
 
 pub use clock::{Clock, Elapsed, Moment, Sleep, UnixTime};
-pub use contain::{contained, is_contained};
+pub use contain::{contained, is_contained, resume_panic};
 pub use disk::{
     Disk, Entry, FileId, FrozenFile, OpenMode, read_exact_at, read_file, write_all_at,
     write_durably,
@@ -30,6 +31,7 @@ pub use entropy::Entropy;
 pub use network::{
     DatagramSocket, Datagrams, Listener, ListenerSocket, Network, RawStream, Stream,
 };
+pub use supervisor::{Owner, Supervisor};
 pub use tasks::{BoxFuture, Job, TaskControl, TaskEnd, TaskHandle, Tasks};
 pub use tokio_host::yield_thread;
 

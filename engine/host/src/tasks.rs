@@ -1,4 +1,4 @@
-use crate::Disk;
+use crate::{Disk, Supervisor};
 use std::{
     fmt,
     future::Future,
@@ -20,6 +20,11 @@ pub trait Tasks: Send + Sync + 'static {
     /// Runs a job that may block; the future completes when it has returned (and, in simulation, when the device
     /// time that it used has passed). A job that has begun is not stopped by dropping the future.
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()>;
+
+    /// Returns the supervisor of these tasks, if they have one.
+    fn supervisor(&self) -> Option<&Supervisor> {
+        None
+    }
 }
 
 /// How a task ended.

@@ -152,7 +152,12 @@ impl Groups {
     }
 
     /// Says why a group takes no part in its work yet, if there is such a group. A node that is alone goes on without a damaged one.
-    pub(crate) async fn waiting(&self, cluster: watch::Receiver<Arc<Cluster>>) -> Option<String> {
+    /// A stopped service does not count: the same command may have stopped it on every node.
+    pub(crate) async fn waiting(
+        &self,
+        host: &Host,
+        cluster: watch::Receiver<Arc<Cluster>>,
+    ) -> Option<String> {
         let cluster = cluster.borrow().clone();
         let mut wanted = self
             .wanted
@@ -160,6 +165,7 @@ impl Groups {
             .expect("no panic under this lock")
             .clone();
         wanted.retain(|name, want| *want == Want::Always || cluster.groups.contains_key(name));
+        wanted.retain(|name, _| !host.is_stopped(name));
         if wanted.is_empty() {
             return None;
         }
@@ -264,8 +270,12 @@ impl Groups {
     ) {
         let (mut failed, groups, name) = (group.failed(), self.clone(), name.to_owned());
         let group = group.clone();
+        let own = host.clone();
         host.spawn("group-failure", async move {
             if let Ok(why) = failed.wait_for(Option::is_some).await {
+                if own.is_stopped(&name) {
+                    return groups.give_up(&name, why.as_deref().unwrap_or_default());
+                }
                 if is_spare {
                     let known = groups.faults().remove(&name).unwrap_or_default();
                     let why = why.as_deref().unwrap_or_default();

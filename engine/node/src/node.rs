@@ -17,6 +17,7 @@ use crate::{
     lineage::{Lineage, confirm, keep_birth, kin, lineage},
     race::{First, both, first},
     rig::Rig,
+    supervision,
     upkeep::Upkeep,
 };
 use doors::{Doors, Taken};
@@ -158,9 +159,10 @@ impl Node {
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
         let (upkeep, etcd) = (self.parts.upkeep.clone(), self.etcd());
         Box::pin(async move {
-            match first(upkeep.run(), etcd.tend()).await {
-                First::One(never) => never,
-                First::Other(()) => unreachable!("that work has no end"),
+            let host = upkeep.host.clone();
+            let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
+            match first(upkeep.run(), leases).await {
+                First::One(never) | First::Other(never) => never,
             }
         })
     }
@@ -325,13 +327,16 @@ impl Node {
             self.parts.further.shutdown(drain),
         );
         both(servers, columns).await;
-        crate::experiments::finish(&self.parts.api, drain).await;
-        crate::models::finish(&self.parts.api, drain).await;
-        if let Some(gnutella) = self.parts.api.part::<Gnutella>() {
-            gnutella.shutdown().await;
+        let api = &self.parts.api;
+        let experiments = crate::experiments::finish(api, drain);
+        supervision::call(&self.host, "experiments", Box::pin(experiments)).await;
+        let models = crate::models::finish(api, drain);
+        supervision::call(&self.host, "models", Box::pin(models)).await;
+        if let Some(gnutella) = api.part::<Gnutella>() {
+            supervision::call(&self.host, "gnutella", Box::pin(gnutella.shutdown())).await;
         }
         if let Some(dht) = &self.parts.dht {
-            dht.shutdown().await;
+            supervision::call(&self.host, "dht", Box::pin(dht.shutdown())).await;
         }
         self.parts.group_tasks.iter().for_each(TaskHandle::abort);
         self.parts.starter.groups.shutdown().await;
@@ -647,7 +652,7 @@ pub(crate) async fn open_tables(
     };
     let path = options.path.display().to_string();
     let (now, rng) = (host.unix_time(), host.rng("tables"));
-    let services = crate::services::in_tables(&rig.planted);
+    let services = crate::services::in_tables(&rig.planted).supervised_by(host.supervisor());
     let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
     opened
         .await

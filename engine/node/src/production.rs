@@ -293,8 +293,8 @@ pub fn start_logs_to(filter: &str, format: LogFormat, output: &LogOutput) -> io:
     Ok(())
 }
 
-/// Makes a panic on any thread the end of the process: an invariant is broken, and down is better than wrong. Work that is
-/// [contained](holdfast_host::contained) only fails.
+/// Logs every panic. One that is not [contained](holdfast_host::contained) is in consensus or in the node itself, and aborts the
+/// process.
 fn stop_on_panic(format: LogFormat) {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -306,7 +306,7 @@ fn stop_on_panic(format: LogFormat) {
             return tracing::error!(%panic, "a model failed");
         }
         if holdfast_host::is_contained() {
-            return tracing::error!(%panic, "a request failed");
+            return tracing::error!(%panic, "a request or service panicked");
         }
         tracing::error!(%panic, "a broken invariant; the node stops");
         std::process::abort();

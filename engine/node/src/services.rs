@@ -4,7 +4,7 @@ use crate::{
     api::table::{blobs, discovery, system},
     http::{Planted, records, table::Service},
 };
-use holdfast_tables::Services;
+use holdfast_tables::{OUTBOX, Services};
 
 /// The services that have operations for clients.
 pub static OFFERED: &[&Service] = &[
@@ -37,7 +37,10 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = OFFERED.iter().filter_map(|service| service.tables);
     let services = services.fold(Services::new(), |all, add| add(all, planted));
     // Their commands change flags, which only the node can give them.
-    services.with(crate::experiments::tables(planted))
+    services
+        .with(crate::experiments::tables(planted))
+        .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
+        .coupled(&[OUTBOX, "links", "invoices"])
 }
 
 #[cfg(test)]

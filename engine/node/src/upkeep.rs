@@ -14,10 +14,11 @@ use crate::{
     config::NodeConfig,
     credentials::Credentials,
     groups::{Groups, Starter},
+    supervision,
     wire::Alarm,
 };
 use holdfast_crawl::CrawlHandle;
-use holdfast_host::{Host, race::both};
+use holdfast_host::{Host, Supervisor, race::both};
 use holdfast_kv::{Kv, api::Keeper};
 use holdfast_replica::{Consistency, ReplicaHandle};
 use holdfast_tables::TablesHandle;
@@ -29,11 +30,12 @@ use std::{
 };
 
 /// The names of all alarms, each with whether it is logged here. The replica logs the others when they happen.
-pub(crate) const ALARMS: [(&str, bool); 16] = [
+pub(crate) const ALARMS: [(&str, bool); 17] = [
     ("no-leader", false),
     ("member-down", false),
     ("member-behind", true),
     ("service-off", true),
+    ("service-stopped", true),
     ("slow-disk", false),
     ("disk-space", true),
     ("quota-near", true),
@@ -106,7 +108,11 @@ impl Upkeep {
     }
 
     pub async fn run(self) -> Infallible {
-        both(self.keeper.run(), both(self.watch(), self.watch_disk())).await;
+        let compaction = Box::pin(async {
+            self.keeper.run().await;
+        });
+        let compaction = supervision::run_task(&self.host, "kv", "kv-compaction", compaction);
+        both(compaction, both(self.watch(), self.watch_disk())).await;
         unreachable!("the watch has no end")
     }
 
@@ -153,6 +159,12 @@ impl Upkeep {
         }
     }
 
+    /// Reads a part of a service's state. A stopped service has the default.
+    async fn call<T: Default>(&self, service: &str, read: impl Future<Output = T> + Send) -> T {
+        let read = supervision::call(&self.host, service, Box::pin(read));
+        read.await.unwrap_or_default()
+    }
+
     /// Reads the state from which alarms and metrics are computed.
     pub async fn read(&self) -> Reading {
         let main = self.replica.status().await.ok();
@@ -166,38 +178,40 @@ impl Upkeep {
             false => None,
         };
         let crawls = match self.crawl.get() {
-            Some(crawl) => crawl.recent_jobs().await,
+            Some(crawl) => self.call("crawl", crawl.recent_jobs()).await,
             None => Vec::new(),
         };
         let mut invoices = None;
         if let Some(tables) = self.invoices.get().filter(|_| writing_for < SLOW_WRITE) {
-            let read = holdfast_invoices::backlog(&self.host, tables);
+            let read = self.call("invoices", holdfast_invoices::backlog(&self.host, tables));
             invoices = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
         }
         let mut payouts = None;
         if let Some((tables, own)) = self.payouts.get().filter(|_| writing_for < SLOW_WRITE) {
-            let read = holdfast_payouts::backlog(&self.host, tables, own);
+            let read = self.call(
+                "payouts",
+                holdfast_payouts::backlog(&self.host, tables, own),
+            );
             payouts = self.host.timeout(SLOW_WRITE, read).await.ok().flatten();
         }
+        let experiments = async { self.experiments.get().map(|lab| lab.troubles()) };
+        let models = async { self.models.get().map(|server| server.troubles()) };
+        let gnutella = async { self.gnutella.get().map(|service| service.troubles()) };
         let cluster = self.replica.cluster().borrow().clone();
         Reading {
             crawls,
             invoices: invoices.unwrap_or_default(),
             payouts: payouts.unwrap_or_default(),
             experiments: self
-                .experiments
-                .get()
-                .map(|lab| lab.troubles())
+                .call("experiments", experiments)
+                .await
                 .unwrap_or_default(),
-            models: self
-                .models
-                .get()
-                .map(|server| server.troubles())
-                .unwrap_or_default(),
-            gnutella: self
-                .gnutella
-                .get()
-                .map(|service| service.troubles())
+            models: self.call("models", models).await.unwrap_or_default(),
+            gnutella: self.call("gnutella", gnutella).await.unwrap_or_default(),
+            stopped: self
+                .host
+                .supervisor()
+                .map(Supervisor::stopped)
                 .unwrap_or_default(),
             now: self.host.now(),
             main,

@@ -21,7 +21,11 @@ impl State {
             self.replica.status().await
         };
         let status = status.map_err(|error| self.unable(error))?;
-        let store = self.store().await?;
+        // The alarm of a stopped store must still be reported.
+        let store = match self.store().await {
+            Err(_) if self.host.is_stopped("kv") => Kv::new(),
+            store => store?,
+        };
         let tables_digest = match status.digest {
             Some(_) => Some(self.digest_of_tables().await?),
             None => None,

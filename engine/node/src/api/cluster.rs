@@ -117,7 +117,10 @@ impl State {
         let mut reply = reply(status);
         reply.changing |= self.groups.lag_behind(status).await;
         if reply.waiting.is_none() {
-            reply.waiting = self.groups.waiting(self.replica.cluster()).await;
+            reply.waiting = self
+                .groups
+                .waiting(&self.host, self.replica.cluster())
+                .await;
         }
         let behind = self.groups.behind().await;
         for member in &mut reply.members {

@@ -13,7 +13,7 @@ use crate::{
 };
 use holdfast_host::race::{First, first};
 use holdfast_kv::Kv;
-use holdfast_replica::{Consistency, Rejection, ReplicaHandle, RequestError};
+use holdfast_replica::{Rejection, ReplicaHandle, RequestError};
 use std::{
     pin::Pin,
     sync::{
@@ -85,8 +85,11 @@ impl Readiness {
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
         let read = async {
-            let read = self.replica.read(Consistency::Linearizable).await;
-            read.map(|_| self.groups.waiting(self.replica.cluster()))
+            let read = self.replica.confirm_current().await;
+            read.map(|()| {
+                self.groups
+                    .waiting(&self.backend.host, self.replica.cluster())
+            })
         };
         match self.backend.host.timeout(READY_WITHIN, read).await {
             Ok(Ok(waiting)) => match waiting.await {

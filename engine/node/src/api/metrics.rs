@@ -9,6 +9,7 @@ use crate::{
     metrics::{Kind, Page},
     upkeep::{ALARMS, Reading},
 };
+use holdfast_host::Supervisor;
 use holdfast_kv::Kv;
 use holdfast_replica::{MemberStatus, Status};
 use http::Response;
@@ -45,6 +46,11 @@ impl State {
             "1 when storage has failed for good.",
             f64::from(u8::from(self.backend.failure().is_some())),
         );
+        page.counter(
+            "holdfast_panics_total",
+            "Panics that failed a request or stopped a service.",
+            self.host.supervisor().map_or(0, Supervisor::panics) as f64,
+        );
         let reading = self.upkeep.read().await;
         write_groups(&mut page, &reading.groups);
         // A replica that has stopped has no numbers; the others still tell something.
@@ -53,7 +59,9 @@ impl State {
         }
         write_timings(&mut page, &reading);
         write_crawls(&mut page, &reading.crawls);
-        if let Some(server) = self.upkeep.models.get() {
+        if let Some(server) = self.upkeep.models.get()
+            && !self.host.is_stopped("models")
+        {
             server.write_metrics(&mut page);
         }
         page.family(

@@ -95,11 +95,11 @@ use crate::{
         ProblemKind, ReplyBody, RequestIds, Router, ServerStats,
         backend::refusal,
         call::{cut, json_reply, json_response},
-        grpc::GrpcServices,
+        grpc::{self, GrpcServices},
         rate::RateLimiter,
         table::{Call, scopes},
     },
-    services,
+    services, supervision,
     upkeep::Upkeep,
 };
 use backup::Backups;
@@ -370,6 +370,15 @@ impl Handler for Api {
         mut request: Request<Incoming>,
         remote: SocketAddr,
     ) -> BoxFuture<'_, Response<ReplyBody>> {
+        let path = request.uri().path();
+        if let Some(problem) = supervision::rejection(&self.0.backend.host, &self.0.router, path) {
+            let response = if grpc::is_call(request.headers()) {
+                grpc::status(&problem).into_http().map(ReplyBody::Grpc)
+            } else {
+                problem.into_response_for(path, request.headers())
+            };
+            return Box::pin(std::future::ready(response));
+        }
         // etcd's gateway audits its calls by itself.
         if request.uri().path().starts_with("/v3") {
             request.extensions_mut().insert(remote);

@@ -4,7 +4,7 @@ use crate::{http::units::format_bytes, wire::Alarm};
 use holdfast_host::Moment;
 use holdfast_kv::{Size, api::full};
 use holdfast_replica::{MemberStatus, Status};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// A member that lacks more entries of a log than this is behind.
 const BEHIND_ENTRIES: u64 = 10_000;
@@ -24,6 +24,8 @@ pub(crate) struct Reading {
     pub groups: Vec<(String, Status)>,
     /// The groups that the cluster has, and whose service is switched off at this node.
     pub switched_off: Vec<String>,
+    /// The services that a panic has stopped, each with the reason.
+    pub stopped: BTreeMap<String, String>,
     pub size: Size,
     /// The quota of the keys; 0 without one.
     pub quota: u64,
@@ -67,6 +69,10 @@ impl Reading {
         alarms.extend(self.switched_off.iter().map(|name| {
             let detail = format!("the cluster has `{name}`, and this node holds no copy of it. Start it with {name}.enabled = true");
             alarm("service-off", detail)
+        }));
+        alarms.extend(self.stopped.iter().map(|(service, reason)| {
+            let detail = format!("service `{service}` is stopped: {reason}. Restart this node; if the alarm returns, upgrade it");
+            alarm("service-stopped", detail)
         }));
         if self.writing_for >= SLOW_WRITE {
             alarms.push(alarm("slow-disk", stalled(self.writing_for)));
@@ -291,6 +297,7 @@ mod tests {
             main: Some(leader(0, Some(true))),
             groups: Vec::new(),
             switched_off: Vec::new(),
+            stopped: BTreeMap::new(),
             size: Size {
                 bytes: 100,
                 old_versions: 1,

@@ -5,7 +5,7 @@ use crate::{
     storage::Done,
 };
 use bytes::Bytes;
-use holdfast_host::{Disk, Host, UnixTime};
+use holdfast_host::{Disk, Host, UnixTime, contained, resume_panic};
 use holdfast_raft::{Index, NodeId, SnapshotMeta, Term};
 use std::{
     path::{Path, PathBuf},
@@ -70,6 +70,8 @@ pub(crate) enum DiskRequest {
 pub struct DiskHandle {
     pub(crate) requests: mpsc::Sender<DiskRequest>,
     pub(crate) standing: watch::Receiver<Standing>,
+    /// True if the panic of a call continues in its caller, and not in the machine's task.
+    pub(crate) contains_panics: bool,
 }
 
 impl DiskHandle {
@@ -91,11 +93,20 @@ impl DiskHandle {
         call: impl FnOnce(DiskAccess<'_>) -> T + Send + 'static,
     ) -> Result<T, RequestError> {
         let (reply, answer) = oneshot::channel();
+        let contains_panics = self.contains_panics;
         let work: CallWork = Box::new(move |access| {
-            let _ = reply.send(access.map(call));
+            let run = || access.map(call);
+            let _ = reply.send(if contains_panics {
+                contained(run)
+            } else {
+                Ok(run())
+            });
         });
         self.request(DiskRequest::Call { consistency, work })?;
-        answer.await.unwrap_or(Err(RequestError::Stopped))
+        match answer.await {
+            Ok(result) => result.unwrap_or_else(|panic| resume_panic(panic)),
+            Err(_) => Err(RequestError::Stopped),
+        }
     }
 
     /// What this replica is in its group, as it changes.
@@ -154,6 +165,8 @@ impl OnDisk {
 pub(crate) struct DiskTask<S> {
     pub host: Host,
     pub machine: Box<dyn DiskMachine>,
+    /// The name of the group, unless it is the first.
+    pub group: Option<String>,
     pub directory: PathBuf,
     /// Set before it fails if a new start mends the machine.
     pub starts_again: Arc<AtomicBool>,
@@ -163,8 +176,24 @@ pub(crate) struct DiskTask<S> {
 }
 
 impl<S: StateMachine> DiskTask<S> {
+    /// Runs the machine. A panic ends the replica of a group beside the first, and stops the service of that name. The command stays
+    /// in the log, and the next start applies it again.
+    pub async fn run(self) {
+        let host = self.host.clone();
+        let (Some(group), Some(supervisor)) = (self.group.clone(), host.supervisor()) else {
+            return self.serve().await;
+        };
+
+        let done = self.done.clone();
+        if let Err(panic) = host.isolate(Box::pin(self.serve())).await {
+            let reason = format!("its state machine panicked: {panic}");
+            supervisor.stop(&group, &reason);
+            let _ = done.send(Done::Failed(DiskMachineError(reason).into()));
+        }
+    }
+
     /// Works until it is told to close, something fails, or nobody asks any more.
-    pub async fn run(mut self) {
+    async fn serve(mut self) {
         let mut waiting = Vec::new();
         while self.queue.recv_many(&mut waiting, BATCH).await > 0 {
             let work = std::mem::take(&mut waiting);

@@ -222,7 +222,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 }
             })
             .await;
-        let (store, recovered, disk_machine) = opened.map_err(|error| StartError::Store {
+        let (store, mut recovered, disk_machine) = opened.map_err(|error| StartError::Store {
             directory: config.directory.display().to_string(),
             error,
         })?;
@@ -230,6 +230,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             .as_ref()
             .and_then(|machine| machine.shared_files());
         let store = store.sharing(files.clone());
+        let contains_panics = host.supervisor().is_some();
+        if contains_panics {
+            recovered.state.contain_panics();
+        }
         let was_repaired = recovered.repaired.is_some();
         let is_new = recovered.entries.is_empty() && recovered.snapshot.is_none();
         let starts_again = Arc::new(AtomicBool::new(false));
@@ -372,6 +376,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             let task = DiskTask {
                 host: host.clone(),
                 machine,
+                group: beside.as_ref().map(|beside| beside.name.clone()),
                 directory: config.directory.clone(),
                 starts_again: starts_again.clone(),
                 queue,
@@ -440,6 +445,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             starting: Arc::default(),
             requests,
             disk: DiskHandle {
+                contains_panics,
                 requests: disk_requests,
                 standing,
             },

@@ -34,6 +34,7 @@ pub struct GroupConfig {
 
 /// The place of a group in its node.
 pub(crate) struct Beside {
+    pub name: String,
     pub port: PeerPort,
     pub number: u64,
     pub cluster: watch::Receiver<Arc<Cluster>>,
@@ -45,8 +46,16 @@ pub(crate) struct Beside {
 impl<S: StateMachine> ReplicaHandle<S> {
     /// Tells whether the cluster has a group of this name, as a linearizable read would.
     pub async fn has_group(&self, name: &str) -> Result<bool, RequestError> {
-        self.read(Consistency::Linearizable).await?;
+        self.confirm_current().await?;
         Ok(self.cluster.borrow().groups.contains_key(name))
+    }
+
+    /// Confirms with a quorum that this replica is current, even if a panic has halted its state machine.
+    pub async fn confirm_current(&self) -> Result<(), RequestError> {
+        match self.read(Consistency::Linearizable).await {
+            Err(RequestError::Stopped) => self.disk.call(Consistency::Linearizable, |_| ()).await,
+            read => read.map(drop),
+        }
     }
 
     /// The members and the groups of the cluster, as this group knows them. It must be the first.
@@ -119,6 +128,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
             ..extras
         };
         let beside = Beside {
+            name: config.name,
             port: self.port.clone(),
             number: founding.number,
             cluster: self.cluster.clone(),

@@ -59,7 +59,7 @@ pub use snapshot::{MAX_SNAPSHOT_BYTES, SnapshotFile};
 pub use start::{Extras, Kin, ReplicaConfig, StartError};
 pub use state::{Applied, Outcome, State};
 pub use state_files::{ReadError, SnapshotSource, StateFiles, state_folder};
-pub use state_machine::{Command, CorruptSnapshot, StateMachine};
+pub use state_machine::{Command, CorruptSnapshot, FIRST_MACHINE, StateMachine};
 pub use status::{MemberRole, MemberStatus, RequestError, Status, StorageStatus};
 pub use store::{
     Recovered, SNAPSHOT_CHUNK_BYTES, Store, StoreCommand, StoreDone, StoreError, StoreOptions,

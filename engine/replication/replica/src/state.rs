@@ -5,6 +5,7 @@ use crate::{
     sessions::{MAX_KEPT_OUTCOME, Sessions, Verdict},
 };
 use bytes::Bytes;
+use holdfast_host::contained;
 use holdfast_raft::{
     Configuration, Entry, GroupChange, Index, Membership, NodeId, SnapshotMeta, Term,
 };
@@ -59,6 +60,20 @@ pub struct State<S> {
     applied_term: Term,
     last_time: u64,
     mutant: Option<Mutant>,
+    panics: Panics,
+}
+
+/// The effect of a panic in the state machine.
+#[derive(Clone, Debug, Default)]
+enum Panics {
+    /// It continues in the caller.
+    #[default]
+    Propagate,
+    /// It halts the machine.
+    Halt,
+    /// One has halted the machine, for this reason. The machine may be half changed, so it is neither read nor written to a
+    /// snapshot. The log therefore keeps its commands, and the next start applies them again.
+    Halted(Arc<str>),
 }
 
 /// Behind it, unless they say nothing, stand the [`Members`]: programs that do not know these read as far as they do.
@@ -82,7 +97,43 @@ impl<S: StateMachine> State<S> {
             applied_term: 0,
             last_time: 0,
             mutant: None,
+            panics: Panics::Propagate,
         }
+    }
+
+    /// From now on a panic halts the state machine, while members and the disk machine continue.
+    pub(crate) fn contain_panics(&mut self) {
+        self.panics = Panics::Halt;
+    }
+
+    /// Returns the reason if a panic has halted the state machine.
+    pub(crate) fn halted(&self) -> Option<&str> {
+        match &self.panics {
+            Panics::Halted(reason) => Some(reason),
+            Panics::Propagate | Panics::Halt => None,
+        }
+    }
+
+    /// Replaces this state with that of a snapshot.
+    pub(crate) fn install(&mut self, mut snapshot: Self) {
+        if !matches!(self.panics, Panics::Propagate) {
+            snapshot.contain_panics();
+        }
+        *self = snapshot;
+    }
+
+    /// Applies a command to the state machine. Returns `None` if that halts it.
+    fn apply_to_machine(&mut self, command: Command<'_>) -> Option<Bytes> {
+        if matches!(self.panics, Panics::Propagate) {
+            return Some(self.machine.apply(command));
+        }
+
+        let index = command.index;
+        let outcome = contained(|| self.machine.apply(command));
+        if let Err(panic) = &outcome {
+            self.panics = Panics::Halted(format!("entry {index} panicked: {panic}").into());
+        }
+        outcome.ok()
     }
 
     /// Plants a bug.
@@ -229,6 +280,7 @@ impl<S: StateMachine> State<S> {
             self.last_time = self.last_time.max(envelope.time);
         }
         let session = match envelope.target {
+            Target::Memory(_) if self.halted().is_some() => return Applied::Nothing,
             Target::Memory(session) => session,
             Target::Disk => {
                 let command = DiskCommand {
@@ -255,11 +307,14 @@ impl<S: StateMachine> State<S> {
         });
         let outcome = match verdict {
             Verdict::New => {
-                let outcome = self.machine.apply(Command {
+                let command = Command {
                     index: entry.index,
                     time: self.last_time,
                     payload: &envelope.payload,
-                });
+                };
+                let Some(outcome) = self.apply_to_machine(command) else {
+                    return Applied::Nothing;
+                };
                 let is_forgotten = cfg!(debug_assertions)
                     && self.mutant == Some(Mutant::LargeOutcomeForgotten)
                     && outcome.len() > MAX_KEPT_OUTCOME;
@@ -353,6 +408,7 @@ impl<S: StateMachine> State<S> {
             applied_term: prelude.applied_term,
             last_time: prelude.last_time,
             mutant: None,
+            panics: Panics::Propagate,
         })
     }
 

@@ -2,6 +2,10 @@ use crate::{ReadError, SnapshotSource, StateFiles};
 use bytes::Bytes;
 use std::{io, path::Path};
 
+/// The name under which a panic in the state machine of the first group is reported to a
+/// [`Supervisor`](holdfast_host::Supervisor). Other groups report their own names.
+pub const FIRST_MACHINE: &str = "machine";
+
 /// One committed command, as every replica's state machine sees it.
 #[derive(Clone, Debug)]
 pub struct Command<'a> {

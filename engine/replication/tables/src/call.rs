@@ -113,4 +113,6 @@ pub(crate) enum Reply {
     Fenced,
     /// Taken in.
     Settled,
+    /// Its service is stopped on this replica, which applies it after a restart.
+    Deferred,
 }

@@ -165,6 +165,9 @@ impl TablesHandle {
     pub(crate) async fn call(&self, call: &Call) -> Result<(Index, Reply), CallError> {
         let (index, reply) = self.disk.propose(encode(call).into()).await?;
         let reply = postcard::from_bytes(&reply).map_err(|_| CallError::Unknown)?;
+        if reply == Reply::Deferred {
+            return Err(RequestError::Stopped.into());
+        }
         Ok((index, reply))
     }
 

@@ -10,6 +10,7 @@
 
 mod call;
 mod change;
+mod deferred;
 mod handle;
 mod mutant;
 mod outbox;
@@ -23,6 +24,7 @@ mod witness;
 
 pub use call::{Caller, End, Idempotency};
 pub use change::Change;
+pub use deferred::OUTBOX;
 pub use handle::{AskVersion, CallError, Proposed, TablesHandle};
 pub use holdfast_sqlite::{
     Error as DatabaseError, Migration, Schema,

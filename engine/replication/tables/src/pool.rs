@@ -95,7 +95,7 @@ impl Pool {
             settings,
         };
         Pool {
-            task: host.spawn("outbox", worker.run()),
+            task: host.spawn(worker.service, worker.run()),
         }
     }
 }
@@ -199,7 +199,7 @@ impl Worker {
     async fn hold(&mut self, held: Held) {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
-        let watcher = self.host.spawn("outbox-watch", {
+        let watcher = self.host.spawn(self.service, {
             let (events, mut changed) = (events.clone(), self.tables.changed());
             async move {
                 // One event a change that was seen, so no more than there are commands.
@@ -344,7 +344,7 @@ impl Shift<'_> {
             let id = effect.id;
             if Mutant::RowForgottenAtStart.is_in(settings.mutant) {
                 let (tables, ids) = (self.worker.tables.clone(), vec![id]);
-                self.worker.host.spawn("outbox-forget", async move {
+                self.worker.host.spawn(self.worker.service, async move {
                     let _ = tables.call(&Call::Forget { ids }).await;
                 });
             }
@@ -354,7 +354,7 @@ impl Shift<'_> {
                 events: self.events.clone(),
                 end: None,
             };
-            let task = self.worker.host.spawn("outbox-attempt", async move {
+            let task = self.worker.host.spawn(self.worker.service, async move {
                 let end = attempt.await;
                 report.tell(end);
             });
@@ -390,7 +390,7 @@ impl Shift<'_> {
                 settled: settled.clone(),
             };
             let host = self.worker.host.clone();
-            self.worker.host.spawn("outbox-settle", async move {
+            self.worker.host.spawn(self.worker.service, async move {
                 let reply = tables.call(&call).await.ok().map(|(_, reply)| reply);
                 if reply.is_none() {
                     host.sleep(PAUSE).await;
@@ -437,7 +437,7 @@ impl Shift<'_> {
             epoch: self.held.epoch,
         };
         let host = self.worker.host.clone();
-        self.worker.host.spawn("outbox-renew", async move {
+        self.worker.host.spawn(self.worker.service, async move {
             let asked = host.now();
             let reply = tables.call(&call).await.ok().map(|(_, reply)| reply);
             if reply.is_none() {

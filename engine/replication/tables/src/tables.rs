@@ -1,12 +1,12 @@
 use crate::{
     Change, Fault, Mutant, Reader, Service, SqlError, When, Witness,
     call::{Call, Caller, Reply},
-    outbox,
+    deferred, outbox,
     service::{AnyService, encode},
     sql::is_of_this_machine,
 };
 use bytes::Bytes;
-use holdfast_host::{Disk, UnixTime};
+use holdfast_host::{Disk, Supervisor, UnixTime, contained};
 use holdfast_raft::Index;
 use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldFile};
 use holdfast_sqlite::{
@@ -16,7 +16,7 @@ use holdfast_sqlite::{
 use rand_chacha::ChaCha8Rng;
 use std::{
     cell::Cell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -44,6 +44,11 @@ const AUDIT_ENTRIES: i64 = 1_000_000;
 #[derive(Default)]
 pub struct Services {
     by_name: BTreeMap<&'static str, Box<dyn AnyService>>,
+    coupled: Vec<&'static [&'static str]>,
+    supervisor: Option<Supervisor>,
+    /// The services whose commands are [deferred].
+    stopped: BTreeSet<String>,
+    is_replaying: bool,
 }
 
 impl Services {
@@ -64,6 +69,31 @@ impl Services {
             "one service is called {name}"
         );
         self
+    }
+
+    /// Declares that the commands of these services read or change the same tables, so that a panic in one stops them all.
+    #[must_use]
+    pub fn coupled(mut self, names: &'static [&'static str]) -> Self {
+        self.coupled.push(names);
+        self
+    }
+
+    /// Makes a panic in a command stop only its service. The command, and all later ones of that service, are stored and applied
+    /// when the tables are next opened. Without a supervisor, a panic continues in the caller.
+    #[must_use]
+    pub fn supervised_by(mut self, supervisor: Option<&Supervisor>) -> Self {
+        self.supervisor = supervisor.cloned();
+        self
+    }
+
+    fn stop(&mut self, service: &str, reason: &str) {
+        let coupled = self.coupled.iter().filter(|names| names.contains(&service));
+        for name in coupled.copied().flatten().copied().chain([service]) {
+            self.stopped.insert(name.to_owned());
+            if let Some(supervisor) = &self.supervisor {
+                supervisor.stop(name, reason);
+            }
+        }
     }
 }
 
@@ -87,7 +117,7 @@ pub struct TablesOptions {
 pub struct Tables {
     /// `None` only while a copy takes its place.
     database: Option<Database>,
-    services: BTreeMap<&'static str, Box<dyn AnyService>>,
+    services: Services,
     options: TablesOptions,
     rng: ChaCha8Rng,
     applied: Index,
@@ -108,7 +138,7 @@ impl Tables {
     ) -> Result<Self, Error> {
         let mut tables = Tables {
             database: None,
-            services: services.by_name,
+            services,
             options,
             rng,
             applied: 0,
@@ -121,7 +151,11 @@ impl Tables {
     }
 
     fn reopen(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
-        let own = self.services.values().map(|service| service.schema());
+        let own = self
+            .services
+            .by_name
+            .values()
+            .map(|service| service.schema());
         let options = Options {
             schemas: std::iter::once(BASE).chain(own).collect(),
             cache_kib: self.options.cache_kib,
@@ -135,6 +169,14 @@ impl Tables {
                 Ok(row.get::<_, i64>(0)?.cast_unsigned())
             })
         })?;
+        self.services.stopped.clear();
+        if database.read(disk, now, |connection| {
+            deferred::exists(Reader::new(connection))
+        })? {
+            database.transaction(disk, now, |transaction| {
+                replay(&mut self.services, Reader::new(transaction)).map_err(Error::from)
+            })?;
+        }
         self.database = Some(database);
         self.changed.send_replace(self.applied);
         self.show(disk, now, When::Opened)
@@ -175,7 +217,7 @@ impl Tables {
 
     /// Tells all services that the tables come from a backup. That changes them outside the log, so no replica may have them yet.
     pub fn restored(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
-        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services);
+        let (index, revoked, services) = (self.applied, Cell::new(0), &self.services.by_name);
         let database = self.database.as_mut().expect("open but while replaced");
         database.transaction(disk, now, |transaction| {
             for (name, service) in services {
@@ -240,7 +282,11 @@ impl DiskMachine for Tables {
                 if reuses_ids {
                     outbox::forget_last_id(Reader::new(transaction))?;
                 }
-                let reply = apply_one(services, transaction, command, unfenced, &revoked)?;
+                let reader = Reader::new(transaction);
+                let reply = apply_one(services, reader, command, unfenced, &revoked)?;
+                if reply == Reply::Deferred {
+                    deferred::push(reader, command)?;
+                }
                 outcomes.push(Bytes::from(encode(&reply)));
             }
             if !apart {
@@ -355,17 +401,62 @@ fn set_applied(transaction: &Transaction<'_>, last: &DiskCommand) -> Result<(), 
     Ok(())
 }
 
+/// Applies the deferred commands in order. Those of a service that panics again stay.
+fn replay(services: &mut Services, reader: Reader<'_>) -> Result<(), SqlError> {
+    let revoked = Cell::new(0);
+    let mut first_applied = None;
+    let mut index = 0;
+    services.is_replaying = true;
+    while let Some(command) = deferred::next(reader, index)? {
+        index = command.index;
+        if apply_one(services, reader, &command, false, &revoked)? != Reply::Deferred {
+            deferred::remove(reader, index)?;
+            first_applied.get_or_insert(index);
+        }
+    }
+    services.is_replaying = false;
+    first_applied.map_or(Ok(()), |first| deferred::finish(reader, first))
+}
+
 /// Applies one command, all or nothing.
 fn apply_one(
-    services: &BTreeMap<&'static str, Box<dyn AnyService>>,
-    transaction: &Transaction<'_>,
+    services: &mut Services,
+    reader: Reader<'_>,
     command: &DiskCommand,
     unfenced: bool,
     revoked: &Cell<u64>,
 ) -> Result<Reply, SqlError> {
-    let reader = Reader::new(transaction);
+    let Ok(call) = postcard::from_bytes::<Call>(&command.payload) else {
+        return Ok(Reply::Unknown);
+    };
+    let service = deferred::service_of(&call).to_owned();
+    if services.stopped.contains(&service) {
+        // Another service's command may expire the idempotency key before this one is applied.
+        let known = match &call {
+            Call::Service {
+                caller: Some(caller),
+                ..
+            } => remembered(reader, caller)?,
+            _ => None,
+        };
+        return Ok(known.unwrap_or(Reply::Deferred));
+    }
+
     reader.execute("SAVEPOINT command", [])?;
-    let result = dispatch(services, reader, command, unfenced, revoked);
+    let run = || dispatch(&services.by_name, reader, call, command, unfenced, revoked);
+    // Offline commands such as `restore` have no supervisor, and must still open a database with deferred commands.
+    let result = if services.supervisor.is_some() || services.is_replaying {
+        contained(run).unwrap_or_else(|panic| {
+            let index = command.index;
+            services.stop(
+                &service,
+                &format!("entry {index} of `{service}` panicked: {panic}"),
+            );
+            Ok(Carried::Undone(Reply::Deferred))
+        })
+    } else {
+        run()
+    };
     let (reply, keeps) = match result {
         Ok(Carried::Done(reply)) => (reply, true),
         Ok(Carried::Undone(reply)) => (reply, false),
@@ -391,13 +482,11 @@ enum Carried {
 fn dispatch(
     services: &BTreeMap<&'static str, Box<dyn AnyService>>,
     reader: Reader<'_>,
+    call: Call,
     command: &DiskCommand,
     unfenced: bool,
     revoked: &Cell<u64>,
 ) -> Result<Carried, SqlError> {
-    let Ok(call) = postcard::from_bytes::<Call>(&command.payload) else {
-        return Ok(Carried::Undone(Reply::Unknown));
-    };
     let time = UnixTime::from_nanos(command.time);
     let change = |service: &'static str| Change::new(reader, service, command.index, time, revoked);
     match call {
@@ -465,7 +554,7 @@ fn serve(
     command: &[u8],
 ) -> Result<Carried, SqlError> {
     if let Some(caller) = &caller
-        && let Some(reply) = remembered(&change, caller)?
+        && let Some(reply) = remembered(*change, caller)?
     {
         return Ok(Carried::Undone(reply));
     }
@@ -486,11 +575,11 @@ fn serve(
     }
 }
 
-fn remembered(change: &Change<'_>, caller: &Caller) -> Result<Option<Reply>, SqlError> {
+fn remembered(reader: Reader<'_>, caller: &Caller) -> Result<Option<Reply>, SqlError> {
     let Some(idempotency) = &caller.idempotency else {
         return Ok(None);
     };
-    let known: Option<(i64, Vec<u8>)> = change.first(
+    let known: Option<(i64, Vec<u8>)> = reader.first(
         "SELECT fingerprint, outcome FROM idempotency WHERE actor = ?1 AND key = ?2",
         params![caller.actor, idempotency.key],
         |row| Ok((row.get(0)?, row.get(1)?)),

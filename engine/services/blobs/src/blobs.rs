@@ -6,7 +6,7 @@ use holdfast_host::{Disk, Host, OpenMode, read_exact_at};
 use std::{
     io,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 /// Blobs of one directory; clones share them.
@@ -42,7 +42,8 @@ impl Blobs {
 
     /// Never held while a blob is read or written: only while one is given its name, or is removed.
     fn lock(&self) -> MutexGuard<'_, BlobStore> {
-        self.store.lock().expect("no panic under this lock")
+        // A destructor locks too, and a second panic during unwinding would abort the process.
+        self.store.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Those after `after`, in the order of their names.

@@ -2,13 +2,14 @@
 
 use holdfast_host::{Host, TaskHandle, race::first};
 use std::sync::{
-    Arc, Mutex, MutexGuard,
+    Arc, Mutex, MutexGuard, PoisonError,
     atomic::{AtomicBool, Ordering},
 };
 use tokio::sync::Notify;
 
+/// Ignores poisoning: destructors lock too, and a second panic during unwinding would abort the process.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("nothing panics under this lock")
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Waits until `check` returns something. Code that changes its result calls `changed.notify_waiters()`.

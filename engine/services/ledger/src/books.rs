@@ -17,6 +17,7 @@ use holdfast_replica::{
 use holdfast_segments::{Options, SegmentsError, Version, noted_damage};
 use std::{
     io::{self, Read, Write},
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -168,13 +169,15 @@ impl Books {
     ) -> Result<T, SegmentsError> {
         let ledger = self.ledger.take().expect("nobody works with it");
         let mut ledger = ledger.map_history(|recent| Whole::new(recent, &self.archive, disk));
-        let done = work(&mut ledger, &mut self.sessions);
+        // A read that panics must leave the ledger in place for the next command.
+        let done = catch_unwind(AssertUnwindSafe(|| work(&mut ledger, &mut self.sessions)));
         let mut failed = None;
         self.ledger = Some(ledger.map_history(|whole| {
             let (recent, error) = whole.end();
             failed = error;
             recent
         }));
+        let done = done.unwrap_or_else(|panic| resume_unwind(panic));
         failed.map_or(Ok(done), Err)
     }
 

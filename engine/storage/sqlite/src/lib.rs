@@ -14,7 +14,7 @@ mod migrate;
 mod vfs;
 
 pub use database::{Database, Error, Options};
-pub use migrate::{Migration, Schema};
+pub use migrate::{Migration, Schema, TEMPORARY_MIGRATION};
 /// The library underneath.
 pub use rusqlite;
 pub use vfs::{Mutant, forget_randomness};

@@ -1,6 +1,10 @@
 use crate::{Error, hash::Fnv};
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 
+/// The number of a row in `migrations` that is no step. While it exists, programs before data version 17 reject the database as
+/// newer than theirs.
+pub const TEMPORARY_MIGRATION: u32 = u32::MAX;
+
 /// A numbered step from one schema to the next. Steps are never changed once they have been applied anywhere: each is
 /// remembered with a checksum of its text, and a start that finds another text refuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +47,8 @@ pub(crate) fn migrate(connection: &mut Connection, schemas: &[Schema]) -> Result
     )?;
     for schema in schemas {
         let newest: u32 = connection.query_row(
-            "SELECT coalesce(max(number), 0) FROM migrations WHERE owner = ?1",
-            [schema.name],
+            "SELECT coalesce(max(number), 0) FROM migrations WHERE owner = ?1 AND number < ?2",
+            params![schema.name, TEMPORARY_MIGRATION],
             |row| row.get(0),
         )?;
         if newest as usize > schema.migrations.len() {

@@ -115,7 +115,7 @@ async fn start(
 ) -> Result<Node, (String, Option<String>)> {
     let prepared = Box::pin(launch.prepare(host, config)).await;
     prepared.map_err(|error| (error, None))?;
-    let started = Node::start(host.clone(), config.clone()).await;
+    let started = Node::start(holdfast_node::supervised(host), config.clone()).await;
     started.map_err(|error| (error.to_string(), error.advice()))
 }
 

@@ -17,6 +17,7 @@ mod links;
 mod manual;
 mod node;
 mod openapi;
+mod panics;
 mod proxy;
 mod rate;
 mod schema;

@@ -26,6 +26,8 @@ pub struct TestNode {
     pub peer_address: SocketAddr,
     node: Option<Node>,
     host: Host,
+    /// The host of the first start.
+    pub node_host: Host,
     config: NodeConfig,
     _folder: TempDir,
 }
@@ -43,17 +45,28 @@ impl TestNode {
 
     /// One that is rigged.
     pub fn start_rigged(rig: Rig, configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
-        let this = TestNode::start_unready_rigged(rig, configure);
+        let this = TestNode::start_on(Host::clone, rig, configure);
         this.wait_until_ready();
         this
     }
 
     /// One that is not waited for.
     pub fn start_unready(configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
-        TestNode::start_unready_rigged(Rig::default(), configure)
+        TestNode::start_on(Host::clone, Rig::default(), configure)
     }
 
-    fn start_unready_rigged(rig: Rig, configure: impl FnOnce(&mut NodeConfig)) -> TestNode {
+    /// One that survives panics, as in production.
+    pub fn start_supervised(rig: Rig) -> TestNode {
+        let this = TestNode::start_on(holdfast_node::supervised, rig, |_| {});
+        this.wait_until_ready();
+        this
+    }
+
+    fn start_on(
+        adapt: fn(&Host) -> Host,
+        rig: Rig,
+        configure: impl FnOnce(&mut NodeConfig),
+    ) -> TestNode {
         let folder = tempfile::tempdir().expect("a folder");
         let mut config = NodeConfig::default();
         config.node.data = folder.path().join("data");
@@ -66,7 +79,8 @@ impl TestNode {
         configure(&mut config);
         let runtime = Runtime::new().expect("a runtime");
         let host = tokio_host::host(folder.path().to_owned(), runtime.handle().clone());
-        let start = Node::start_with(host.clone(), config.clone(), rig);
+        let node_host = adapt(&host);
+        let start = Node::start_with(node_host.clone(), config.clone(), rig);
         let node = runtime.block_on(start).expect("starts");
         config.node.listen = node.address();
         TestNode {
@@ -75,6 +89,7 @@ impl TestNode {
             runtime,
             node: Some(node),
             host,
+            node_host,
             config,
             _folder: folder,
         }

@@ -36,7 +36,8 @@ impl<S: StateMachine> Replica<S> {
                 .applied()
                 .is_multiple_of(self.settings.snapshot_entries)
             || self.bytes_since_snapshot >= enough;
-        if !due || self.taking_snapshot || self.state.applied() <= last {
+        let is_halted = self.state.halted().is_some();
+        if !due || is_halted || self.taking_snapshot || self.state.applied() <= last {
             return;
         }
         self.taking_snapshot = true;
@@ -82,6 +83,9 @@ impl<S: StateMachine> Replica<S> {
 
     /// A follower needs a snapshot, and there is none that can be sent.
     pub(super) fn want_snapshot(&mut self) {
+        if self.state.halted().is_some() {
+            return;
+        }
         if self.snapshot.as_ref().is_none_or(|own| own.is_whole) {
             self.wants_snapshot = true;
             return self.take_snapshot_if_due();
@@ -277,7 +281,7 @@ impl<S: StateMachine> Replica<S> {
         if self.raft.snapshot_index() != index {
             return;
         }
-        self.state = state;
+        self.state.install(state);
         self.state.plant(self.settings.mutant);
         let meta = &file.meta;
         let group = Configuration::join(&meta.membership, meta.joint.as_deref());

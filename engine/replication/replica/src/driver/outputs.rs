@@ -2,7 +2,7 @@
 
 use super::{Driver, Waiter};
 use crate::{
-    Event, Message, Output, RequestError, RequestId, StateMachine, StoreCommand,
+    Event, FIRST_MACHINE, Message, Output, RequestError, RequestId, StateMachine, StoreCommand,
     disk_task::{Due, OnDisk, Work},
     storage::Stored,
 };
@@ -64,6 +64,12 @@ impl<S: StateMachine> Driver<S> {
                     }
                 }
                 Output::ReadReady { request } => match self.waiter(request) {
+                    Some(Waiter::Read(reply)) if self.replica.state().halted().is_some() => {
+                        let _ = reply.send(Err(RequestError::Stopped));
+                    }
+                    Some(Waiter::Capture(capture)) if self.replica.state().halted().is_some() => {
+                        capture(self.replica.state())(Err(RequestError::Stopped));
+                    }
                     Some(Waiter::Read(reply)) => {
                         let _ = reply.send(Ok(self.replica.state().machine().clone()));
                     }
@@ -94,6 +100,11 @@ impl<S: StateMachine> Driver<S> {
         }
         if let Some(observer) = &self.observer {
             observer.settled(&self.replica);
+        }
+        if let Some(reason) = self.replica.state().halted()
+            && let Some(supervisor) = self.host.supervisor()
+        {
+            supervisor.stop(self.name().unwrap_or(FIRST_MACHINE), reason);
         }
         self.tell_waiting();
         self.publish_standing();

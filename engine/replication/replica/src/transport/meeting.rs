@@ -20,7 +20,7 @@ use tokio::{
 };
 
 /// The version of the data that this program can write. Programs of older versions ignore commands that came later.
-pub const DATA_VERSION: u32 = 16;
+pub const DATA_VERSION: u32 = 17;
 
 /// The group in the [`Hello`] of a caller that only asks which group it has reached.
 pub(super) const ASKING: u64 = u64::MAX;

@@ -45,7 +45,7 @@ impl StateMachine for Large {
     }
 }
 
-fn config(directory: &std::path::Path) -> ReplicaConfig {
+pub(crate) fn config(directory: &std::path::Path) -> ReplicaConfig {
     let voters = vec![1];
     ReplicaConfig {
         cluster: 7,

@@ -3,3 +3,4 @@
 mod durable;
 mod handle;
 mod leader_change;
+mod panics;

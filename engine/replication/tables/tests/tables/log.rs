@@ -11,7 +11,7 @@ use std::{
 
 /// The call of a service as it stands in the log, written down here once more on purpose: logs outlive programs.
 #[derive(serde::Serialize)]
-enum Call<'a> {
+pub(crate) enum Call<'a> {
     Service {
         service: &'a str,
         caller: Option<Caller<'a>>,
@@ -38,19 +38,19 @@ enum Call<'a> {
 }
 
 #[derive(serde::Serialize)]
-enum End {
+pub(crate) enum End {
     Done(Vec<u8>),
 }
 
 #[derive(serde::Serialize)]
-struct Caller<'a> {
-    actor: &'a str,
-    operation: &'a str,
-    idempotency: Option<(&'a str, u64)>,
+pub(crate) struct Caller<'a> {
+    pub actor: &'a str,
+    pub operation: &'a str,
+    pub idempotency: Option<(&'a str, u64)>,
 }
 
 #[derive(Debug, PartialEq, serde::Deserialize)]
-enum Reply {
+pub(crate) enum Reply {
     Done(Vec<u8>),
     Replayed(Vec<u8>),
     Refused(Vec<u8>),
@@ -60,9 +60,10 @@ enum Reply {
     Leased { epoch: u64 },
     Fenced,
     Settled,
+    Deferred,
 }
 
-fn command(index: u64, command: &Command, key: Option<(&str, u64)>) -> DiskCommand {
+pub(crate) fn command(index: u64, command: &Command, key: Option<(&str, u64)>) -> DiskCommand {
     let call = Call::Service {
         service: "tally",
         caller: Some(Caller {
@@ -75,7 +76,7 @@ fn command(index: u64, command: &Command, key: Option<(&str, u64)>) -> DiskComma
     entry(index, &call)
 }
 
-fn entry(index: u64, call: &Call<'_>) -> DiskCommand {
+pub(crate) fn entry(index: u64, call: &Call<'_>) -> DiskCommand {
     DiskCommand {
         index,
         time: index * 1_000_000_000,
@@ -83,19 +84,23 @@ fn entry(index: u64, call: &Call<'_>) -> DiskCommand {
     }
 }
 
-fn apply(tables: &mut Tables, disk: &mut dyn Disk, commands: &[DiskCommand]) -> Vec<Reply> {
+pub(crate) fn apply(
+    tables: &mut Tables,
+    disk: &mut dyn Disk,
+    commands: &[DiskCommand],
+) -> Vec<Reply> {
     let outcomes = tables.apply(disk, NOW, commands).expect("the disk works");
     let read = |bytes: &bytes::Bytes| postcard::from_bytes(bytes).expect("a reply");
     outcomes.iter().map(read).collect()
 }
 
-const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
+pub(crate) const NOW: UnixTime = UnixTime::from_nanos(1_800_000_000_000_000_000);
 
-fn done(count: u64) -> Reply {
+pub(crate) fn done(count: u64) -> Reply {
     Reply::Done(postcard::to_stdvec(&count).expect("it encodes"))
 }
 
-fn words(tables: &mut Tables, disk: &mut dyn Disk) -> Vec<(String, i64)> {
+pub(crate) fn words(tables: &mut Tables, disk: &mut dyn Disk) -> Vec<(String, i64)> {
     let read = tables.read(disk, NOW, |reader| {
         reader.all("SELECT word, seen FROM words ORDER BY word", [], |row| {
             Ok((row.get(0)?, row.get(1)?))
@@ -104,7 +109,7 @@ fn words(tables: &mut Tables, disk: &mut dyn Disk) -> Vec<(String, i64)> {
     read.expect("it can be read")
 }
 
-fn add(word: &str) -> Command {
+pub(crate) fn add(word: &str) -> Command {
     Command::Add(word.into())
 }
 

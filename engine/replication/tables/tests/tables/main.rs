@@ -1,5 +1,6 @@
 //! Tables without and with a replica around them, on the operating system's files.
 
+mod deferred;
 mod log;
 mod outbox;
 mod upgrade;
