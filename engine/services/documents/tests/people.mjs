@@ -4,6 +4,7 @@
 // edits go on when standard input has a line: the node of the first port may have died by then.
 import { createRequire } from "node:module";
 import { once } from "node:events";
+import { isDeepStrictEqual } from "node:util";
 
 const [folder, ...ports] = process.argv.slice(2);
 const load = createRequire(`${folder}/node_modules/`);
@@ -38,7 +39,8 @@ async function edit(words) {
   }
 }
 
-const same = () => new Set(people.map(({ document }) => JSON.stringify(document.toJSON()))).size === 1;
+// The order of a map's keys is that of their arrival, which differs between copies.
+const same = () => people.every(({ document }) => isDeepStrictEqual(document.toJSON(), people[0].document.toJSON()));
 
 await until("all are let in", () => people.every(({ provider }) => provider.synced));
 const sees = ({ provider }, count) =>
