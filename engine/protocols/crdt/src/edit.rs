@@ -3,6 +3,7 @@ use crate::{
     counts::Counts,
     document::{Document, Order},
     item::{Item, NONE, NOTHING, Unit},
+    json,
     tree::Tree,
     update::{Deletions, Id, Kind, Shape, Writer, cut, units},
     wire::{Reader, put_buffer},
@@ -544,8 +545,21 @@ impl Edit<'_> {
             }
             cursor.pass(number, mark);
         }
-        for (name, value) in &before {
-            self.put_mark(cursor, name, value);
+        for mark in before {
+            // Parsing may have approximated the value, so continue the mark with its original bytes.
+            let document = &*self.document;
+            let original = document
+                .items_of(cursor.list)
+                .take_while(|_| !mark.1.is_null())
+                .find(|item| item.kind == Kind::Format && document.mark_of(item) == mark)
+                .map(|item| document.held(item).to_vec());
+            match original {
+                Some(bytes) => {
+                    let new = self.insert(cursor.list, cursor.left, Kind::Format, 1, &bytes);
+                    cursor.pass(new, Some(mark));
+                }
+                None => self.put_mark(cursor, &mark.0, &mark.1),
+            }
         }
     }
 
@@ -575,9 +589,6 @@ impl Document {
         let mut reader = Reader(self.held(item));
         let name = reader.text().expect("it was read before").to_owned();
         let value = reader.text().expect("it was read before");
-        (
-            name,
-            serde_json::from_str(value).expect("it was read before"),
-        )
+        (name, json::parse(value).unwrap_or_default())
     }
 }

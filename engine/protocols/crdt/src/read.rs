@@ -3,6 +3,7 @@ use crate::{
     document::Document,
     edit::{Marks, Place},
     item::{Item, NONE},
+    json,
     update::{Kind, Shape},
     wire::{MAX_DEPTH, Reader},
 };
@@ -196,10 +197,9 @@ impl Document {
                     tell(Held::Value(Any::read(&mut reader).expect(READ)));
                 }
             }
-            Kind::Json => {
+            Kind::Json | Kind::Embed => {
                 for _ in 0..item.length {
-                    let text = reader.text().expect(READ);
-                    let value = serde_json::from_str::<Value>(text);
+                    let value = json::parse(reader.text().expect(READ));
                     tell(Held::Value(
                         value.map_or(Any::Undefined, |value| Any::from(&value)),
                     ));
@@ -208,10 +208,6 @@ impl Document {
             Kind::Binary => {
                 let bytes = reader.buffer().expect(READ).to_vec();
                 tell(Held::Value(Any::Bytes(bytes)));
-            }
-            Kind::Embed => {
-                let value: Value = serde_json::from_str(reader.text().expect(READ)).expect(READ);
-                tell(Held::Value(Any::from(&value)));
             }
             Kind::Document => {
                 let guid = reader.text().expect(READ).to_owned();

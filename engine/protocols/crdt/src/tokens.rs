@@ -14,10 +14,10 @@
 //! the same time. Counters keep them all.
 
 use crate::{
-    Any, Document, Edit, EditError, Mutant, Place, any::MAX_EXACT, item::NONE, update::Kind,
+    Any, Document, Edit, EditError, Mutant, Place, any::MAX_EXACT, item::NONE, json, update::Kind,
     wire::Reader,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::ops::Bound;
 
 const COUNTERS: &str = "$counters";
@@ -57,14 +57,14 @@ impl Wins {
 
 /// The beginning that the names of all members about something have.
 fn beginning(path: &[Value]) -> String {
-    let mut name = json!(path).to_string();
+    let mut name = Value::from(path).to_string();
     name.pop();
     name.push(',');
     name
 }
 
 impl Document {
-    /// The members of a map at the root whose names begin like this.
+    /// The members of a map at the root whose names begin like this. U+FFFD also matches a lone surrogate.
     pub(crate) fn members_from<'a>(
         &'a self,
         map: &str,
@@ -72,11 +72,16 @@ impl Document {
     ) -> impl Iterator<Item = (&'a str, Any)> {
         let members = self.roots.get(map);
         let members = members.map(|number| &self.types[*number as usize].members);
-        let from = (Bound::Included(beginning), Bound::Unbounded);
+        let exact = beginning.split(char::REPLACEMENT_CHARACTER).next();
+        let exact = exact.unwrap_or(beginning);
+        let from = (Bound::Included(exact), Bound::Unbounded);
         let members = members.map(|members| members.range::<str, _>(from));
-        let here = move |name: &str| name.starts_with(beginning);
         let members = members.into_iter().flatten();
-        let members = members.take_while(move |(name, _)| here(name));
+        let members = members
+            .take_while(move |(name, _)| name.starts_with(exact))
+            .filter(move |(name, _)| {
+                exact == beginning || json::well_formed(name).starts_with(beginning)
+            });
         members.filter_map(|(name, list)| Some((&name[..], self.value_of(*list)?)))
     }
 
@@ -100,7 +105,7 @@ impl Document {
         let mut all = Vec::<(Vec<Value>, Vec<Any>)>::new();
         // Those about one thing lie side by side.
         for (name, value) in self.members_from(map, "") {
-            let path = serde_json::from_str::<Vec<Value>>(name);
+            let path = serde_json::from_str::<Vec<Value>>(&json::well_formed(name));
             // A client of Yjs may have put something there that is not by an author. It is about its own name.
             let mut path = path.unwrap_or_else(|_| vec![name.into(), Value::Null]);
             path.pop();
@@ -158,7 +163,7 @@ impl Document {
             match &path[..] {
                 [Value::String(name)] => drop(all.insert(name.clone(), value)),
                 [Value::String(name), element] => {
-                    let set = all.entry(name).or_insert_with(|| json!([]));
+                    let set = all.entry(name).or_insert_with(|| Value::Array(Vec::new()));
                     if let (Value::Array(set), Value::Bool(true)) = (set, value) {
                         set.push(element.clone());
                     }
@@ -244,13 +249,22 @@ impl Edit<'_> {
         }
     }
 
+    /// The name under which a member is stored: a Yjs client may have written a lone surrogate where `name` has U+FFFD.
+    fn stored_name(&self, map: &str, name: &str) -> String {
+        let mut members = self.document().members_from(map, name);
+        let stored = name
+            .contains(char::REPLACEMENT_CHARACTER)
+            .then(|| members.next());
+        stored.flatten().map_or(name, |member| member.0).to_owned()
+    }
+
     pub(crate) fn write_member(&mut self, map: &str, name: &str, value: &Any) {
-        let written = self.set(&Place::from(map), name, value);
+        let written = self.set(&Place::from(map), &self.stored_name(map, name), value);
         written.expect("there is every map at the root");
     }
 
     pub(crate) fn take_out(&mut self, map: &str, name: &str) {
-        let taken = self.unset(&Place::from(map), name);
+        let taken = self.unset(&Place::from(map), &self.stored_name(map, name));
         taken.expect("there is every map at the root");
     }
 }

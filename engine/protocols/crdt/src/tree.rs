@@ -5,7 +5,7 @@
 //! where it is: `{"under": node or null, "at": [numbers], "before": the same about where it was moved from}`. The nodes under one are
 //! in the order of `at`, compared number by number.
 
-use crate::{Any, Document, Edit, EditError, Mutant};
+use crate::{Any, Document, Edit, EditError, Mutant, json::well_formed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,15 +69,20 @@ impl Spot {
     }
 }
 
+/// The parts of a member's name.
+fn path(member: &str) -> Option<Vec<String>> {
+    serde_json::from_str(&well_formed(member)).ok()
+}
+
 impl Tree {
     fn read(document: &Document, name: &str) -> Tree {
         let beginning = format!("[{},", Value::from(name));
         let mut nodes = BTreeMap::new();
         let mut places = BTreeMap::new();
         for (member, value) in document.members_from(TREES, &beginning) {
-            match serde_json::from_str::<Vec<String>>(member).as_deref() {
-                Ok([_, id]) => drop(nodes.insert(id.clone(), value)),
-                Ok([_, id, _]) => drop(places.insert(id.clone(), value.to_json())),
+            match path(member).as_deref() {
+                Some([_, id]) => drop(nodes.insert(id.clone(), value)),
+                Some([_, id, _]) => drop(places.insert(id.clone(), value.to_json())),
                 _ => {}
             }
         }
@@ -249,7 +254,6 @@ impl Document {
 
     /// All trees as JSON.
     pub(crate) fn trees(&self) -> Value {
-        let path = |member: &str| serde_json::from_str::<Vec<String>>(member).ok();
         let names = self
             .members_from(TREES, "")
             .filter_map(|(member, _)| path(member));

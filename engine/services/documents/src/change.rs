@@ -1,4 +1,4 @@
-use holdfast_crdt::{Any, Edit, EditError, Marks, Place, Shape, Wins};
+use holdfast_crdt::{Any, Edit, EditError, MAX_DEPTH, Marks, Place, Shape, Wins};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -168,9 +168,39 @@ fn wins(strict: bool) -> Wins {
     }
 }
 
+/// The number of arrays and objects around the innermost part of a value.
+fn depth(value: &Any) -> usize {
+    let deepest = match value {
+        Any::Array(elements) => elements.iter().map(depth).max(),
+        Any::Object(members) => members.iter().map(|(_, member)| depth(member)).max(),
+        _ => None,
+    };
+    deepest.map_or(0, |deepest| deepest + 1)
+}
+
 impl Change {
+    /// The values that it stores in Yjs' binary encoding.
+    fn values(&self) -> &[Value] {
+        match self {
+            Change::Insert { values, .. } => values,
+            Change::Set { value, .. } | Change::Assign { value, .. } => std::slice::from_ref(value),
+            Change::Place { value, .. } => value.as_slice(),
+            _ => &[],
+        }
+    }
+
     /// Makes the change. The error says why it is not possible.
     pub(crate) fn make(&self, edit: &mut Edit<'_>) -> Result<(), String> {
+        if self
+            .values()
+            .iter()
+            .any(|value| depth(&value.into()) > MAX_DEPTH)
+        {
+            return Err(format!(
+                "a value is nested more than {MAX_DEPTH} levels deep: flatten it, or store it as a string"
+            ));
+        }
+
         let (name, made) = match self {
             Change::Write {
                 to,

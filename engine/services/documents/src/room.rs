@@ -39,6 +39,8 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const AGAIN: Duration = Duration::from_millis(500);
 /// Most bytes of updates that are stored by one command, as long as there is more than one.
 const MAX_BATCH: usize = 1 << 20;
+/// The node takes a new author ID beyond this clock value, so that no change overflows the clock's 32 bits.
+const MAX_CLOCK: u32 = u32::MAX / 2;
 /// Farewells after which a client of Yjs does not come back.
 const DAMAGED: Farewell = (4400, "this is no update of a document");
 const DELETED: Farewell = (4404, "the document was deleted: begin a new copy");
@@ -242,7 +244,11 @@ impl Rooms {
             let read = move |tables: Tables<'_>| service::read(tables, &own);
             let read = asked.backend.read_tables(Consistency::Linearizable, read);
             let mut document = read.await?.unwrap_or_default();
-            let author = self.0.author.load(Ordering::Relaxed);
+            let mut author = self.0.author.load(Ordering::Relaxed);
+            if document.state_vector().get(author) > MAX_CLOCK {
+                author = new_author(&self.0.backend);
+                self.0.author.store(author, Ordering::Relaxed);
+            }
             let size = document.size();
             let mut edit = document.edit(author);
             for (place, change) in changes.iter().enumerate() {

@@ -5,6 +5,8 @@
     reason = "clients from outside run in processes of their own"
 )]
 
+mod round_trip;
+
 use holdfast_fixtures::{Engine, skip};
 use std::{
     io::{BufRead, BufReader, Write},

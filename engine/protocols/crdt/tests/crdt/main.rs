@@ -3,6 +3,7 @@
 mod converge;
 mod difference;
 mod histories;
+mod json;
 mod malformed;
 mod shared;
 mod yjs;
