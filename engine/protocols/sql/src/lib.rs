@@ -28,7 +28,7 @@ pub use array::{Array, Batch, Builder, bits};
 pub use bind::{Catalog, Environment, Moment, Planner, Query};
 pub use error::{Error, ErrorKind, Result, excerpt};
 pub use eval::cast;
-pub use parse::{Dialect, parse, parse_name, parse_type, quote};
+pub use parse::{Dialect, parse, parse_in, parse_name, parse_type, quote};
 pub use polars_arrow::bitmap::Bitmap;
 pub use run::{Budget, Context, Cursor, Reservation, Scanned, sorted_order};
 pub use statement::{Name, Statement};

@@ -26,6 +26,11 @@ impl Name {
         }
     }
 
+    /// True if it names its schema and no table, as in `CREATE SCHEMA`.
+    pub fn is_schema(&self) -> bool {
+        self.table.is_empty()
+    }
+
     /// Gives it a schema, unless it has one. ClickHouse's `default` is PostgreSQL's `public`.
     #[must_use]
     pub fn within(&self, schema: &str) -> Name {
@@ -94,6 +99,32 @@ impl Select {
     }
 }
 
+/// A statement with the clauses that its session must apply or reject.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Parsed {
+    /// The statement.
+    pub statement: Statement,
+    /// The name in ClickHouse's `FORMAT` clause.
+    pub format: Option<String>,
+    /// The names and values in ClickHouse's `SETTINGS` clauses.
+    pub settings: Vec<(String, String)>,
+    /// All that a [`Statement::Control`] does to the session's settings, transaction modes included.
+    pub assignments: Vec<Assignment>,
+}
+
+/// A change of one setting of a session.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Assignment {
+    /// The setting in lower case, or `all`.
+    pub name: String,
+    /// `None` resets it.
+    pub value: Option<String>,
+    /// True if it ends with the transaction.
+    pub is_local: bool,
+}
+
 /// A statement.
 #[derive(Clone, Debug)]
 pub enum Statement {
@@ -113,9 +144,9 @@ pub enum Statement {
     Change(Change),
     /// `TRUNCATE`.
     Truncate(Vec<Change>),
-    /// `CREATE TABLE`.
+    /// `CREATE TABLE`, or `CREATE SCHEMA` if the name [is that of a schema](Name::is_schema).
     Create(Create),
-    /// `DROP TABLE`.
+    /// `DROP TABLE`, or `DROP SCHEMA` of an empty schema.
     Drop(Vec<Name>, IfAbsent),
     /// `DROP SCHEMA ... CASCADE`, or ClickHouse's `DROP DATABASE`.
     DropSchema(String),

@@ -121,7 +121,7 @@ impl<'a> Planner<'a> {
             .into_iter()
             .map(|key| {
                 self.expr(&key.expr)
-                    .map(|expr| self.sort_key(expr, &key.options))
+                    .and_then(|expr| self.sort_key(expr, key))
             })
             .collect::<Result<_>>()?;
         over.condition.extend(
@@ -149,6 +149,13 @@ impl<'a> Planner<'a> {
                 .coerce(argument, Type::Float64)
                 .map_err(|error| error.at(name))
         };
+        let has_own_order =
+            name.starts_with("arg") || name.ends_with("_by") || name.starts_with("quantile");
+        refuse([(
+            has_own_order && !over.order.is_empty(),
+            &format!("{name} with an order"),
+        )])?;
+
         let fewer = u8::from(!name.ends_with("pop"));
         match (name, arguments.len()) {
             ("count", 0) => self.folded(Fold::Count, Expr::int(1), Type::Int64, over),

@@ -1,6 +1,10 @@
 //! Calls of functions.
 
-use super::{Planner, coerce::is_open, refuse};
+use super::{
+    Planner,
+    clauses::{check_function, has_aggregate_clauses},
+    coerce::is_open,
+};
 use crate::{
     Error, ErrorKind, Result, Type, Value,
     expr::{Arithmetic, Comparison, Counter, Expr, Op},
@@ -58,17 +62,12 @@ pub(super) fn wrong_count(name: &str, count: usize) -> Error {
 
 impl<'a> Planner<'a> {
     pub(super) fn function(&mut self, function: &'a ast::Function) -> Result<Expr> {
-        refuse([(function.null_treatment.is_some(), "IGNORE NULLS")])?;
+        check_function(function)?;
         let name = name_of(function);
         if let Some(result) = self.aggregate_or_window(&name, function)? {
             return Ok(result);
         }
-        let has_clauses = matches!(&function.args, FunctionArguments::List(list) if list.duplicate_treatment.is_some() || !list.clauses.is_empty());
-        if has_clauses
-            || function.filter.is_some()
-            || !function.within_group.is_empty()
-            || function.parameters != FunctionArguments::None
-        {
+        if has_aggregate_clauses(function) {
             return Err(
                 ErrorKind::NoFunction.because(format!("there is no aggregate function {name}"))
             );

@@ -1,8 +1,8 @@
 //! The queries behind `INSERT`, `UPDATE` and `DELETE`.
 
-use super::{Planner, Query, invalid, query::with_constants, scope::Reach};
+use super::{Planner, Query, clauses::check_query, invalid, query::with_constants, scope::Reach};
 use crate::{
-    ErrorKind, Field, Result, Value,
+    ErrorKind, Field, Name, Result, Value,
     expr::Expr,
     quote,
     statement::{Change, Select, find_name, suggestion},
@@ -13,6 +13,7 @@ impl<'a> Planner<'a> {
     /// Plans the rows of an `INSERT`, for these columns with their defaults. The answer has the types of the first ones of them.
     pub fn insertion(&mut self, rows: &'a Select, targets: &[(Field, Value)]) -> Result<Query> {
         let query = &rows.query;
+        check_query(query)?;
         if let ast::SetExpr::Values(values) = &*query.body
             && query.with.is_none()
             && query.order_by.is_none()
@@ -63,7 +64,10 @@ impl<'a> Planner<'a> {
     /// updated, and last the table's hidden column, which numbers its rows.
     pub fn change(&mut self, change: &'a Change, targets: &[(Field, Value)]) -> Result<Query> {
         let table = self.scan(self.catalog.table(&change.table, None)?);
-        let mut entries = table.entries(change.alias.as_ref().unwrap_or(&change.table.table));
+        let mut entries = table.entries(&match &change.alias {
+            Some(alias) => Name::new("", alias),
+            None => self.qualified(&change.table),
+        });
         entries
             .iter_mut()
             .skip(targets.len())

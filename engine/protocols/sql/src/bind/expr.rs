@@ -54,40 +54,38 @@ impl<'a> Planner<'a> {
     fn value(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         use ast::Expr::*;
         match written {
-            Identifier(name) => self.column(None, &self.fold(name)),
-            CompoundIdentifier(parts) => self.column(
-                Some(&self.fold(&parts[parts.len() - 2])),
-                &self.fold(&parts[parts.len() - 1]),
-            ),
+            Identifier(name) => self.column(None, name),
+            CompoundIdentifier(parts) if let [table @ .., name] = &parts[..] => {
+                self.column(Some(&self.table_name(table)?), name)
+            }
             Value(value) => self.literal(&value.value),
             Nested(inner) => self.expr(inner),
             Collate { expr, collation }
-                if ["default", "c", "posix"].contains(
-                    &&*self
-                        .environment
-                        .dialect
-                        .table_name(collation)?
-                        .table
-                        .to_lowercase(),
-                ) =>
+                if ["default", "c", "posix"]
+                    .contains(&&*self.object_name(collation)?.table.to_lowercase()) =>
             {
                 self.expr(expr)
             }
-            TypedString(typed) => self
-                .literal(&typed.value.value)
-                .and_then(|text| self.cast(text, &typed.data_type)),
+            TypedString(ast::TypedString {
+                data_type,
+                value,
+                uses_odbc_syntax: _,
+            }) => self
+                .literal(&value.value)
+                .and_then(|text| self.cast(text, data_type)),
             Cast {
                 kind: CastKind::Cast | CastKind::DoubleColon,
                 expr,
                 data_type,
+                array: false,
                 format: None,
-                ..
             } => self.expr(expr).and_then(|expr| self.cast(expr, data_type)),
             Cast {
+                kind: CastKind::TryCast | CastKind::SafeCast,
                 expr,
                 data_type,
+                array: false,
                 format: None,
-                ..
             } => match (self.expr(expr)?, type_of(data_type)?.0) {
                 (expr, ty) if can_cast(expr.ty, ty) => Ok(Expr::call(Op::TryCast, ty, vec![expr])),
                 (expr, ty) => self.convert(expr, ty),
@@ -132,7 +130,8 @@ impl<'a> Planner<'a> {
                 operand,
                 conditions,
                 else_result,
-                ..
+                case_token: _,
+                end_token: _,
             } => {
                 let mut branches = Vec::new();
                 for branch in conditions {
@@ -167,18 +166,6 @@ impl<'a> Planner<'a> {
             IsNotTrue(test) => or_false(self.condition(test)?).not(),
             IsFalse(test) => or_false(self.condition(test)?.not()),
             IsNotFalse(test) => or_false(self.condition(test)?.not()).not(),
-            IsDistinctFrom(one, other) | IsNotDistinctFrom(one, other) => {
-                let (one, other) = (self.expr(one)?, self.expr(other)?);
-                let both_null = Expr::test(
-                    Op::And,
-                    vec![one.clone().is_null(), other.clone().is_null()],
-                );
-                let same = Expr::test(
-                    Op::Coalesce,
-                    vec![self.compare(Comparison::Equal, one, other)?, both_null],
-                );
-                negated_if(&matches!(written, IsDistinctFrom(..)), same)
-            }
             Between {
                 expr,
                 negated,
@@ -224,7 +211,7 @@ impl<'a> Planner<'a> {
                 left,
                 compare_op,
                 right,
-                ..
+                is_some: _,
             } if let Some(comparison) = comparison_of(compare_op) => {
                 self.any_of(left, comparison, right)?
             }
@@ -249,13 +236,9 @@ impl<'a> Planner<'a> {
                 pattern,
                 escape_char,
             } => {
-                let escape = escape_char.as_ref().map_or(Some('\\'), |escape| {
-                    escape
-                        .value
-                        .clone()
-                        .into_string()
-                        .and_then(|escape| escape.chars().next())
-                });
+                let escape = escape_char
+                    .as_ref()
+                    .map_or(Ok(Some('\\')), |escape| escape_character(&escape.value))?;
                 let syntax = if matches!(written, Like { .. }) {
                     Syntax::Like(escape)
                 } else {
@@ -272,7 +255,11 @@ impl<'a> Planner<'a> {
     fn special_call(&mut self, written: &'a ast::Expr) -> Result<Expr> {
         use ast::Expr::*;
         let (name, arguments): (_, Vec<&ast::Expr>) = match written {
-            Extract { field, expr, .. } => {
+            Extract {
+                field,
+                expr,
+                syntax: _,
+            } => {
                 return self
                     .expr(expr)
                     .and_then(|time| self.extract(&field.to_string(), time));
@@ -295,7 +282,7 @@ impl<'a> Planner<'a> {
                 substring_from,
                 substring_for,
                 special,
-                ..
+                shorthand: _,
             } => {
                 let mut arguments = self.exprs(
                     [expr]
@@ -414,16 +401,6 @@ impl<'a> Planner<'a> {
         {
             return self.literal(&ast::Value::Number(format!("-{number}"), false));
         }
-        // A sign binds tighter than ^.
-        if let ast::Expr::BinaryOp { left, op, right } = written
-            && op.to_string() == "^"
-        {
-            let arguments = vec![
-                self.deeper(|planner| planner.negation(left))?,
-                self.expr(right)?,
-            ];
-            return self.call("power", arguments);
-        }
         match self.expr(written)? {
             number if number.ty.is_float() || number.ty == Type::Interval => {
                 self.arithmetic(Arithmetic::Multiply, number, Expr::int(-1))
@@ -463,9 +440,24 @@ impl<'a> Planner<'a> {
     }
 
     fn interval(&mut self, interval: &'a ast::Interval) -> Result<Expr> {
-        refuse([(interval.last_field.is_some(), "INTERVAL ... TO")])?;
-        let amount = self.expr(&interval.value)?;
-        let Some(unit) = &interval.leading_field else {
+        let ast::Interval {
+            value,
+            leading_field,
+            leading_precision,
+            last_field,
+            fractional_seconds_precision,
+        } = interval;
+        refuse([
+            (last_field.is_some(), "INTERVAL ... TO"),
+            (
+                leading_precision
+                    .or(*fractional_seconds_precision)
+                    .is_some(),
+                "the precision of an interval",
+            ),
+        ])?;
+        let amount = self.expr(value)?;
+        let Some(unit) = leading_field else {
             return self.coerce(amount, Type::Interval);
         };
         let unit = Expr::literal(Type::Interval, Type::Interval.read(&format!("1 {unit}"))?);
@@ -544,14 +536,49 @@ impl<'a> Planner<'a> {
         comparison: Comparison,
         right: &'a ast::Expr,
     ) -> Result<Expr> {
-        let list = match right {
+        match right {
             ast::Expr::Subquery(query) => return self.any_row(left, comparison, query),
-            ast::Expr::Nested(inner)
-            | ast::Expr::Cast {
-                expr: inner,
-                data_type: ast::DataType::Array(_),
-                ..
-            } => return self.deeper(|planner| planner.any_of(left, comparison, inner)),
+            ast::Expr::Nested(inner) => {
+                return self.deeper(|planner| planner.any_of(left, comparison, inner));
+            }
+            _ => {}
+        }
+
+        let list = self.elements(right)?;
+        let value = self.expr(left)?;
+        match comparison {
+            Comparison::Equal => self.among(value, list),
+            _ => Ok(Expr::joined(
+                Op::Or,
+                list.into_iter()
+                    .map(|item| self.compare(comparison, value.clone(), item))
+                    .collect::<Result<_>>()?,
+            )),
+        }
+    }
+
+    /// The elements of a constant array.
+    fn elements(&mut self, array: &'a ast::Expr) -> Result<Vec<Expr>> {
+        Ok(match array {
+            ast::Expr::Nested(inner) => self.deeper(|planner| planner.elements(inner))?,
+            ast::Expr::Cast {
+                kind: CastKind::Cast | CastKind::DoubleColon,
+                expr,
+                data_type:
+                    ast::DataType::Array(
+                        ast::ArrayElemTypeDef::SquareBracket(ty, _)
+                        | ast::ArrayElemTypeDef::AngleBracket(ty)
+                        | ast::ArrayElemTypeDef::Parenthesis(ty),
+                    ),
+                array: false,
+                format: None,
+            } => {
+                let elements = self.deeper(|planner| planner.elements(expr))?;
+                elements
+                    .into_iter()
+                    .map(|element| self.cast(element, ty))
+                    .collect::<Result<_>>()?
+            }
             ast::Expr::Array(array) => self.exprs(&array.elem)?,
             ast::Expr::Function(function)
                 if super::calls::name_of(function) == "current_schemas" =>
@@ -569,17 +596,18 @@ impl<'a> Planner<'a> {
                 } => vec![Expr::null(Type::Text)],
                 _ => return Err(Error::unsupported("ANY of a column")),
             },
-        };
-        let value = self.expr(left)?;
-        match comparison {
-            Comparison::Equal => self.among(value, list),
-            _ => Ok(Expr::joined(
-                Op::Or,
-                list.into_iter()
-                    .map(|item| self.compare(comparison, value.clone(), item))
-                    .collect::<Result<_>>()?,
-            )),
-        }
+        })
+    }
+}
+
+/// The character after `ESCAPE`. An empty string means none.
+fn escape_character(written: &ast::Value) -> Result<Option<char>> {
+    match written.clone().into_string() {
+        Some(text) if text.chars().count() <= 1 => Ok(text.chars().next()),
+        _ => invalid(format!(
+            "ESCAPE takes a string of at most one character, not {}",
+            crate::excerpt(&written.to_string())
+        )),
     }
 }
 

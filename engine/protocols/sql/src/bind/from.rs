@@ -1,11 +1,13 @@
 //! The tables and joins after `FROM`.
 
 use super::{
-    Bound, Moment, Planner, invalid, refuse,
+    Bound, Moment, Planner,
+    clauses::{check_alias, check_function_name},
+    invalid, refuse,
     scope::{Entry, Reach, lookup},
 };
 use crate::{
-    Error, ErrorKind, Field, Result, Table, Type, Value,
+    Error, ErrorKind, Field, Name, Result, Table, Type, Value,
     expr::{Arithmetic, Comparison, Expr, Op},
     plan::{JoinKind, Plan},
     quote,
@@ -92,7 +94,7 @@ impl<'a> Planner<'a> {
         };
         let is_empty = |factor: &TableFactor| match factor {
             TableFactor::Table { name, .. } => {
-                let name = self.environment.dialect.table_name(name);
+                let name = self.object_name(name);
                 name.is_ok_and(|name| {
                     self.named_query(&name).is_none() && self.catalog.is_always_empty(&name)
                 })
@@ -117,9 +119,16 @@ impl<'a> Planner<'a> {
 
     fn joined(&mut self, joined: &'a ast::TableWithJoins) -> Result<From> {
         use JoinOperator::*;
-        let mut left = self.factor(&joined.relation)?;
-        for join in &joined.joins {
-            let (kind, constraint) = match &join.join_operator {
+        let ast::TableWithJoins { relation, joins } = joined;
+        let mut left = self.factor(relation)?;
+        for join in joins {
+            // `GLOBAL` is about shards, and every node has all rows.
+            let ast::Join {
+                relation,
+                global: _,
+                join_operator,
+            } = join;
+            let (kind, constraint) = match join_operator {
                 Join(constraint) | Inner(constraint) | CrossJoin(constraint) => {
                     (JoinKind::Inner, constraint)
                 }
@@ -130,9 +139,9 @@ impl<'a> Planner<'a> {
                 Anti(constraint) | LeftAnti(constraint) => (JoinKind::Anti, constraint),
                 _ => return Err(Error::unsupported(join)),
             };
-            let right = self.factor(&join.relation)?;
+            let right = self.factor(relation)?;
             left = match constraint {
-                JoinConstraint::None if matches!(join.join_operator, CrossJoin(_)) => {
+                JoinConstraint::None if matches!(join_operator, CrossJoin(_)) => {
                     left.join(kind, right, Vec::new())?
                 }
                 JoinConstraint::None => {
@@ -142,7 +151,7 @@ impl<'a> Planner<'a> {
                 JoinConstraint::Using(names) => {
                     let names = names
                         .iter()
-                        .map(|name| Ok(self.environment.dialect.table_name(name)?.table))
+                        .map(|name| Ok(self.object_name(name)?.table))
                         .collect::<Result<Vec<_>>>()?;
                     self.join_using(left, kind, right, &names)?
                 }
@@ -222,7 +231,7 @@ impl<'a> Planner<'a> {
                 _ => one.expr,
             };
             merged.push(Entry {
-                table: String::new(),
+                table: Name::new("", ""),
                 name: one.name,
                 expr,
                 reach: Reach::Usual,
@@ -233,7 +242,7 @@ impl<'a> Planner<'a> {
         Ok(joined)
     }
 
-    fn named_query(&self, name: &crate::Name) -> Option<usize> {
+    fn named_query(&self, name: &Name) -> Option<usize> {
         self.named
             .iter()
             .rposition(|named| name.schema.is_empty() && self.fold(&named.alias.name) == name.table)
@@ -250,42 +259,34 @@ impl<'a> Planner<'a> {
                 with_hints,
                 with_ordinality,
                 partitions,
+                json_path,
                 sample,
-                ..
+                index_hints,
             } => {
                 refuse([
                     (*with_ordinality, "WITH ORDINALITY"),
                     (sample.is_some(), "TABLESAMPLE"),
+                    (!partitions.is_empty(), "PARTITION after a table"),
                     (
-                        !partitions.is_empty() || !with_hints.is_empty(),
-                        "a hint or partition after a table",
+                        !with_hints.is_empty() || !index_hints.is_empty(),
+                        "a hint after a table",
+                    ),
+                    (json_path.is_some(), "a JSON path after a table"),
+                    (
+                        args.is_some() && version.is_some(),
+                        "AS OF after a function",
                     ),
                 ])?;
-                let name = self.environment.dialect.table_name(name)?;
-                let (bound, hidden) = match (args, self.named_query(&name)) {
-                    (Some(arguments), _) => (
-                        self.table_function(&name.table, &arguments.args, alias.as_ref())?,
-                        0,
-                    ),
-                    (None, Some(at)) if version.is_none() => (self.named_at(at)?, 0),
-                    (None, _) => {
-                        let moment = version
-                            .as_ref()
-                            .map(|version| self.moment(version))
-                            .transpose()?;
-                        let table = self.catalog.table(&name, moment.flatten())?;
-                        let hidden = table.hidden;
-                        (self.scan(table), hidden)
-                    }
-                };
-                (bound, hidden, name.table, alias)
+                let (bound, hidden, name) =
+                    self.relation(name, args.as_ref(), version.as_ref(), alias.as_ref())?;
+                (bound, hidden, name, alias)
             }
             TableFactor::Derived {
                 lateral: false,
                 subquery,
                 alias,
                 sample: None,
-            } => (self.bind_query(subquery)?, 0, String::new(), alias),
+            } => (self.bind_query(subquery)?, 0, Name::new("", ""), alias),
             TableFactor::Derived { lateral: true, .. } => {
                 return Err(Error::unsupported("LATERAL"));
             }
@@ -296,8 +297,11 @@ impl<'a> Planner<'a> {
             other => return Err(Error::unsupported(format!("FROM {other}"))),
         };
         let bound = self.renamed(bound, alias.as_ref())?;
-        let mut entries =
-            bound.entries(&alias.as_ref().map_or(name, |alias| self.fold(&alias.name)));
+        let mut entries = bound.entries(
+            &alias
+                .as_ref()
+                .map_or(name, |alias| Name::new("", &self.fold(&alias.name))),
+        );
         entries
             .iter_mut()
             .rev()
@@ -308,6 +312,30 @@ impl<'a> Planner<'a> {
             entries,
             tables: 1,
         })
+    }
+
+    /// Plans a table, a table function or a query of `WITH`. Also returns its number of hidden columns, and its name.
+    fn relation(
+        &mut self,
+        written: &ast::ObjectName,
+        arguments: Option<&'a ast::TableFunctionArgs>,
+        version: Option<&'a TableVersion>,
+        alias: Option<&ast::TableAlias>,
+    ) -> Result<(Bound, usize, Name)> {
+        let name = self.object_name(written)?;
+        if let Some(ast::TableFunctionArgs { args, settings }) = arguments {
+            refuse([(settings.is_some(), "SETTINGS in a table function")])?;
+            check_function_name(written)?;
+            return Ok((self.table_function(&name.table, args, alias)?, 0, name));
+        }
+        if let (Some(at), None) = (self.named_query(&name), version) {
+            return Ok((self.named_at(at)?, 0, name));
+        }
+
+        let moment = version.map(|version| self.moment(version)).transpose()?;
+        let table = self.catalog.table(&name, moment.flatten())?;
+        let hidden = table.hidden;
+        Ok((self.scan(table), hidden, self.qualified(&name)))
     }
 
     /// Plans a query of `WITH` for one of its uses. It sees only those before it.
@@ -321,6 +349,7 @@ impl<'a> Planner<'a> {
     }
 
     fn renamed(&self, mut bound: Bound, alias: Option<&ast::TableAlias>) -> Result<Bound> {
+        alias.map(check_alias).transpose()?;
         let names = alias.map_or(&[][..], |alias| &alias.columns);
         if names.len() > bound.columns.len() {
             return invalid(format!(

@@ -3,6 +3,7 @@
 mod aggregates;
 mod calls;
 mod changes;
+mod clauses;
 mod coerce;
 mod expr;
 mod from;
@@ -34,6 +35,11 @@ const MAX_DEPTH: usize = 200;
 pub trait Catalog {
     /// Returns a table as it is now, or as it was.
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table>;
+
+    /// Gives a name the schema in which the search path finds it. A name that it does not find stays as it is.
+    fn qualify(&self, name: &Name) -> Name {
+        name.clone()
+    }
 
     /// Lists the tables with their numbers in PostgreSQL's catalogue and their bytes on the disk.
     fn listed(&self) -> Vec<(Name, i64, u64)> {
@@ -259,6 +265,22 @@ impl<'a> Planner<'a> {
 
     fn fold(&self, identifier: &ast::Ident) -> String {
         self.environment.dialect.fold(identifier)
+    }
+
+    fn table_name<'i>(&self, parts: impl IntoIterator<Item = &'i ast::Ident>) -> Result<Name> {
+        let database = self.environment.settings.get("database");
+        self.environment
+            .dialect
+            .table_name(parts, database.map(String::as_str))
+    }
+
+    fn object_name(&self, name: &ast::ObjectName) -> Result<Name> {
+        self.table_name(crate::parse::identifiers(name))
+    }
+
+    /// The name of a table with its schema.
+    fn qualified(&self, name: &Name) -> Name {
+        self.catalog.qualify(name).within(&self.environment.schema)
     }
 
     fn is_clickhouse(&self) -> bool {

@@ -9,6 +9,7 @@ use crate::{
     Error, ErrorKind, Result, Type, Value,
     eval::{Pattern, Syntax},
     expr::{Arithmetic, Comparison, Expr, Op},
+    parse::{DISTINCT, NOT_DISTINCT},
     time::Interval,
 };
 use sqlparser::ast::BinaryOperator;
@@ -52,6 +53,8 @@ impl Planner<'_> {
             "/" => self.arithmetic(Arithmetic::Divide, left, right),
             "%" => self.arithmetic(Arithmetic::Remainder, left, right),
             "=" => self.compare(Comparison::Equal, left, right),
+            DISTINCT => self.not_distinct(left, right).map(Expr::not),
+            NOT_DISTINCT => self.not_distinct(left, right),
             "^" => self.call("power", vec![left, right]),
             "&" => self.call("bitand", vec![left, right]),
             "|" => self.call("bitor", vec![left, right]),
@@ -75,6 +78,17 @@ impl Planner<'_> {
             _ => Err(Error::unsupported(format!("the operator {op}"))),
         }?;
         Ok(if is_negated { result.not() } else { result })
+    }
+
+    fn not_distinct(&mut self, one: Expr, other: Expr) -> Result<Expr> {
+        let both_null = Expr::test(
+            Op::And,
+            vec![one.clone().is_null(), other.clone().is_null()],
+        );
+        Ok(Expr::test(
+            Op::Coalesce,
+            vec![self.compare(Comparison::Equal, one, other)?, both_null],
+        ))
     }
 
     pub(super) fn matches(&mut self, text: Expr, pattern: Expr, syntax: Syntax) -> Result<Expr> {

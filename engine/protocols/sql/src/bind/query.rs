@@ -1,20 +1,22 @@
 //! Queries: `WITH`, set operations, `VALUES`, and the order and limit of their rows.
 
 use super::{
-    Bound, Planner, invalid, refuse,
+    Bound, Planner,
+    clauses::check_query,
+    invalid, refuse,
     scope::{Entry, Reach},
 };
 use crate::{
-    Error, Field, Result, Table, Type, Value,
+    Error, Field, Name, Result, Table, Type, Value,
     expr::{Comparison, Expr, Kind, Op, Var},
     plan::{Aggregate, Fold, Plan, SortKey},
 };
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 
 impl Bound {
-    pub fn entries(&self, table: &str) -> Vec<Entry> {
+    pub fn entries(&self, table: &Name) -> Vec<Entry> {
         let entry = |(name, var): &(String, Var)| Entry {
-            table: table.to_owned(),
+            table: table.clone(),
             name: name.clone(),
             expr: (*var).into(),
             reach: Reach::Usual,
@@ -65,12 +67,7 @@ impl Ending<'_> {
 
 impl<'a> Planner<'a> {
     pub(super) fn bind_query(&mut self, query: &'a ast::Query) -> Result<Bound> {
-        let is_recursive = query.with.as_ref().is_some_and(|with| with.recursive);
-        refuse([
-            (is_recursive, "WITH RECURSIVE"),
-            (!query.locks.is_empty(), "FOR UPDATE"),
-            (query.for_clause.is_some(), "FOR after a query"),
-        ])?;
+        check_query(query)?;
         let before = self.named.len();
         self.named
             .extend(query.with.iter().flat_map(|with| &with.cte_tables));
@@ -84,9 +81,10 @@ impl<'a> Planner<'a> {
                     .iter()
                     .map(|(name, var)| (name.clone(), (*var).into()))
                     .collect();
-                let (keys, scope) = planner.within(bound.entries(""), |planner| {
-                    planner.order(ending.order, &items)
-                })?;
+                let (keys, scope) = planner
+                    .within(bound.entries(&Name::new("", "")), |planner| {
+                        planner.order(ending.order, &items)
+                    })?;
                 refuse([(
                     !scope.subqueries.is_empty(),
                     "a subquery in the order of a UNION",
@@ -118,7 +116,6 @@ impl<'a> Planner<'a> {
         };
         let mut most = self.count(limit)?;
         if let Some(fetch) = &query.fetch {
-            refuse([(fetch.with_ties, "WITH TIES"), (fetch.percent, "PERCENT")])?;
             most = self.count(fetch.quantity.as_ref())?.or(Some(1));
         }
         Ok(Ending {
@@ -313,8 +310,13 @@ impl<'a> Planner<'a> {
         values: &'a ast::Values,
         targets: Option<&[(Field, Value)]>,
     ) -> Result<Bound> {
+        let ast::Values {
+            explicit_row: _,
+            value_keyword: _,
+            rows: written_rows,
+        } = values;
         let (mut plans, mut rows) = (Vec::new(), Vec::new());
-        for (number, written) in (1..).zip(&values.rows) {
+        for (number, written) in (1..).zip(written_rows) {
             let (row, scope) = self.within(Vec::new(), |planner| match targets {
                 None => written
                     .content

@@ -2,7 +2,7 @@
 
 use super::{Planner, invalid, subquery::Subquery};
 use crate::{
-    ErrorKind, Result, excerpt,
+    ErrorKind, Name, Result, excerpt,
     expr::{Expr, Var},
     plan::{Aggregate, Window},
     quote,
@@ -12,10 +12,20 @@ use sqlparser::ast;
 
 #[derive(Clone)]
 pub(super) struct Entry {
-    pub table: String,
+    /// An alias has no schema.
+    pub table: Name,
     pub name: String,
     pub expr: Expr,
     pub reach: Reach,
+}
+
+impl Entry {
+    /// True if the qualifier of a column, such as `t` or `s.t`, names its table.
+    pub fn belongs_to(&self, qualifier: &Name, alike: impl Fn(&str, &str) -> bool) -> bool {
+        alike(&self.table.table, &qualifier.table)
+            && (qualifier.schema.is_empty()
+                || alike(&self.table.schema, &qualifier.within("").schema))
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,12 +54,12 @@ pub(super) struct Scope<'a> {
 }
 
 /// The places of the entries with a name: those that are spelt alike, or else those that differ in case alone.
-pub(super) fn lookup(entries: &[Entry], table: Option<&str>, name: &str) -> Vec<usize> {
+pub(super) fn lookup(entries: &[Entry], table: Option<&Name>, name: &str) -> Vec<usize> {
     let matching = |alike: &dyn Fn(&str, &str) -> bool| -> Vec<usize> {
         let fits = |entry: &Entry| {
             alike(&entry.name, name)
                 && table.map_or(entry.reach != Reach::Qualified, |table| {
-                    alike(&entry.table, table)
+                    entry.belongs_to(table, alike)
                 })
         };
         (0..entries.len())
@@ -98,12 +108,9 @@ impl<'a> Planner<'a> {
         }
     }
 
-    pub(super) fn column(&mut self, table: Option<&str>, name: &str) -> Result<Expr> {
-        let shown = || {
-            table.map_or(quote(name), |table| {
-                format!("{}.{}", quote(table), quote(name))
-            })
-        };
+    pub(super) fn column(&mut self, table: Option<&Name>, written: &ast::Ident) -> Result<Expr> {
+        let name = &self.fold(written);
+        let shown = || table.map_or(quote(name), |table| format!("{table}.{}", quote(name)));
         for level in (0..self.scopes.len()).rev() {
             let scope = &self.scopes[level];
             match lookup(&scope.entries, table, name)[..] {
@@ -127,15 +134,19 @@ impl<'a> Planner<'a> {
                 return expr;
             }
         }
+        let is_keyword = written.quote_style.is_none() && !name.eq_ignore_ascii_case("user");
         if table.is_none()
+            && is_keyword
             && let Some(value) = self.session_value(name)
         {
             return Ok(value);
         }
         let entries = || self.scopes.iter().flat_map(|scope| &scope.entries);
         Err(match table {
-            Some(table) if !entries().any(|entry| entry.table.eq_ignore_ascii_case(table)) => {
-                ErrorKind::NoTable.because(format!("there is no table {} in FROM", quote(table)))
+            Some(table)
+                if !entries().any(|entry| entry.belongs_to(table, str::eq_ignore_ascii_case)) =>
+            {
+                ErrorKind::NoTable.because(format!("there is no table {table} in FROM"))
             }
             _ => ErrorKind::NoColumn.because(format!(
                 "column {} does not exist{}",

@@ -1,8 +1,15 @@
 //! One `SELECT`, from its rows to their order.
 
-use super::{Bound, Planner, invalid, query::Ending, refuse, scope::Reach};
+use super::{
+    Bound, Planner,
+    clauses::{check_select, check_wildcard},
+    invalid,
+    query::Ending,
+    refuse,
+    scope::{Entry, Reach, lookup},
+};
 use crate::{
-    Error, ErrorKind, Field, Result, Table, Type,
+    Error, ErrorKind, Field, Name, Result, Table, Type,
     expr::{Comparison, Expr, Id, Op, Var},
     plan::{Edge, Plan, SortKey, Window, WindowFunction},
     quote,
@@ -36,24 +43,7 @@ struct Grouping {
 
 impl<'a> Planner<'a> {
     pub(super) fn select(&mut self, select: &'a ast::Select, ending: &Ending<'a>) -> Result<Bound> {
-        refuse([
-            (select.into.is_some(), "SELECT INTO"),
-            (select.top.is_some(), "TOP"),
-            (
-                !select.lateral_views.is_empty() || !select.connect_by.is_empty(),
-                "LATERAL VIEW or CONNECT BY",
-            ),
-            (
-                !select.cluster_by.is_empty()
-                    || !select.distribute_by.is_empty()
-                    || !select.sort_by.is_empty(),
-                "CLUSTER BY, DISTRIBUTE BY or SORT BY",
-            ),
-            (
-                select.exclude.is_some() || select.value_table_mode.is_some(),
-                "this form of SELECT",
-            ),
-        ])?;
+        check_select(select)?;
         if self.has_no_rows(select) {
             return Ok(self.without_rows(select));
         }
@@ -330,10 +320,7 @@ impl<'a> Planner<'a> {
                 SelectItem::QualifiedWildcard(
                     SelectItemQualifiedWildcardKind::ObjectName(table),
                     options,
-                ) => items.extend(self.wildcard(
-                    Some(&self.environment.dialect.table_name(table)?.table),
-                    options,
-                )?),
+                ) => items.extend(self.wildcard(Some(&self.object_name(table)?), options)?),
                 other => return Err(Error::unsupported(other)),
             }
             if items.len() > MAX_COLUMNS {
@@ -392,22 +379,21 @@ impl<'a> Planner<'a> {
 
     fn wildcard(
         &mut self,
-        table: Option<&str>,
+        table: Option<&Name>,
         options: &ast::WildcardAdditionalOptions,
     ) -> Result<Vec<(String, Expr)>> {
+        check_wildcard(options)?;
         let entries = self.scope().entries.iter();
         let entries = entries.filter(|entry| {
             table.map_or(entry.reach == Reach::Usual, |table| {
-                entry.reach != Reach::Hidden && entry.table.eq_ignore_ascii_case(table)
+                entry.reach != Reach::Hidden && entry.belongs_to(table, str::eq_ignore_ascii_case)
             })
         });
-        let mut items: Vec<(String, Expr)> = entries
-            .map(|entry| (entry.name.clone(), entry.expr.clone()))
-            .collect();
-        if items.is_empty() {
+        let mut entries: Vec<Entry> = entries.cloned().collect();
+        if entries.is_empty() {
             return Err(ErrorKind::NoTable.because(
                 table.map_or("SELECT * needs a FROM".into(), |table| {
-                    format!("there is no table {} in FROM", quote(table))
+                    format!("there is no table {table} in FROM")
                 }),
             ));
         }
@@ -416,14 +402,30 @@ impl<'a> Planner<'a> {
             Some(ast::ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
             Some(ast::ExcludeSelectItem::Multiple(names)) => names,
         };
-        for name in excluded {
-            let name = self.environment.dialect.table_name(name)?.table;
-            let at = find_name(items.iter().map(|(name, _)| name.as_str()), &name);
-            items.remove(at.ok_or_else(|| {
-                ErrorKind::NoColumn.because(format!("column {} does not exist", quote(&name)))
+        for written in excluded {
+            // In `t.a`, the table stands where a table's name has its schema.
+            let Name {
+                schema: table,
+                table: column,
+            } = self.object_name(written)?;
+            let is_excluded =
+                |entry: &Entry| table.is_empty() || entry.table.table.eq_ignore_ascii_case(&table);
+            let names = entries.iter().map(|entry| {
+                if is_excluded(entry) {
+                    entry.name.as_str()
+                } else {
+                    ""
+                }
+            });
+            let at = find_name(names, &column);
+            entries.remove(at.ok_or_else(|| {
+                ErrorKind::NoColumn.because(format!("column {written} does not exist"))
             })?);
         }
-        Ok(items)
+        Ok(entries
+            .into_iter()
+            .map(|entry| (entry.name, entry.expr))
+            .collect())
     }
 
     /// An item by its number or name, or else any expression.
@@ -456,15 +458,21 @@ impl<'a> Planner<'a> {
         }
     }
 
-    pub(super) fn sort_key(&self, expr: Expr, options: &ast::OrderByOptions) -> SortKey {
-        let descending = options.asc == Some(false);
-        SortKey {
+    /// Sorts by `expr` in the direction that the key has.
+    pub(super) fn sort_key(&self, expr: Expr, key: &ast::OrderByExpr) -> Result<SortKey> {
+        let ast::OrderByExpr {
+            expr: _,
+            options: ast::OrderByOptions { asc, nulls_first },
+            with_fill,
+        } = key;
+        refuse([(with_fill.is_some(), "WITH FILL")])?;
+
+        let descending = *asc == Some(false);
+        Ok(SortKey {
             expr,
             descending,
-            nulls_first: options
-                .nulls_first
-                .unwrap_or(descending && !self.is_clickhouse()),
-        }
+            nulls_first: nulls_first.unwrap_or(descending && !self.is_clickhouse()),
+        })
     }
 
     pub(super) fn order(
@@ -475,15 +483,15 @@ impl<'a> Planner<'a> {
         match order.map(|order| &order.kind) {
             None => Ok(Vec::new()),
             Some(ast::OrderByKind::Expressions(keys)) => match &keys[..] {
-                [only] if only.expr.to_string().eq_ignore_ascii_case("all") => Ok(items
+                [only] if only.expr.to_string().eq_ignore_ascii_case("all") => items
                     .iter()
-                    .map(|(_, item)| self.sort_key(item.clone(), &only.options))
-                    .collect()),
+                    .map(|(_, item)| self.sort_key(item.clone(), only))
+                    .collect(),
                 _ => keys
                     .iter()
                     .map(|key| {
                         self.item_or_expr(&key.expr, items)
-                            .map(|expr| self.sort_key(expr, &key.options))
+                            .and_then(|expr| self.sort_key(expr, key))
                     })
                     .collect(),
             },
@@ -546,7 +554,7 @@ impl<'a> Planner<'a> {
                 ast::Expr::Identifier(name)
                     if !self.is_clickhouse()
                         && let name = self.fold(name)
-                        && !super::scope::lookup(&self.scope().entries, None, &name).is_empty() =>
+                        && !lookup(&self.scope().entries, None, &name).is_empty() =>
                 {
                     self.expr(key)
                 }

@@ -80,11 +80,9 @@ impl Planner<'_> {
                 _,
             ) => Expr::literal(Type::Bool, true),
             ("pg_table_is_visible", [oid]) => {
-                let visible = self
-                    .catalog
-                    .listed()
-                    .into_iter()
-                    .filter(|(name, ..)| name.schema == self.environment.schema);
+                let visible = self.catalog.listed().into_iter().filter(|(name, ..)| {
+                    *name == self.qualified(&crate::Name::new("", &name.table))
+                });
                 self.among(
                     oid.clone(),
                     visible.map(|(_, oid, _)| Expr::int(oid)).collect(),
@@ -122,7 +120,7 @@ impl Planner<'_> {
         else {
             return self.coerce(table.clone(), Type::Int64);
         };
-        let name = parse_name(&text.text())?.within(&self.environment.schema);
+        let name = self.qualified(&parse_name(&text.text())?);
         // Drivers ask for it to find the comments of tables.
         if name.table == "pg_class" {
             return Ok(Expr::int(1259));

@@ -3,6 +3,7 @@
 use super::{
     Planner,
     calls::{arguments_of, wrong_count},
+    clauses::has_aggregate_clauses,
     invalid, refuse,
 };
 use crate::{
@@ -41,6 +42,12 @@ impl<'a> Planner<'a> {
     }
 
     fn window_spec(&mut self, spec: &'a ast::WindowSpec) -> Result<Window> {
+        let ast::WindowSpec {
+            window_name,
+            partition_by,
+            order_by,
+            window_frame,
+        } = spec;
         let bare = Window {
             function: WindowFunction::RowNumber,
             arguments: Vec::new(),
@@ -48,26 +55,27 @@ impl<'a> Planner<'a> {
             order: Vec::new(),
             frame: [Edge::Rows(i64::MIN), Edge::Peers],
         };
-        let mut window = spec
-            .window_name
+        let mut window = window_name
             .as_ref()
             .map_or(Ok(bare), |name| self.named_window(name))?;
-        window.partition.extend(self.exprs(&spec.partition_by)?);
-        for key in &spec.order_by {
+        window.partition.extend(self.exprs(partition_by)?);
+        for key in order_by {
             window.order.push(
                 self.expr(&key.expr)
-                    .map(|expr| self.sort_key(expr, &key.options))?,
+                    .and_then(|expr| self.sort_key(expr, key))?,
             );
         }
-        if let Some(frame) = &spec.window_frame {
-            refuse([(frame.units == WindowFrameUnits::Groups, "a frame of GROUPS")])?;
-            let end = frame
-                .end_bound
-                .as_ref()
-                .unwrap_or(&WindowFrameBound::CurrentRow);
+        if let Some(ast::WindowFrame {
+            units,
+            start_bound,
+            end_bound,
+        }) = window_frame
+        {
+            refuse([(*units == WindowFrameUnits::Groups, "a frame of GROUPS")])?;
+            let end = end_bound.as_ref().unwrap_or(&WindowFrameBound::CurrentRow);
             window.frame = [
-                self.edge(&frame.start_bound, frame.units, &mut window)?,
-                self.edge(end, frame.units, &mut window)?,
+                self.edge(start_bound, *units, &mut window)?,
+                self.edge(end, *units, &mut window)?,
             ];
         }
         Ok(window)
@@ -135,8 +143,7 @@ impl<'a> Planner<'a> {
         window: Window,
     ) -> Result<Expr> {
         refuse([(
-            function.filter.is_some()
-                || matches!(&function.args, ast::FunctionArguments::List(list) if !list.clauses.is_empty()),
+            has_aggregate_clauses(function),
             "a clause within this window function",
         )])?;
         let windows = self.scope().windows.take();

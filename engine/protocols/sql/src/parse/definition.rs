@@ -7,7 +7,10 @@ use crate::{
     time::Interval,
 };
 use sqlparser::{
-    ast::{ColumnDef, ColumnOption, Expr, TableConstraint},
+    ast::{
+        ColumnDef, ColumnOption, ColumnOptionDef, Expr, ForeignKeyConstraint, ReferentialAction,
+        TableConstraint,
+    },
     tokenizer::Token,
 };
 
@@ -48,9 +51,8 @@ impl Reader<'_> {
 
     pub(super) fn create(&mut self) -> Result<Statement> {
         let replaces = self.takes("OR REPLACE");
-        if self.takes("SCHEMA") || self.takes("DATABASE") {
-            self.skip_the_rest();
-            return Ok(Statement::Nothing("CREATE SCHEMA", None));
+        if !replaces && self.takes_schema("CREATE")? {
+            return self.create_schema();
         }
         if self.takes("INDEX") {
             self.skip_the_rest();
@@ -69,15 +71,7 @@ impl Reader<'_> {
         } else {
             self.if_there()
         };
-        let mut create = Create {
-            name: self.name()?,
-            if_there,
-            columns: Vec::new(),
-            sort_by: Vec::new(),
-            history: None,
-            query: None,
-            has_keys: false,
-        };
+        let mut create = without_columns(self.name()?, if_there);
         let (columns, constraints) = self.columns()?;
         for column in &columns {
             let definition = self.column(column)?;
@@ -95,14 +89,58 @@ impl Reader<'_> {
             match constraint {
                 TableConstraint::PrimaryKey(key) => {
                     create.sort_by =
-                        self.sorting_key(key.columns.into_iter().map(|column| column.column.expr))?
+                        self.sorting_key(key.columns.into_iter().map(|column| column.column.expr))?;
+                    for column in &mut create.columns {
+                        column.field.nullable &= self.dialect == Dialect::ClickHouse
+                            || !create.sort_by.contains(&column.field.name);
+                    }
                 }
-                TableConstraint::Unique(_) | TableConstraint::ForeignKey(_) => {}
+                TableConstraint::ForeignKey(key) => check_foreign_key(&key)?,
+                TableConstraint::Unique(_) => {}
                 other => return Err(Error::unsupported(other)),
             }
         }
         while self.table_option(&mut create)? {}
         Ok(Statement::Create(create))
+    }
+
+    /// Takes the word for a schema, which is `DATABASE` in ClickHouse.
+    fn takes_schema(&mut self, verb: &str) -> Result<bool> {
+        if self.dialect == Dialect::Postgres && self.sees("DATABASE") {
+            return Err(ErrorKind::Unsupported.because(format!(
+                "{verb} DATABASE is not supported: all database names lead to the same tables; use {verb} SCHEMA"
+            )));
+        }
+        Ok(self.takes("SCHEMA") || self.takes("DATABASE"))
+    }
+
+    fn schema_name(&mut self) -> Result<Name> {
+        let schema = self
+            .dialect
+            .table_name([&self.parser.parse_identifier()?], None)?;
+        Ok(Name::new("", "").within(&schema.table))
+    }
+
+    fn create_schema(&mut self) -> Result<Statement> {
+        let if_there = self.if_there();
+        // Without a name of its own, a schema has that of its owner.
+        self.takes("AUTHORIZATION");
+        let name = self.schema_name()?;
+
+        // Schemas have no owners, and every node has all of them.
+        if self.takes("AUTHORIZATION") || self.takes("ON CLUSTER") {
+            self.word()?;
+        }
+        if self.takes("ENGINE") {
+            let _ = self.parser.consume_token(&Token::Eq);
+            if !self.takes("Atomic") && !self.takes("Ordinary") {
+                return self.refuse_object("the database engine");
+            }
+        }
+        if self.takes("COMMENT") {
+            self.setting()?;
+        }
+        Ok(Statement::Create(without_columns(name, if_there)))
     }
 
     /// Reads the columns and constraints, if there are any. `key` and `index` are names here, not MySQL's constraints.
@@ -218,15 +256,21 @@ impl Reader<'_> {
     }
 
     fn column(&self, column: &ColumnDef) -> Result<ColumnDefinition> {
-        let (ty, is_nullable) = type_of(&column.data_type)?;
+        let ColumnDef {
+            name,
+            data_type,
+            options,
+        } = column;
+        let (ty, is_nullable) = type_of(data_type)?;
         let (mut nullable, mut default) = (is_nullable || self.dialect == Dialect::Postgres, None);
-        for option in &column.options {
-            match &option.option {
+        for ColumnOptionDef { name: _, option } in options {
+            match option {
                 ColumnOption::Null => nullable = true,
                 ColumnOption::NotNull | ColumnOption::PrimaryKey(_) => nullable = false,
                 ColumnOption::Default(expression) => default = Some(expression.to_string()),
                 ColumnOption::Comment(_) => {}
-                key if is_key(key) => {}
+                ColumnOption::ForeignKey(key) => check_foreign_key(key)?,
+                ColumnOption::Unique(_) => {}
                 other => {
                     return Err(Error::unsupported(format!(
                         "the option {other} of a column"
@@ -239,7 +283,7 @@ impl Reader<'_> {
         }
         Ok(ColumnDefinition {
             field: Field {
-                name: self.dialect.fold(&column.name),
+                name: self.dialect.fold(name),
                 ty,
                 nullable,
             },
@@ -325,15 +369,14 @@ impl Reader<'_> {
     }
 
     pub(super) fn drop(&mut self) -> Result<Statement> {
-        if self.takes("SCHEMA") || self.takes("DATABASE") {
-            self.if_absent();
-            let schema = Name::new("", "").within(&self.word()?).schema;
-            return match self.takes("CASCADE") || self.dialect == Dialect::ClickHouse {
-                true => Ok(Statement::DropSchema(schema)),
-                false => Err(ErrorKind::Unsupported.because(
-                    "a schema exists as long as it has tables; DROP SCHEMA ... CASCADE drops them",
-                )),
-            };
+        if self.takes_schema("DROP")? {
+            let if_absent = self.if_absent();
+            let name = self.schema_name()?;
+            if self.takes("CASCADE") || self.dialect == Dialect::ClickHouse {
+                return Ok(Statement::DropSchema(name.schema));
+            }
+            self.takes("RESTRICT");
+            return Ok(Statement::Drop(vec![name], if_absent));
         }
         if !self.takes("TABLE") {
             return self.refuse_object("DROP");
@@ -342,6 +385,40 @@ impl Reader<'_> {
         let _ = self.takes("CASCADE") || self.takes("RESTRICT") || self.takes("SYNC");
         Ok(Statement::Drop(tables, if_absent))
     }
+}
+
+fn without_columns(name: Name, if_there: IfThere) -> Create {
+    Create {
+        name,
+        if_there,
+        columns: Vec::new(),
+        sort_by: Vec::new(),
+        history: None,
+        query: None,
+        has_keys: false,
+    }
+}
+
+/// A notice says that keys are not enforced, which covers how they are checked. An action that changes other rows is rejected.
+fn check_foreign_key(key: &ForeignKeyConstraint) -> Result<()> {
+    let ForeignKeyConstraint {
+        name: _,
+        index_name: _,
+        columns: _,
+        foreign_table: _,
+        referred_columns: _,
+        on_delete,
+        on_update,
+        match_kind: _,
+        characteristics: _,
+    } = key;
+    for (event, action) in [("DELETE", on_delete), ("UPDATE", on_update)] {
+        match action {
+            None | Some(ReferentialAction::NoAction | ReferentialAction::Restrict) => {}
+            Some(action) => return Err(Error::unsupported(format!("ON {event} {action}"))),
+        }
+    }
+    Ok(())
 }
 
 fn is_key(option: &ColumnOption) -> bool {

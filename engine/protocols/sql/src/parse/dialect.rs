@@ -1,7 +1,10 @@
+use super::precedence;
 use sqlparser::{
+    ast::Expr,
     dialect::{GenericDialect, PostgreSqlDialect, Precedence},
-    keywords::{Keyword, RESERVED_FOR_COLUMN_ALIAS},
+    keywords::{Keyword, RESERVED_FOR_COLUMN_ALIAS, RESERVED_FOR_TABLE_ALIAS},
     parser::{Parser, ParserError},
+    tokenizer::Token,
 };
 use std::any::TypeId;
 
@@ -13,6 +16,23 @@ pub enum Dialect {
     Postgres,
     /// Names stay as they are written, `/` gives a fraction, nulls are sorted last, and a backslash escapes in texts.
     ClickHouse,
+}
+
+/// True before a word that is a function without parentheses in PostgreSQL, and can be a column in ClickHouse.
+fn sees_session_keyword(parser: &Parser<'_>) -> bool {
+    const KEYWORDS: [Keyword; 9] = [
+        Keyword::USER,
+        Keyword::CURRENT_USER,
+        Keyword::SESSION_USER,
+        Keyword::CURRENT_CATALOG,
+        Keyword::CURRENT_DATE,
+        Keyword::CURRENT_TIME,
+        Keyword::CURRENT_TIMESTAMP,
+        Keyword::LOCALTIME,
+        Keyword::LOCALTIMESTAMP,
+    ];
+    matches!(&parser.peek_token_ref().token, Token::Word(word) if KEYWORDS.contains(&word.keyword))
+        && parser.peek_nth_token_ref(1).token != Token::LParen
 }
 
 /// Says yes to parts of the grammar.
@@ -40,12 +60,27 @@ impl sqlparser::dialect::Dialect for Dialect {
         *self == Dialect::ClickHouse
     }
 
-    fn ignores_wildcard_escapes(&self) -> bool {
-        true
+    fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
+        precedence::of_next(parser)
     }
 
-    fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        PostgreSqlDialect {}.get_next_precedence(parser)
+    fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
+        if *self == Dialect::ClickHouse && sees_session_keyword(parser) {
+            return Some(parser.parse_identifier().map(Expr::Identifier));
+        }
+        precedence::prefix(parser).transpose()
+    }
+
+    fn parse_infix(
+        &self,
+        parser: &mut Parser<'_>,
+        left: &Expr,
+        level: u8,
+    ) -> Option<Result<Expr, ParserError>> {
+        match self {
+            Dialect::Postgres => precedence::check_chain(parser, left, level).err().map(Err),
+            Dialect::ClickHouse => None,
+        }
     }
 
     fn prec_value(&self, precedence: Precedence) -> u8 {
@@ -62,10 +97,15 @@ impl sqlparser::dialect::Dialect for Dialect {
         !is_clause && !RESERVED_FOR_COLUMN_ALIAS.contains(keyword)
     }
 
+    fn is_table_alias(&self, keyword: &Keyword, _: &mut Parser<'_>) -> bool {
+        // As an alias, the first word of `ANY JOIN` would leave an ordinary join.
+        *keyword != Keyword::ANY && !RESERVED_FOR_TABLE_ALIAS.contains(keyword)
+    }
+
     supports! {
         allow_extract_custom allow_extract_single_quotes supports_array_typedef_with_brackets supports_comma_separated_trim
         supports_filter_during_aggregation supports_group_by_expr supports_group_by_with_modifier supports_limit_by supports_limit_comma
-        supports_nested_comments supports_numeric_literal_underscores supports_prewhere supports_select_wildcard_exclude
+        supports_nested_comments supports_notnull_operator supports_numeric_literal_underscores supports_prewhere supports_select_wildcard_exclude
         supports_string_escape_constant supports_table_versioning supports_unicode_string_literal
     }
 }

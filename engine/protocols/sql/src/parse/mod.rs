@@ -3,19 +3,22 @@
 
 mod definition;
 mod dialect;
+mod precedence;
 mod session;
+mod tokens;
 mod types;
 
 use crate::{
     Error, ErrorKind, Name, Result, Statement, Type,
-    statement::{Change, CopyOptions, Select, Target},
+    statement::{Assignment, Change, CopyOptions, Parsed, Select, Target},
 };
 pub use dialect::Dialect;
+pub(crate) use precedence::{DISTINCT, NOT_DISTINCT};
 use sqlparser::{
     ast::{self, Ident},
     keywords::Keyword,
     parser::{Parser, ParserError},
-    tokenizer::{Token, TokenWithSpan, Tokenizer},
+    tokenizer::{Span, Token, TokenWithSpan},
 };
 pub(crate) use types::type_of;
 
@@ -25,6 +28,8 @@ const MAX_BYTES: usize = 16 << 20;
 const MAX_NESTING: usize = 48;
 /// The most operators in a row, such as `a OR b OR ...`, each of which makes the tree one level deeper.
 const MAX_CHAIN: usize = 4000;
+/// Words that are names only in quotes.
+const RESERVED: &str = "all and as by case default end false from group having in is isnull join limit not null on or order select table true union user when where with";
 
 impl From<ParserError> for Error {
     fn from(error: ParserError) -> Error {
@@ -56,9 +61,21 @@ fn too_deep() -> Error {
     ))
 }
 
-/// Reads statements with semicolons between them. Each comes with the name in its `FORMAT` clause, if it has one.
+/// Reads statements with semicolons between them. Each comes with the name in its `FORMAT` clause, if it has one. To run them, use
+/// [`parse_in`], which also returns their settings.
 pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<String>)>> {
-    let (mut reader, mut statements) = (Reader::new(text, &dialect)?, Vec::new());
+    let statements = parse_in(text, dialect, None)?.into_iter();
+    Ok(statements
+        .map(|parsed| (parsed.statement, parsed.format))
+        .collect())
+}
+
+/// Reads statements with semicolons between them. If a database is given, tables of any other are rejected.
+pub fn parse_in(text: &str, dialect: Dialect, database: Option<&str>) -> Result<Vec<Parsed>> {
+    let mut reader = Reader::new(text, &dialect)?;
+    reader.database = database;
+
+    let mut statements = Vec::new();
     loop {
         while reader.parser.consume_token(&Token::SemiColon) {}
         if reader.is_at_end() {
@@ -75,7 +92,12 @@ pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<(Statement, Option<Stri
         if !reader.is_at_end() {
             return Err(reader.unexpected("the end of the statement"));
         }
-        statements.push((statement, format));
+        statements.push(Parsed {
+            statement,
+            format,
+            settings: std::mem::take(&mut reader.settings),
+            assignments: std::mem::take(&mut reader.assignments),
+        });
     }
 }
 
@@ -97,7 +119,6 @@ pub(crate) fn parse_expression(text: &str) -> Result<ast::Expr> {
 
 /// Writes a name so that a statement reads it as it is.
 pub fn quote(name: &str) -> String {
-    const RESERVED: &str = "all and as by case default end false from group having in is join limit not null on or order select table true union user when where with";
     let is_plain = name.starts_with(|first: char| first.is_lowercase() || first == '_')
         && name
             .chars()
@@ -117,19 +138,33 @@ impl Dialect {
         }
     }
 
-    pub(crate) fn table_name(self, name: &ast::ObjectName) -> Result<Name> {
-        let parts: Vec<String> = name
-            .0
-            .iter()
-            .filter_map(|part| part.as_ident())
-            .map(|part| self.fold(part))
-            .collect();
-        match &parts[..] {
-            [table] => Ok(Name::new("", table)),
-            [schema, table] | [_, schema, table] => Ok(Name::new(schema, table)),
-            _ => Err(ErrorKind::Syntax.because(format!("{name} is not the name of a table"))),
+    /// Reads `table`, `schema.table` or `database.schema.table`. `database` is the only one that may be named, if it is known.
+    pub(crate) fn table_name<'i>(
+        self,
+        parts: impl IntoIterator<Item = &'i Ident>,
+        database: Option<&str>,
+    ) -> Result<Name> {
+        let parts: Vec<String> = parts.into_iter().map(|part| self.fold(part)).collect();
+        if parts.iter().any(String::is_empty) {
+            return Err(ErrorKind::Syntax.because("a name in quotes must not be empty"));
+        }
+
+        match (&parts[..], database) {
+            ([table], _) => Ok(Name::new("", table)),
+            ([other, _, _], Some(own)) if !other.eq_ignore_ascii_case(own) => Err(ErrorKind::Unsupported.because(format!(
+                "cross-database references are not supported: {} is not in the current database, {}",
+                parts.join("."),
+                quote(own)
+            ))),
+            ([schema, table] | [_, schema, table], _) => Ok(Name::new(schema, table)),
+            _ => Err(ErrorKind::Syntax.because(format!("{} is not the name of a table", parts.join(".")))),
         }
     }
+}
+
+/// The identifiers of a name. Our dialects have no other parts.
+pub(crate) fn identifiers(name: &ast::ObjectName) -> impl Iterator<Item = &Ident> {
+    name.0.iter().filter_map(ast::ObjectNamePart::as_ident)
 }
 
 /// Refuses a text whose tree would be so deep that walking it could exhaust the stack.
@@ -175,6 +210,10 @@ fn check_depth(tokens: &[TokenWithSpan]) -> Result<()> {
 struct Reader<'a> {
     parser: Parser<'a>,
     dialect: Dialect,
+    database: Option<&'a str>,
+    /// See [`Parsed`]: these two belong to the statement that is being read.
+    settings: Vec<(String, String)>,
+    assignments: Vec<Assignment>,
 }
 
 impl<'a> Reader<'a> {
@@ -184,9 +223,7 @@ impl<'a> Reader<'a> {
                 "SQL may have at most {MAX_BYTES} bytes; send many rows with COPY or as a file"
             )));
         }
-        let mut tokens = Tokenizer::new(dialect, text.trim_start_matches('\u{feff}'))
-            .tokenize_with_location()
-            .map_err(ParserError::from)?;
+        let mut tokens = tokens::tokenize(text.trim_start_matches('\u{feff}'), *dialect)?;
         check_depth(&tokens)?;
         types::respell(&mut tokens);
         Ok(Reader {
@@ -194,6 +231,9 @@ impl<'a> Reader<'a> {
                 .with_recursion_limit(MAX_NESTING)
                 .with_tokens_with_locations(tokens),
             dialect: *dialect,
+            database: None,
+            settings: Vec::new(),
+            assignments: Vec::new(),
         })
     }
 
@@ -256,8 +296,8 @@ impl<'a> Reader<'a> {
     }
 
     fn name(&mut self) -> Result<Name> {
-        self.dialect
-            .table_name(&self.parser.parse_object_name(false)?)
+        let name = self.parser.parse_object_name(false)?;
+        self.dialect.table_name(identifiers(&name), self.database)
     }
 
     /// Reads a word, a number or a quoted text.
@@ -268,7 +308,7 @@ impl<'a> Reader<'a> {
             ""
         };
         let text = match &self.parser.peek_token_ref().token {
-            Token::Word(word) => word.value.clone(),
+            Token::Word(word) => self.dialect.fold(&word.to_ident(Span::empty())),
             Token::Number(text, _)
             | Token::SingleQuotedString(text)
             | Token::EscapedStringLiteral(text) => text.clone(),
@@ -297,14 +337,15 @@ impl<'a> Reader<'a> {
         self.parser.peek_token_ref().token == Token::LParen
     }
 
-    /// Skips the settings by which ClickHouse tunes a statement.
+    /// Reads ClickHouse's `SETTINGS` clause.
     fn settings(&mut self) -> Result<()> {
         if self.takes("SETTINGS") {
-            self.list(|reader| {
-                reader.word()?;
+            let settings = self.list(|reader| {
+                let name = reader.word()?;
                 reader.parser.expect_token(&Token::Eq)?;
-                reader.setting()
+                Ok((name, reader.setting()?))
             })?;
+            self.settings.extend(settings);
         }
         Ok(())
     }
@@ -419,8 +460,15 @@ impl<'a> Reader<'a> {
             },
             self.parser.consume_token(&Token::LParen),
         );
-        while !self.is_at_end() && !self.parser.consume_token(&Token::RParen) {
+        let mut given = Vec::new();
+        while !self.is_at_end() && self.parser.peek_token_ref().token != Token::RParen {
             let option = self.word()?.to_lowercase();
+            if given.contains(&option) {
+                return Err(ErrorKind::Syntax
+                    .because(format!("the option {option} of COPY is given twice")));
+            }
+            given.push(option.clone());
+
             self.takes("AS");
             let is_bare = matches!(
                 self.parser.peek_token_ref().token,
@@ -434,7 +482,7 @@ impl<'a> Reader<'a> {
                     self.setting()?
                 },
             ) {
-                ("csv" | "binary", _) => options.format = option,
+                ("csv" | "binary", _) if is_bare => options.format = option,
                 ("format", format) => options.format = format.to_lowercase(),
                 ("delimiter", delimiter) if delimiter.len() == 1 => {
                     options.delimiter = delimiter.bytes().next()
@@ -453,6 +501,11 @@ impl<'a> Reader<'a> {
             }
             let _ = self.parser.consume_token(&Token::Comma);
         }
+        if is_enclosed {
+            self.parser.expect_token(&Token::RParen)?;
+        }
+
+        check_copy_options(&options, &given)?;
         Ok(options)
     }
 
@@ -463,6 +516,13 @@ impl<'a> Reader<'a> {
                 && !["SET", "WHERE", "USING", "RETURNING"]
                     .iter()
                     .any(|word| self.sees(word));
+        // As an alias, the rest of `DELETE FROM t 'id = 1'` would leave a statement that deletes all rows.
+        let is_name = matches!(self.parser.peek_token_ref().token, Token::Word(_))
+            && !RESERVED.split(' ').any(|word| self.sees(word));
+        if has_alias && !is_name {
+            return Err(self.unexpected("an alias, SET or WHERE"));
+        }
+
         Ok(Change {
             alias: has_alias.then(|| self.word()).transpose()?,
             ..whole(table)
@@ -500,6 +560,25 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Rejects an option that the format does not have.
+fn check_copy_options(options: &CopyOptions, given: &[String]) -> Result<()> {
+    let format = &options.format;
+    let is_text = ["text", "csv", "tsv", "tabseparated"]
+        .iter()
+        .any(|known| format.starts_with(known));
+    let misplaced = given.iter().find(|option| match option.as_str() {
+        "quote" | "escape" => !format.starts_with("csv"),
+        "delimiter" | "null" => !is_text,
+        "header" => options.header && !is_text,
+        _ => false,
+    });
+    misplaced.map_or(Ok(()), |option| {
+        Err(Error::unsupported(format!(
+            "the option {option} of COPY in the format {format}"
+        )))
+    })
+}
+
 /// Deletes all rows.
 fn whole(table: Name) -> Change {
     Change {
@@ -511,6 +590,8 @@ fn whole(table: Name) -> Change {
 }
 
 fn everything(Target { table, columns }: &Target) -> Result<Select> {
+    // Always in quotes: a column may be called `current_date`.
+    let quote = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
     let columns = if columns.is_empty() {
         "*".into()
     } else {

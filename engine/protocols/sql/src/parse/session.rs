@@ -3,7 +3,7 @@
 use super::Reader;
 use crate::{
     Error, ErrorKind, Result, Statement,
-    statement::{Control, Modes},
+    statement::{Assignment, Control, Modes},
 };
 use sqlparser::tokenizer::Token;
 
@@ -57,7 +57,7 @@ impl Reader<'_> {
             let _ = self.takes("TRANSACTION") || self.takes("WORK");
         }
         Ok(match first {
-            "BEGIN" | "START" => Control::Begin(self.modes()?),
+            "BEGIN" | "START" => Control::Begin(self.modes("")?),
             "COMMIT" | "END" => Control::Commit,
             "ROLLBACK" if self.takes("TO SAVEPOINT") || self.takes("TO") => {
                 Control::RollbackTo(self.word()?)
@@ -68,31 +68,24 @@ impl Reader<'_> {
                 self.takes("SAVEPOINT");
                 Control::Release(self.word()?)
             }
-            "DISCARD" => self.expect("ALL").map(|()| Control::Deallocate(None))?,
+            "DISCARD" => {
+                self.expect("ALL")?;
+                self.assign("all", None);
+                Control::Deallocate(None)
+            }
             "DEALLOCATE" => {
                 self.takes("PREPARE");
                 Control::Deallocate((!self.takes("ALL")).then(|| self.word()).transpose()?)
             }
-            "USE" => Control::Set("search_path".into(), Some(self.word()?)),
-            "RESET" => Control::Set(self.setting_name()?, None),
-            "SET"
-                if self.takes("TRANSACTION")
-                    || self.takes("SESSION CHARACTERISTICS AS TRANSACTION") =>
-            {
-                Control::SetModes(self.modes()?)
+            "USE" => {
+                let schema = self.word()?;
+                self.assign("search_path", Some(&schema))
             }
-            "SET" => {
-                let _ = self.takes("SESSION") || self.takes("LOCAL");
+            "RESET" => {
                 let name = self.setting_name()?;
-                let _ = self.takes("TO") || self.parser.consume_token(&Token::Eq);
-                Control::Set(
-                    name,
-                    (!self.takes("DEFAULT"))
-                        .then(|| self.list(Reader::setting))
-                        .transpose()?
-                        .map(|values| values.join(", ")),
-                )
+                self.assign(&name, None)
             }
+            "SET" => self.set()?,
             _ if LACKING.split(' ').any(|word| word == first) => {
                 return Err(Error::unsupported(format!("the statement {first}")));
             }
@@ -101,6 +94,44 @@ impl Reader<'_> {
                 return Err(self.unexpected("a statement, such as SELECT"));
             }
         })
+    }
+
+    fn set(&mut self) -> Result<Control> {
+        if self.takes("SESSION CHARACTERISTICS AS TRANSACTION") {
+            return self.modes("default_").map(Control::SetModes);
+        }
+        self.refuse(&["SESSION AUTHORIZATION"])?;
+
+        let is_local = !self.takes("SESSION") && self.takes("LOCAL");
+        if self.takes("TRANSACTION") {
+            return self.modes("").map(Control::SetModes);
+        }
+
+        let name = self.setting_name()?;
+        let _ = self.takes("TO") || self.parser.consume_token(&Token::Eq);
+        let value = if self.takes("DEFAULT") {
+            None
+        } else {
+            Some(self.list(Reader::setting)?.join(", "))
+        };
+        self.assignments.push(Assignment {
+            name: name.clone(),
+            value: value.clone(),
+            is_local,
+        });
+        Ok(Control::Set(name, value))
+    }
+
+    /// Records a change of a setting that is not `LOCAL`.
+    fn assign(&mut self, name: &str, value: Option<&str>) -> Control {
+        let name = name.to_owned();
+        let value = value.map(str::to_owned);
+        self.assignments.push(Assignment {
+            name: name.clone(),
+            value: value.clone(),
+            is_local: false,
+        });
+        Control::Set(name, value)
     }
 
     fn setting_name(&mut self) -> Result<String> {
@@ -121,27 +152,35 @@ impl Reader<'_> {
         }
     }
 
-    fn modes(&mut self) -> Result<Modes> {
+    /// Reads transaction modes, and records each as the setting whose name has this prefix.
+    fn modes(&mut self, prefix: &str) -> Result<Modes> {
         let mut modes = Modes::default();
         while !self.is_at_end() {
-            if self.takes("ISOLATION LEVEL SERIALIZABLE") {
-                return Err(ErrorKind::Unsupported.because(
-                    "SERIALIZABLE is not supported; REPEATABLE READ gives snapshot isolation",
-                ));
-            } else if self.takes("ISOLATION LEVEL REPEATABLE READ") {
-                modes.is_repeatable = true;
-            } else if self.takes("READ ONLY") {
-                modes.is_read_only = true;
-            } else if ![
-                "ISOLATION LEVEL READ COMMITTED",
-                "ISOLATION LEVEL READ UNCOMMITTED",
-                "READ WRITE",
-                "NOT DEFERRABLE",
-                "DEFERRABLE",
-            ]
-            .iter()
-            .any(|words| self.takes(words))
-            {
+            if self.takes("ISOLATION LEVEL") {
+                let levels = [
+                    "read committed",
+                    "read uncommitted",
+                    "repeatable read",
+                    "serializable",
+                ];
+                let level = levels.into_iter().find(|level| self.takes(level));
+                let level = level.ok_or_else(|| self.unexpected("an isolation level"))?;
+                if level == "serializable" {
+                    return Err(ErrorKind::Unsupported.because(
+                        "SERIALIZABLE is not supported; REPEATABLE READ gives snapshot isolation",
+                    ));
+                }
+                modes.is_repeatable = level == "repeatable read";
+                self.assign(&format!("{prefix}transaction_isolation"), Some(level));
+            } else if self.takes("READ") {
+                modes.is_read_only = self.takes("ONLY");
+                if !modes.is_read_only {
+                    self.expect("WRITE")?;
+                }
+                let value = if modes.is_read_only { "on" } else { "off" };
+                self.assign(&format!("{prefix}transaction_read_only"), Some(value));
+            } else if !self.takes("NOT DEFERRABLE") && !self.takes("DEFERRABLE") {
+                // `DEFERRABLE` has an effect only with `SERIALIZABLE`.
                 self.parser.expect_token(&Token::Comma)?;
             }
         }

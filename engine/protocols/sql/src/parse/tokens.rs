@@ -1,0 +1,107 @@
+//! Splits a text into tokens, and decodes backslash escapes.
+
+use super::{Dialect, precedence};
+use crate::{Error, ErrorKind, Result, excerpt};
+use sqlparser::{
+    parser::ParserError,
+    tokenizer::{Token, TokenWithSpan, Tokenizer},
+};
+
+pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<TokenWithSpan>> {
+    // `sqlparser` has MySQL's escapes, which turn the `\d` of a regular expression into `d`.
+    let mut tokens = Tokenizer::new(&dialect, text)
+        .with_unescape(dialect == Dialect::Postgres)
+        .tokenize_with_location()
+        .map_err(ParserError::from)?;
+    tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
+
+    if dialect == Dialect::ClickHouse {
+        for token in &mut tokens {
+            match &mut token.token {
+                Token::SingleQuotedString(text) => *text = dialect.decode(text, Some(b'\''))?,
+                Token::Word(word) if let Some(quote) = word.quote_style => {
+                    word.value = word
+                        .value
+                        .replace(&format!("{quote}{quote}"), &quote.to_string());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    // `sqlparser` would take the second string as an alias.
+    let is_string = |token: &TokenWithSpan| matches!(token.token, Token::SingleQuotedString(_));
+    if let Some(pair) = tokens.windows(2).find(|pair| pair.iter().all(is_string)) {
+        return Err(Error::from(ParserError::ParserError(format!(
+            "two strings follow each other; put a comma or || between them{}",
+            pair[1].span.start
+        ))));
+    }
+    Ok(precedence::rewrite(tokens, dialect))
+}
+
+impl Dialect {
+    /// Decodes the backslash escapes of a value in `COPY`'s text format, or in ClickHouse's `TabSeparated`.
+    pub fn unescape(self, text: &str) -> Result<String> {
+        self.decode(text, None)
+    }
+
+    /// Decodes backslash escapes. `quote` is written twice where it is not escaped.
+    fn decode(self, text: &str, quote: Option<u8>) -> Result<String> {
+        let mut decoded = Vec::with_capacity(text.len());
+        let mut rest = text.as_bytes();
+        while let [byte, after @ ..] = rest {
+            let (byte, length) = match byte {
+                b'\\' => self.escape(after),
+                _ => (*byte, usize::from(Some(*byte) == quote)),
+            };
+            decoded.push(byte);
+            rest = after.get(length..).unwrap_or_default();
+        }
+
+        String::from_utf8(decoded).map_err(|_| {
+            ErrorKind::Value.because(format!(
+                "the escapes in \"{}\" are not valid UTF-8",
+                excerpt(text)
+            ))
+        })
+    }
+
+    /// The byte that a backslash before `after` stands for, and the number of bytes of `after` that belong to the escape.
+    fn escape(self, after: &[u8]) -> (u8, usize) {
+        let number = |digits: &[u8], radix: u32, max_digits: usize| {
+            let digits = digits
+                .iter()
+                .take(max_digits)
+                .map_while(|digit| char::from(*digit).to_digit(radix));
+            digits.fold((0u8, 0), |(value, length), digit| {
+                ((u32::from(value) * radix + digit) as u8, length + 1)
+            })
+        };
+
+        match (self, after) {
+            (_, [b'x', digits @ ..]) if let (value, length @ 1..) = number(digits, 16, 2) => {
+                (value, length + 1)
+            }
+            (_, [b'b', ..]) => (0x08, 1),
+            (_, [b'f', ..]) => (0x0c, 1),
+            (_, [b'n', ..]) => (b'\n', 1),
+            (_, [b'r', ..]) => (b'\r', 1),
+            (_, [b't', ..]) => (b'\t', 1),
+            (_, [b'v', ..]) => (0x0b, 1),
+            (Dialect::Postgres, [b'0'..=b'7', ..]) => number(after, 8, 3),
+            (Dialect::Postgres, [byte, ..]) => (*byte, 1),
+            (Dialect::ClickHouse, [b'0', ..]) => (0, 1),
+            (Dialect::ClickHouse, [b'a', ..]) => (0x07, 1),
+            (Dialect::ClickHouse, [b'e', ..]) => (0x1b, 1),
+            (
+                Dialect::ClickHouse,
+                [
+                    byte @ (b'\\' | b'\'' | b'"' | b'`' | b'/' | b'=' | ..b' '),
+                    ..,
+                ],
+            ) => (*byte, 1),
+            _ => (b'\\', 0),
+        }
+    }
+}
