@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 impl Session {
     async fn run(&mut self, statement: &str) -> Result<Reply> {
-        let (statement, _) = self.parse(statement.to_owned()).await?.remove(0);
-        self.execute_last(&statement.into()).await
+        let request = self.parse(statement.to_owned()).await?.remove(0);
+        self.execute_last(&request).await
     }
 }
 

@@ -225,6 +225,34 @@ fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Va
     Ok((ty, Some(value)))
 }
 
+/// Removes `BEGIN` and `COMMIT` from around the statements, and keeps their modes.
+fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Result<()> {
+    if let [first, between @ .., last] = &mut requests[..]
+        && !between.is_empty()
+        && let Statement::Control(Control::Begin(modes)) = *first.statement
+        && matches!(*last.statement, Statement::Control(Control::Commit))
+    {
+        first.statement = Statement::Control(Control::SetModes(modes)).into();
+        requests.pop();
+    }
+
+    for request in requests {
+        if matches!(
+            *request.statement,
+            Statement::Control(Control::Begin(_) | Control::Commit | Control::Rollback)
+        ) {
+            return Err(ErrorKind::Unsupported.because("the statements of one request are one transaction, so BEGIN and COMMIT can stand only around all of them"));
+        }
+        // The session has no later transaction that a default could apply to.
+        for assignment in &mut request.assignments {
+            if let Some(mode) = assignment.name.strip_prefix("default_transaction_") {
+                assignment.name = format!("transaction_{mode}");
+            }
+        }
+    }
+    Ok(())
+}
+
 async fn run(
     mut session: Session,
     request: SqlRequest,
@@ -235,45 +263,29 @@ async fn run(
         .iter()
         .map(|json| parameter(json))
         .collect::<Result<_, _>>()?;
-    let mut statements = session.parse(request.sql).await?;
-    if statements.iter().any(|(_, format)| format.is_some()) {
-        return Err(ErrorKind::Unsupported
-            .because("FORMAT is ClickHouse's; here the parameter format chooses it"));
+    let mut requests = session.parse(request.sql).await?;
+    as_one_transaction(&mut requests)?;
+    for request in &mut requests {
+        request.parameters.clone_from(&parameters);
     }
-    if let [
-        (Statement::Control(Control::Begin(_)), _),
-        ..,
-        (Statement::Control(Control::Commit), _),
-    ] = statements[..]
-    {
-        statements.pop();
-        statements.remove(0);
-    }
-    if statements.iter().any(|(statement, _)| {
-        matches!(
-            statement,
-            Statement::Control(Control::Begin(_) | Control::Commit | Control::Rollback)
-        )
-    }) {
-        return Err(ErrorKind::Unsupported.because("the statements of one request are one transaction, so BEGIN and COMMIT can stand only around all of them"));
-    }
-    let mut requests: Vec<Request> = statements
-        .into_iter()
-        .map(|(statement, _)| Request {
-            parameters: parameters.clone(),
-            ..statement.into()
-        })
-        .collect();
+
     let last = requests
         .pop()
         .ok_or_else(|| ErrorKind::Syntax.because("there is no statement"))?;
     for request in &requests {
         session.execute(request).await?;
     }
-    let mut response = match session.execute_last(&last).await? {
+    let reply = if last.statement.has_rows() {
+        session.execute(&last).await?
+    } else {
+        session.execute_last(&last).await?
+    };
+    let mut response = match reply {
         Reply::Rows(answer) => {
             let (encoder, media_type) = encoder(format, Dialect::Postgres, &answer.fields)?;
             let mut response = Response::new(answer.into_body(encoder).await?);
+            // Only now, so that a query that fails rolls back the statements before it.
+            session.end().await?;
             response
                 .headers_mut()
                 .insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));

@@ -1,7 +1,7 @@
 //! Tells of tables.
 
 use super::{OF_READS, columns, problem, table_name};
-use crate::handle::READS;
+use crate::{catalog::user_tables, handle::READS};
 use holdfast_api::{Asked, Carrying, Consistency, Typed, table::Operation};
 use holdfast_columnar::{
     Table,
@@ -94,8 +94,7 @@ impl Typed for List {
                 .await
                 .map_err(problem)?;
             Ok(ListReply {
-                tables: catalog
-                    .tables()
+                tables: user_tables(&catalog)
                     .map(|(name, table)| summary(name, table))
                     .collect(),
             }

@@ -23,10 +23,26 @@ pub(crate) fn is_system(schema: &str) -> bool {
     [OWN, "pg_catalog", "information_schema", "system"].contains(&schema.to_lowercase().as_str())
 }
 
+/// The tables, without the hidden ones that keep empty schemas.
+pub(crate) fn user_tables(
+    catalog: &columnar::Catalog,
+) -> impl Iterator<Item = (&Name, &columnar::Table)> {
+    catalog.tables().filter(|(name, _)| !name.is_schema())
+}
+
+/// Gives a name without a schema the first one of the search path that has such a table, or else the first one.
+pub(crate) fn qualify(catalog: &columnar::Catalog, search_path: &[String], name: &Name) -> Name {
+    let mut candidates = search_path.iter().map(|schema| name.within(schema));
+    candidates
+        .find(|name| catalog.find(name).is_ok())
+        .unwrap_or_else(|| name.within(&search_path[0]))
+}
+
 pub(crate) struct Scene {
     pub columns: Columns,
     pub catalog: columnar::Catalog,
     pub environment: Environment,
+    search_path: Vec<String>,
     /// The tables of other services that were read, by their places in the node's list.
     own: BTreeMap<usize, Table>,
     /// One that the statement has named, and that is not read yet.
@@ -34,11 +50,17 @@ pub(crate) struct Scene {
 }
 
 impl Scene {
-    pub fn new(columns: &Columns, catalog: columnar::Catalog, environment: Environment) -> Scene {
+    pub fn new(
+        columns: &Columns,
+        catalog: columnar::Catalog,
+        environment: Environment,
+        search_path: Vec<String>,
+    ) -> Scene {
         Scene {
             columns: columns.clone(),
             catalog,
             environment,
+            search_path,
             own: BTreeMap::new(),
             wanted: Cell::new(None),
         }
@@ -46,7 +68,7 @@ impl Scene {
 
     /// Finds a table of a user.
     pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
-        let name = name.within(&self.environment.schema);
+        let name = qualify(&self.catalog, &self.search_path, name);
         match is_system(&name.schema) {
             true => Err(ErrorKind::Invalid.because(format!(
                 "the tables of the schema {} can only be read as they are now",
@@ -118,9 +140,7 @@ impl Scene {
                     .map(|own| own.name)
                     .chain(["tables", "versions"])
                     .filter(|_| schema == OWN);
-                let stored = self
-                    .catalog
-                    .tables()
+                let stored = user_tables(&self.catalog)
                     .filter(|(name, _)| name.schema == schema)
                     .map(|(name, _)| name.table.as_str());
                 texts(
@@ -203,8 +223,8 @@ impl Scene {
         })
     }
 
-    /// The schemas that have tables, and the usual one.
-    fn schemas(&self) -> Vec<&str> {
+    /// The schemas that were created or have tables, and the usual one.
+    pub fn schemas(&self) -> Vec<&str> {
         let all: std::collections::BTreeSet<&str> = self
             .catalog
             .tables()
@@ -229,7 +249,7 @@ impl Scene {
             "" if name.table.starts_with("pg_") && self.stored(name).is_err() => {
                 Some(format!("pg_catalog.{}", name.table))
             }
-            _ => Some(name.within(&self.environment.schema))
+            _ => Some(qualify(&self.catalog, &self.search_path, name))
                 .filter(|name| is_system(&name.schema))
                 .map(|name| format!("{}.{}", name.schema, name.table).to_lowercase()),
         }
@@ -258,9 +278,15 @@ impl sql::Catalog for Scene {
         }
     }
 
+    fn qualify(&self, name: &Name) -> Name {
+        match self.system_name(name) {
+            Some(full) if full.starts_with("pg_catalog.") => name.within("pg_catalog"),
+            _ => qualify(&self.catalog, &self.search_path, name),
+        }
+    }
+
     fn listed(&self) -> Vec<(Name, i64, u64)> {
-        self.catalog
-            .tables()
+        user_tables(&self.catalog)
             .map(|(name, table)| (name.clone(), FIRST_OID + table.id as i64, table.files().1))
             .collect()
     }

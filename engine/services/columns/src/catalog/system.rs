@@ -1,6 +1,6 @@
 //! The tables that describe tables: ours, PostgreSQL's, the standard's and ClickHouse's. They have the columns that drivers ask for.
 
-use super::{FIRST_OID, Scene};
+use super::{FIRST_OID, Scene, user_tables};
 use crate::clickhouse::type_name;
 use holdfast_columnar::{
     self as columnar, Column,
@@ -85,7 +85,7 @@ impl Scene {
 
     /// Each column with its table and its place from 1.
     fn all_columns(&self) -> impl Iterator<Item = (&Name, &columnar::Table, i64, &Column)> {
-        self.catalog.tables().flat_map(|(name, table)| {
+        user_tables(&self.catalog).flat_map(|(name, table)| {
             (1..)
                 .zip(&table.schema().columns)
                 .map(move |(place, column)| (name, table, place, column))
@@ -94,7 +94,7 @@ impl Scene {
 }
 
 pub(super) fn table(scene: &Scene, name: &str) -> Option<Table> {
-    let (tables, database) = (scene.catalog.tables(), scene.setting("database"));
+    let (tables, database) = (user_tables(&scene.catalog), scene.setting("database"));
     Some(match name {
         "holdfast.tables" => filled(name, "schema name version:int8 rows:int8 files:int8 bytes:int8 order_by history:interval", tables.map(|(name, table)| {
             let (version, (files, bytes), history) = (table.version(), table.files(), Interval { months: 0, micros: table.schema().history });
@@ -119,7 +119,7 @@ pub(super) fn table(scene: &Scene, name: &str) -> Option<Table> {
         ),
         "system.one" => filled(name, "dummy:int2=0", [row![]]),
         // Clients send only the settings that are listed.
-        "system.settings" => filled(name, "name value= readonly:int2=0", ["insert_deduplication_token", "max_execution_time"].map(|name| row![name: name])),
+        "system.settings" => filled(name, "name value= readonly:int2=0", ["insert_deduplication_token", "max_execution_time", "readonly"].map(|name| row![name: name])),
         "system.databases" => filled(name, "name engine=Atomic", scene.schemas().into_iter().map(|schema| row![name: scene.spelt(schema)])),
         "system.tables" => filled(name, "database name engine=MergeTree total_rows:int8 total_bytes:int8 sorting_key comment=", tables.map(|(name, table)| {
             row![database: scene.spelt(&name.schema), name: &*name.table, total_rows: table.version().rows as i64, total_bytes: table.files().1 as i64, sorting_key: table.schema().sorting_key().join(", ")]
@@ -132,7 +132,7 @@ pub(super) fn table(scene: &Scene, name: &str) -> Option<Table> {
 }
 
 fn of_postgres(scene: &Scene, name: &str) -> Option<Table> {
-    let (tables, user) = (scene.catalog.tables(), scene.setting("user"));
+    let (tables, user) = (user_tables(&scene.catalog), scene.setting("user"));
     Some(match name.strip_prefix("pg_catalog.")? {
         "pg_namespace" => filled(name, "oid:int8 nspname nspowner:int8=10 nspacl", scene.schemas().into_iter().chain(["pg_catalog"]).map(|schema| row![oid: scene.schema_oid(schema), nspname: schema])),
         "pg_class" => filled(name, CLASS, tables.map(|(name, table)| {

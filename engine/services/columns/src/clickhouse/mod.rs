@@ -1,6 +1,7 @@
 //! ClickHouse's protocol over HTTP.
 
 pub(crate) mod native;
+pub(crate) mod settings;
 mod text;
 
 use crate::{
@@ -23,6 +24,7 @@ use holdfast_columnar::{
 use holdfast_host::BoxFuture;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
+use settings::RequestSettings;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 /// The most bytes of SQL in a body. The data of an insert come after them.
@@ -241,46 +243,37 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
             )
         }));
     }
-    let given = |name: &str| {
-        parameters
-            .get(name)
-            .map(String::as_str)
-            .filter(|value| !value.is_empty())
-    };
-    if given("compress") == Some("1") || given("decompress") == Some("1") {
-        return Err(ErrorKind::Unsupported
-            .because("ClickHouse's own compression is not supported; use Content-Encoding"));
-    }
-    let (sql, body, start) = read(
-        &columns,
-        &mut call,
-        given("query").unwrap_or_default().to_owned(),
-    )
-    .await?;
+    let query = parameters.remove("query").unwrap_or_default();
+    let database = parameters.remove("database");
+    let (values, given) = parameters
+        .into_iter()
+        .partition(|(name, _)| name.starts_with("param_"));
+
     let mut session = Session::new(
         &columns,
         call.identity.take().expect("the route asks for a scope"),
         Dialect::ClickHouse,
     );
     session.audited = call.head.extensions.get::<Remote>().map(|remote| remote.0);
-    session.settings.set("search_path", given("database"))?;
-    session.settings.set(
-        "statement_timeout",
-        given("max_execution_time")
-            .map(|seconds| format!("{seconds} s"))
-            .as_deref(),
-    )?;
-    if call.head.method == Method::GET || given("readonly").is_some_and(|level| level != "0") {
+    session.settings.set("search_path", database.as_deref())?;
+    if call.head.method == Method::GET {
         session.read_only();
     }
+    let mut settings = RequestSettings::default();
+    settings.apply(&mut session, given)?;
+
+    let (sql, body, start) = read(&columns, &mut call, query).await?;
     let mut statements = session
-        .parse(text::with_parameters(&sql, &parameters)?)
+        .parse_clauses(text::with_parameters(&sql, &values)?)
         .await?;
-    let (Some((statement, format)), true) = (statements.pop(), statements.is_empty()) else {
+    let (Some(parsed), true) = (statements.pop(), statements.is_empty()) else {
         return Err(ErrorKind::Syntax.because("a request must have exactly one statement"));
     };
+    settings.apply(&mut session, parsed.settings.into_iter().collect())?;
+
+    let statement = parsed.statement;
     if let (Statement::CopyIn(target, _) | Statement::Insert(target, _), Some(token)) =
-        (&statement, given("insert_deduplication_token"))
+        (&statement, settings.deduplication_token)
     {
         // As in ClickHouse, the token alone tells that the table has had this insert.
         let named = format!(
@@ -315,9 +308,10 @@ async fn answer(mut call: Call<'_>) -> Result<Response<ReplyBody>> {
     {
         Reply::Done(_, rows) => (Response::new(ReplyBody::Full(None)), rows.unwrap_or(0)),
         Reply::Rows(answer) => {
-            let format = format
+            let format = parsed
+                .format
                 .as_deref()
-                .or(given("default_format"))
+                .or(settings.default_format.as_deref())
                 .unwrap_or("TabSeparated");
             let (encoder, media_type) = encoder(format, Dialect::ClickHouse, &answer.fields)?;
             let mut response = Response::new(answer.into_body(encoder).await?);

@@ -11,7 +11,7 @@ use super::{
     separated::{Separated, Syntax},
 };
 use crate::job::Job;
-use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Value, quote};
+use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Field, Result, Value, quote};
 
 /// The number of rows by which separator and header are chosen.
 const SAMPLE: usize = 50;
@@ -148,6 +148,11 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
                     has_quotes,
                     is_lenient: false,
                     has_escaped_null: input.is_clickhouse,
+                    dialect: if input.is_clickhouse {
+                        Dialect::ClickHouse
+                    } else {
+                        Dialect::Postgres
+                    },
                     width: None,
                 },
             );
@@ -234,6 +239,7 @@ fn sample(begin: &[u8], delimiter: u8) -> (Syntax, Vec<Record>) {
         has_quotes: true,
         is_lenient: true,
         has_escaped_null: true,
+        dialect: Dialect::Postgres,
         width: None,
     };
     let (mut records, mut record) = (

@@ -2,7 +2,7 @@
 
 use super::records::{Cell, MAX_ROW_BYTES, Record, Records};
 use encoding_rs::WINDOWS_1252;
-use holdfast_columnar::sql::{ErrorKind, Result};
+use holdfast_columnar::sql::{Dialect, ErrorKind, Result};
 use std::{
     borrow::Cow,
     io::{BufRead, Read},
@@ -19,6 +19,8 @@ pub(super) struct Syntax {
     pub is_lenient: bool,
     /// True if `\N` is a null, too.
     pub has_escaped_null: bool,
+    /// The system whose escapes and end marker are read.
+    pub dialect: Dialect,
     /// The number of cells in a row, once it is known.
     pub width: Option<usize>,
 }
@@ -149,31 +151,35 @@ impl<'a> Separated<'a> {
     }
 
     fn cut_escaped(&self, line: &str, record: &mut Record) {
-        let (mut letters, mut start, mut begin) = (
-            line.char_indices()
-                .chain([(line.len(), char::from(self.syntax.delimiter))]),
-            record.text.len(),
-            0,
-        );
-        while let Some((at, letter)) = letters.next() {
-            if letter == char::from(self.syntax.delimiter) {
-                record.cells.push(if line[begin..at] == self.syntax.null {
-                    Cell::Null
-                } else {
-                    Cell::Plain(start..record.text.len())
-                });
-                (start, begin) = (record.text.len(), at + 1);
-                continue;
-            }
-            let escaped = (letter == '\\' && at + 1 < line.len())
-                .then(|| letters.next())
-                .flatten()
-                .map(|(_, escaped)| escaped);
-            let meant = escaped
-                .and_then(|escaped| "bfnrtv0".find(escaped))
-                .map(|at| char::from(b"\x08\x0c\n\r\t\x0b\0"[at]));
-            record.text.push(meant.or(escaped).unwrap_or(letter));
+        let mut is_escaped = false;
+        let cells = line.split(|character| {
+            let is_delimiter = !is_escaped && character == char::from(self.syntax.delimiter);
+            is_escaped = !is_escaped && character == '\\';
+            is_delimiter
+        });
+
+        for text in cells {
+            let cell = if text == self.syntax.null {
+                Cell::Null
+            } else if !text.contains('\\') {
+                Cell::Plain(record.add(text))
+            } else {
+                match self.syntax.dialect.unescape(text) {
+                    Ok(text) => Cell::Plain(record.add(&text)),
+                    Err(error) => {
+                        record.fault = Some(error.message);
+                        return;
+                    }
+                }
+            };
+            record.cells.push(cell);
         }
+    }
+
+    /// True if the bytes end with a line break that a backslash makes part of a value.
+    fn ends_with_escaped_newline(&self) -> bool {
+        let line = self.bytes.strip_suffix(b"\n").unwrap_or_default();
+        line.iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1
     }
 
     fn check_width(&self, record: &mut Record) {
@@ -222,13 +228,22 @@ impl Records for Separated<'_> {
                         .because(format!("line {}: a quote is not closed", record.line)));
                 }
             }
+            while !self.syntax.has_quotes
+                && self.ends_with_escaped_newline()
+                && self.read_line(record.line)?
+            {}
+
             let bytes = self.bytes.strip_suffix(b"\n").unwrap_or(&self.bytes);
             let line = decoded(bytes.strip_suffix(b"\r").unwrap_or(bytes));
             match &line {
                 Cow::Owned(_) if !self.syntax.is_lenient => {
                     record.fault = Some("it is not UTF-8".into())
                 }
-                Cow::Borrowed("\\.") if !self.syntax.is_lenient => return Ok(false),
+                Cow::Borrowed("\\.")
+                    if !self.syntax.is_lenient && self.syntax.dialect == Dialect::Postgres =>
+                {
+                    return Ok(false);
+                }
                 _ if self.syntax.has_quotes => self.cut_csv(&line, record),
                 _ => self.cut_escaped(&line, record),
             }

@@ -100,6 +100,9 @@ impl Separated {
                 }
             }
         } else if cell == self.null
+            // Without quotes, these are a null to many readers, and the end of the data of `COPY`.
+            || cell == b"\\N"
+            || cell == b"\\." && self.types.len() == 1
             || cell.trim_ascii() != cell
             || cell
                 .iter()

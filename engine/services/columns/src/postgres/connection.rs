@@ -144,10 +144,10 @@ impl Connection {
         if count == 0 {
             self.wire.send(b'I', |_| {});
         }
-        for (number, statement) in (1..).zip(statements) {
+        for (number, request) in (1..).zip(statements) {
             if let Some(mut answer) = self
                 .run(
-                    statement.into(),
+                    request,
                     if number == count {
                         Place::Last
                     } else {
@@ -162,21 +162,12 @@ impl Connection {
                 self.complete("SELECT", Some(answer.rows));
             }
         }
-        Ok(())
+        Ok(self.session.end().await?)
     }
 
-    pub async fn parse(&mut self, text: &str) -> Result<Vec<Statement>, Error> {
+    pub async fn parse(&mut self, text: &str) -> Result<Vec<Request>, Error> {
         self.session.is_cancelled.store(false, Ordering::Relaxed);
-        let statements = self.session.parse(text.to_owned()).await?.into_iter();
-        statements
-            .map(|(statement, format)| {
-                if format.is_some() {
-                    Err(Error::unsupported("FORMAT in PostgreSQL's protocol"))
-                } else {
-                    Ok(statement)
-                }
-            })
-            .collect()
+        self.session.parse(text.to_owned()).await
     }
 
     pub fn complete(&mut self, tag: &str, rows: Option<u64>) {
@@ -214,7 +205,8 @@ impl Connection {
                 .retain(|own, _| name.as_ref().is_some_and(|name| name != own)),
             _ => {}
         }
-        let work = if place == Place::Last {
+        // Rows are computed as they are sent, and an error among them must still roll the transaction back.
+        let work = if place == Place::Last && !statement.has_rows() {
             self.session.execute_last(&request)
         } else {
             self.session.execute(&request)

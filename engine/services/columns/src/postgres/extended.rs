@@ -7,7 +7,7 @@ use super::{
     wire::{Fields, utf8},
 };
 use crate::{answer::Answer, session::Request};
-use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Statement, Type, Value};
+use holdfast_columnar::sql::{Error, ErrorKind, Field, Result, Type, Value};
 use std::sync::Arc;
 
 /// The most prepared statements, and the most portals, of a session.
@@ -15,7 +15,7 @@ const MAX_OPEN: usize = 4096;
 
 pub(super) struct Prepared {
     /// `None` for an empty text.
-    statement: Option<Arc<Statement>>,
+    request: Option<Request>,
     /// For each parameter: the number of its type as the client has given it or is told it, and true in the first case.
     parameters: Vec<(u32, bool)>,
     fields: Option<Vec<Field>>,
@@ -132,15 +132,14 @@ impl Connection {
             );
         }
         let mut prepared = Prepared {
-            statement: statements.pop().map(Arc::new),
+            request: statements.pop(),
             parameters: Vec::new(),
             fields: None,
         };
-        if let Some(statement) = prepared.statement.clone() {
+        if let Some(request) = prepared.request.clone() {
             let request = Request {
-                statement,
                 parameters: oids.iter().map(|oid| (declared(*oid), None)).collect(),
-                input: None,
+                ..request
             };
             let types;
             (types, prepared.fields) = self.session.describe(&request).await?;
@@ -204,7 +203,7 @@ impl Connection {
             .portals
             .remove(name)
             .ok_or_else(|| missing("portal", name))?;
-        let Some(statement) = portal.prepared.statement.clone() else {
+        let Some(request) = portal.prepared.request.clone() else {
             self.wire.send(b'I', |_| {});
             return Ok(());
         };
@@ -219,9 +218,8 @@ impl Connection {
                 let Some(mut answer) = self
                     .run(
                         Request {
-                            statement,
                             parameters: std::mem::take(&mut portal.parameters),
-                            input: None,
+                            ..request
                         },
                         place,
                     )

@@ -4,6 +4,7 @@ pub(crate) mod binary;
 mod connection;
 mod extended;
 mod rows;
+mod startup;
 mod wire;
 
 use crate::{
@@ -134,7 +135,7 @@ impl Open {
         wire.send(b'R', |out| out.extend(0i32.to_be_bytes()));
         for (name, _) in REPORTED {
             wire.send(b'S', |out| {
-                [name, &session.settings.all()[&name.to_lowercase()]]
+                [name, session.settings.get(&name.to_lowercase())]
                     .into_iter()
                     .for_each(|text| wire::text(text, out))
             });
@@ -235,20 +236,7 @@ impl Open {
             }
         };
         let mut session = Session::new(&self.door.columns, identity, Dialect::Postgres);
-        let options = settings
-            .iter()
-            .filter(|(name, _)| *name == "options")
-            .flat_map(|(_, options)| options.split_whitespace());
-        let options = options.filter_map(|option| {
-            option
-                .trim_start_matches("-c")
-                .trim_start_matches("--")
-                .split_once('=')
-        });
-        for (name, value) in settings.iter().copied().chain(options) {
-            // Drivers send the zone and encoding of their machine. They are told those that hold, and follow.
-            let _ = session.settings.set(name, Some(value));
-        }
+        startup::apply(&mut session, &settings)?;
         Ok((session, credentials))
     }
 }

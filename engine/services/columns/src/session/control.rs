@@ -1,7 +1,10 @@
 //! `BEGIN`, `COMMIT`, savepoints and `SET`.
 
-use super::{Reply, Session};
-use holdfast_columnar::sql::{Error, ErrorKind, Result, quote, statement::Control};
+use super::{Reply, Savepoint, Session, Transaction};
+use holdfast_columnar::sql::{
+    Error, ErrorKind, Result, quote,
+    statement::{Assignment, Control},
+};
 
 const MAX_SAVEPOINTS: usize = 100;
 
@@ -9,19 +12,47 @@ pub(super) fn aborted() -> Error {
     ErrorKind::Aborted.because("the transaction has failed: statements are refused until ROLLBACK")
 }
 
+impl Transaction {
+    fn assign(&mut self, assignments: &[Assignment]) -> Result<()> {
+        let mut settings = self.settings.clone();
+        for assignment in assignments {
+            if assignment.is_local {
+                settings.set_local(&assignment.name, assignment.value.as_deref())?;
+            } else {
+                settings.set(&assignment.name, assignment.value.as_deref())?;
+            }
+        }
+
+        let before = self.settings.modes();
+        let after = settings.modes();
+        if self.has_snapshot
+            && (before.is_repeatable != after.is_repeatable
+                || before.is_read_only && !after.is_read_only)
+        {
+            return Err(ErrorKind::Invalid.because("the isolation level and READ WRITE must be set before the transaction's first query"));
+        }
+        self.settings = settings;
+        Ok(())
+    }
+}
+
 impl Session {
-    /// Refuses changes until the transaction ends.
+    /// Rejects all writes from now on.
     pub fn read_only(&mut self) {
-        self.transaction().modes.is_read_only = true;
+        self.is_read_only = true;
     }
 
-    pub(super) async fn control(&mut self, control: &Control) -> Result<Reply> {
+    pub(super) async fn control(
+        &mut self,
+        control: &Control,
+        assignments: &[Assignment],
+    ) -> Result<Reply> {
         let transaction = self.transaction();
         let find = |name: &str| {
             let found = transaction
                 .savepoints
                 .iter()
-                .rposition(|(own, _)| own == name);
+                .rposition(|savepoint| savepoint.name == name);
             found.ok_or_else(|| {
                 ErrorKind::Invalid.because(format!("there is no savepoint {}", quote(name)))
             })
@@ -38,20 +69,16 @@ impl Session {
             Control::RollbackTo(name) => {
                 let at = find(name)?;
                 transaction.savepoints.truncate(at + 1);
-                (transaction.draft, transaction.has_failed) =
-                    (transaction.savepoints[at].1.clone(), false);
+                transaction.draft = transaction.savepoints[at].draft.clone();
+                transaction.settings = transaction.savepoints[at].settings.clone();
+                transaction.has_failed = false;
                 "ROLLBACK"
             }
             _ if transaction.has_failed => return Err(aborted()),
-            Control::Begin(modes) | Control::SetModes(modes) => {
-                transaction.is_explicit |= matches!(control, Control::Begin(_));
-                transaction.modes.is_read_only |= modes.is_read_only;
-                transaction.modes.is_repeatable |= modes.is_repeatable;
-                if matches!(control, Control::Begin(_)) {
-                    "BEGIN"
-                } else {
-                    "SET"
-                }
+            Control::Begin(_) => {
+                transaction.assign(assignments)?;
+                transaction.is_explicit = true;
+                "BEGIN"
             }
             Control::Savepoint(_) if transaction.savepoints.len() == MAX_SAVEPOINTS => {
                 return Err(ErrorKind::Limit.because(format!(
@@ -59,9 +86,11 @@ impl Session {
                 )));
             }
             Control::Savepoint(name) => {
-                transaction
-                    .savepoints
-                    .push((name.clone(), transaction.draft.clone()));
+                transaction.savepoints.push(Savepoint {
+                    name: name.clone(),
+                    draft: transaction.draft.clone(),
+                    settings: transaction.settings.clone(),
+                });
                 // Going back to it must not go back to a draft that has seen no tables.
                 if !transaction.has_snapshot {
                     let snapshot = self.columns.snapshot(self.consistency).await?;
@@ -69,7 +98,7 @@ impl Session {
                     transaction
                         .savepoints
                         .iter_mut()
-                        .map(|(_, draft)| draft)
+                        .map(|savepoint| &mut savepoint.draft)
                         .chain([&mut transaction.draft])
                         .for_each(|draft| draft.refresh(snapshot.clone()));
                     transaction.has_snapshot = true;
@@ -81,17 +110,13 @@ impl Session {
                 transaction.savepoints.truncate(at);
                 "RELEASE"
             }
-            Control::Set(name, value) => {
-                self.settings.set(name, value.as_deref())?;
-                if value.is_some() { "SET" } else { "RESET" }
+            Control::Set(_, None) => transaction.assign(assignments).map(|()| "RESET")?,
+            Control::Set(..) | Control::SetModes(_) => {
+                transaction.assign(assignments).map(|()| "SET")?
             }
-            Control::Deallocate(name) => {
-                if name.is_some() {
-                    "DEALLOCATE"
-                } else {
-                    "DEALLOCATE ALL"
-                }
-            }
+            Control::Deallocate(Some(_)) => "DEALLOCATE",
+            Control::Deallocate(None) if assignments.is_empty() => "DEALLOCATE ALL",
+            Control::Deallocate(None) => transaction.assign(assignments).map(|()| "DISCARD ALL")?,
         };
         Ok(Reply::Done(tag, None))
     }

@@ -1,11 +1,14 @@
 //! The steps of `CREATE`, `ALTER` and `DROP`.
 
 use super::rows::{Changes, Effect, Filler, Sink};
-use crate::{catalog::Scene, job::Job};
+use crate::{
+    catalog::{Scene, is_system, user_tables},
+    job::Job,
+};
 use holdfast_columnar::{
     Schema, Step,
     sql::{
-        ErrorKind, Field, Name, Planner, Result, Value, quote,
+        ErrorKind, Field, Name, Planner, Result, Type, Value, quote,
         statement::{Alteration, ColumnDefinition, Create, IfAbsent, IfThere},
     },
 };
@@ -14,7 +17,7 @@ use std::sync::Arc;
 /// Gives a new table's name its schema, and checks it.
 pub(super) fn new_name(scene: &Scene, name: &Name) -> Result<Name> {
     let name = name.within(&scene.environment.schema);
-    if crate::catalog::is_system(&name.schema) {
+    if is_system(&name.schema) {
         return Err(
             ErrorKind::Invalid.because(format!("the schema {} belongs to the engine", name.schema))
         );
@@ -122,6 +125,52 @@ pub(super) fn create(job: &Job<'_, '_>, scene: &Scene, create: &Create) -> Resul
         Sink::new(job, filler).drain(query, &mut changes)?;
     }
     Ok(changes)
+}
+
+/// A schema exists while it has tables. `CREATE SCHEMA` adds a hidden one without a name, which needs no command or stored form of
+/// its own.
+pub(super) fn create_schema(scene: &Scene, create: &Create) -> Result<Changes> {
+    let schema = &create.name.schema;
+    // The rules are those for the schema of a new table.
+    new_name(scene, &Name::new(schema, schema))?;
+
+    let mut changes = Changes::new("CREATE SCHEMA");
+    if !scene.schemas().contains(&schema.as_str()) {
+        let columns = schema_of(scene, &[Field::new("schema", Type::Bool)], &[])?;
+        changes
+            .effects
+            .push(Effect::Step(Step::Create(create.name.clone(), columns)));
+    } else if create.if_there == IfThere::Fail {
+        return Err(ErrorKind::Exists.because(format!("schema {} exists already", quote(schema))));
+    }
+    Ok(changes)
+}
+
+/// Drops a schema with its tables.
+pub(super) fn drop_schema(scene: &Scene, schema: &str) -> Result<Changes> {
+    let names = scene.catalog.tables().map(|(name, _)| name.clone());
+    let names: Vec<Name> = names.filter(|name| name.schema == schema).collect();
+    Ok(Changes {
+        tag: "DROP SCHEMA",
+        ..drop_tables(scene, &names, IfAbsent::Fail)?
+    })
+}
+
+pub(super) fn drop_empty_schema(
+    scene: &Scene,
+    schema: &str,
+    if_absent: IfAbsent,
+) -> Result<Changes> {
+    if let Some((table, _)) = user_tables(&scene.catalog).find(|(name, _)| name.schema == schema) {
+        return Err(ErrorKind::Invalid.because(format!(
+            "schema {} has the table {table}; DROP SCHEMA ... CASCADE drops its tables",
+            quote(schema)
+        )));
+    }
+    if if_absent == IfAbsent::Fail && !scene.schemas().contains(&schema) {
+        return Err(ErrorKind::NoTable.because(format!("schema {} does not exist", quote(schema))));
+    }
+    drop_schema(scene, schema)
 }
 
 pub(super) fn drop_tables(scene: &Scene, names: &[Name], if_absent: IfAbsent) -> Result<Changes> {

@@ -11,7 +11,8 @@ mod settings;
 use crate::{
     Columns,
     answer::Answer,
-    catalog::Scene,
+    catalog::{Scene, qualify, user_tables},
+    clickhouse::settings::check_no_effect,
     handle::{READS, WRITES, error_of},
     input::{Input, Report},
     job::{Job, Patience},
@@ -26,12 +27,13 @@ use holdfast_columnar::{
     Done, Draft, Key, Urge,
     sql::{
         Dialect, Environment, ErrorKind, Field, Planner, Query, Reservation, Result, Statement,
-        Table, Type, Value, statement::Modes,
+        Table, Type, Value,
+        statement::{Assignment, Parsed},
     },
 };
 use holdfast_host::BoxFuture;
 use rows::{Changes, Effect};
-pub(crate) use settings::{REPORTED, Settings};
+pub(crate) use settings::{REPORTED, Settings, is_listed};
 use std::{
     net::SocketAddr,
     sync::{Arc, atomic::AtomicBool},
@@ -48,6 +50,8 @@ type Description = (Vec<Type>, Option<Vec<Field>>);
 #[derive(Clone)]
 pub(crate) struct Request {
     pub statement: Arc<Statement>,
+    /// The changes of settings that a [`Statement::Control`] makes.
+    pub assignments: Vec<Assignment>,
     pub parameters: Vec<(Type, Option<Value>)>,
     /// The rows of a [`Statement::CopyIn`].
     pub input: Option<Arc<Input>>,
@@ -57,6 +61,7 @@ impl From<Statement> for Request {
     fn from(statement: Statement) -> Request {
         Request {
             statement: Arc::new(statement),
+            assignments: Vec::new(),
             parameters: Vec::new(),
             input: None,
         }
@@ -77,12 +82,19 @@ struct Transaction {
     has_snapshot: bool,
     /// True if a statement that changes tables has run, whether or not it changed any.
     has_written: bool,
-    modes: Modes,
+    /// The session's settings as this transaction has changed them, with its modes.
+    settings: Settings,
     now: i64,
     rows: u64,
-    savepoints: Vec<(String, Draft)>,
+    savepoints: Vec<Savepoint>,
     uploads: Uploads,
     memory: Reservation,
+}
+
+struct Savepoint {
+    name: String,
+    draft: Draft,
+    settings: Settings,
 }
 
 /// The uploads that a transaction has begun. Those that are left when it ends are abandoned.
@@ -103,6 +115,7 @@ pub(crate) struct Session {
     pub columns: Columns,
     pub identity: Identity,
     pub dialect: Dialect,
+    /// The settings as the last commit has left them.
     pub settings: Settings,
     pub consistency: Consistency,
     /// The idempotency key of the next transaction.
@@ -117,6 +130,8 @@ pub(crate) struct Session {
     pub done: Option<Done>,
     /// The client, if the session is to write its commits into the audit log.
     pub audited: Option<SocketAddr>,
+    /// True if no statement may write, whatever its settings.
+    is_read_only: bool,
     transaction: Option<Transaction>,
 }
 
@@ -134,6 +149,7 @@ impl Session {
             report: Report::default(),
             done: None,
             audited: None,
+            is_read_only: false,
             transaction: None,
         }
     }
@@ -163,7 +179,7 @@ impl Session {
             has_failed: false,
             has_snapshot: false,
             has_written: false,
-            modes: Modes::default(),
+            settings: self.settings.begin(),
             now: self.columns.now(),
             rows: 0,
             savepoints: Vec::new(),
@@ -185,13 +201,37 @@ impl Session {
     }
 
     /// Reads statements. Long ones are read beside the node's other tasks.
-    pub async fn parse(&self, text: String) -> Result<Vec<(Statement, Option<String>)>> {
+    pub async fn parse_clauses(&self, text: String) -> Result<Vec<Parsed>> {
         let dialect = self.dialect;
+        let database = self.settings.get("database").to_owned();
         self.columns
             .job(Patience::default(), move |_| {
-                holdfast_columnar::sql::parse(&text, dialect)
+                holdfast_columnar::sql::parse_in(&text, dialect, Some(&database))
             })
             .await
+    }
+
+    /// Reads statements for a protocol that does not implement ClickHouse's `FORMAT` and `SETTINGS`.
+    pub async fn parse(&self, text: String) -> Result<Vec<Request>> {
+        let request = |parsed: Parsed| {
+            if let Some(format) = parsed.format {
+                return Err(ErrorKind::Unsupported.because(format!(
+                    "FORMAT {format} is supported only on ClickHouse's port; use COPY, or the parameter format over REST"
+                )));
+            }
+            for (name, value) in &parsed.settings {
+                check_no_effect(name, value)?;
+            }
+            Ok(Request {
+                assignments: parsed.assignments,
+                ..parsed.statement.into()
+            })
+        };
+        self.parse_clauses(text)
+            .await?
+            .into_iter()
+            .map(request)
+            .collect()
     }
 
     /// Runs a statement as part of the open transaction, or of a new one.
@@ -209,7 +249,10 @@ impl Session {
                 .transaction
                 .as_ref()
                 .is_none_or(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
+            // A conflict rolls the transaction back, and the next attempt needs what earlier statements have set.
+            let settings = self.transaction().settings.clone();
             for attempt in 1.. {
+                self.transaction().settings = settings.clone();
                 let reply = self.execute(request).await?;
                 match self.end().await {
                     Err(error)
@@ -244,6 +287,7 @@ impl Session {
     async fn commit(&mut self, mut transaction: Transaction) -> Result<()> {
         // A change of no rows uses up its key, too: sent again later, it must not find any.
         if transaction.draft.is_empty() && (self.key.is_none() || !transaction.has_written) {
+            self.settings = transaction.settings.committed();
             return Ok(());
         }
         let (host, used) = (self.columns.host(), transaction.draft.uploads().to_vec());
@@ -273,6 +317,7 @@ impl Session {
             self.columns.backend.audit_log.record(&record);
         }
         self.done = Some(done?);
+        self.settings = transaction.settings.committed();
         Ok(())
     }
 
@@ -287,17 +332,19 @@ impl Session {
             .filter(|(is_needed, _)| *is_needed)
             .try_for_each(|(_, scope)| self.identity.check(scope))
             .map_err(error_of)?;
-        let (schema, transaction) = (self.settings.schema(), self.transaction());
+        let is_read_only = self.is_read_only;
+        let transaction = self.transaction();
+        let modes = transaction.settings.modes();
         if transaction.has_failed {
             return Err(control::aborted());
         }
-        if transaction.modes.is_read_only && statement.writes() {
+        if (is_read_only || modes.is_read_only) && statement.writes() {
             return Err(ErrorKind::Denied.because("this transaction or request is read-only"));
         }
         // A batch of inserts need not ask the cluster for each of them.
-        let keeps_snapshot = transaction.modes.is_repeatable
+        let keeps_snapshot = modes.is_repeatable
             || !reads
-                && matches!(statement, Statement::Insert(target, _) if transaction.draft.has_changed(&target.table.within(&schema)));
+                && matches!(statement, Statement::Insert(target, _) if transaction.draft.has_changed(&target.table.within(&transaction.settings.schema())));
         if !(transaction.has_snapshot && keeps_snapshot) {
             let snapshot = self
                 .columns
@@ -309,16 +356,20 @@ impl Session {
                 .await?;
             let transaction = self.transaction();
             transaction.draft.refresh(snapshot);
-            transaction.has_snapshot = true;
+            // The modes can still be set after `SHOW`.
+            transaction.has_snapshot |= !matches!(statement, Statement::Show(_));
         }
         Ok(())
     }
 
     fn patience(&self) -> Patience {
+        let settings = self
+            .transaction
+            .as_ref()
+            .map_or(&self.settings, |transaction| &transaction.settings);
         Patience {
             is_cancelled: self.is_cancelled.clone(),
-            deadline: self
-                .settings
+            deadline: settings
                 .timeout()
                 .map(|timeout| self.columns.host().now().saturating_add(timeout)),
         }
@@ -339,16 +390,18 @@ impl Session {
             self.columns.draw() as u64,
             request.parameters.clone(),
         );
+        let settings = &self.transaction().settings;
+        let search_path = settings.search_path();
         let environment = Environment {
             dialect,
             now,
             seed,
-            schema: self.settings.schema(),
-            settings: self.settings.all().clone(),
+            schema: settings.schema(),
+            settings: settings.all(),
             parameters,
         };
         let (mut scene, mut memory, patience) = (
-            Scene::new(&self.columns, catalog, environment),
+            Scene::new(&self.columns, catalog, environment, search_path),
             Reservation::new("the data of another service"),
             self.patience(),
         );
@@ -422,7 +475,9 @@ impl Session {
 
     async fn carry_out(&mut self, request: &Request) -> Result<Reply> {
         match &*request.statement {
-            Statement::Control(control) => return self.control(control).await,
+            Statement::Control(control) => {
+                return self.control(control, &request.assignments).await;
+            }
             Statement::Nothing(tag, notice) => {
                 self.notices.extend(notice.map(str::to_owned));
                 return Ok(Reply::Done(tag, None));
@@ -461,14 +516,18 @@ impl Session {
     }
 
     async fn optimize(&mut self, name: Option<&holdfast_columnar::sql::Name>) -> Result<Reply> {
-        let (schema, catalog) = (self.settings.schema(), self.transaction().draft.catalog());
+        let transaction = self.transaction();
+        let search_path = transaction.settings.search_path();
+        let catalog = transaction.draft.catalog();
         let tables: Vec<u64> = match name {
-            Some(name) => vec![catalog.find(&name.within(&schema))?.1.id],
-            None => catalog.tables().map(|(_, table)| table.id).collect(),
+            Some(name) => vec![catalog.find(&qualify(catalog, &search_path, name))?.1.id],
+            None => user_tables(catalog).map(|(_, table)| table.id).collect(),
         };
         // Its snapshot would keep the old files on the disk.
-        self.transaction
-            .take_if(|transaction| !transaction.is_explicit && transaction.draft.is_empty());
+        if !transaction.is_explicit && transaction.draft.is_empty() {
+            transaction.draft = Draft::default();
+            transaction.has_snapshot = false;
+        }
         if !tables.is_empty() {
             self.columns
                 .propose(&holdfast_columnar::Command::Tick)

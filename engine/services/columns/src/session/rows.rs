@@ -12,7 +12,7 @@ use holdfast_columnar::{
     sql::{
         Array, Batch, ErrorKind, Field, Name, Planner, Query, Reservation, Result, Statement,
         Value, quote,
-        statement::{Change, IfAbsent, Target},
+        statement::{Change, Target},
     },
 };
 use std::{ops::Range, sync::Arc};
@@ -48,20 +48,17 @@ impl Changes {
 
 pub(super) fn changes(job: &Job<'_, '_>, scene: &Scene, request: &Request) -> Result<Changes> {
     match &*request.statement {
-        Statement::Create(create) => define::create(job, scene, create),
-        Statement::Drop(names, if_absent) => define::drop_tables(scene, names, *if_absent),
-        Statement::DropSchema(schema) => {
-            let names: Vec<Name> = scene
-                .catalog
-                .tables()
-                .map(|(name, _)| name.clone())
-                .filter(|name| name.schema == *schema)
-                .collect();
-            Ok(Changes {
-                tag: "DROP SCHEMA",
-                ..define::drop_tables(scene, &names, IfAbsent::Fail)?
-            })
+        Statement::Create(create) if create.name.is_schema() => {
+            define::create_schema(scene, create)
         }
+        Statement::Create(create) => define::create(job, scene, create),
+        Statement::Drop(names, if_absent) => match &names[..] {
+            [name] if name.is_schema() => {
+                define::drop_empty_schema(scene, &name.schema, *if_absent)
+            }
+            _ => define::drop_tables(scene, names, *if_absent),
+        },
+        Statement::DropSchema(schema) => define::drop_schema(scene, schema),
         Statement::Alter(name, if_absent, alterations) => {
             define::alter(scene, name, *if_absent, alterations)
         }

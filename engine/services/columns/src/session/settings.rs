@@ -1,7 +1,9 @@
-//! The settings of a session, by PostgreSQL's names in small letters.
+//! The settings of a session, by PostgreSQL's names in small letters. Each is implemented, listed here, or rejected.
 
-use holdfast_columnar::sql::{Dialect, ErrorKind, Name, Result, Type, time::Interval};
-use std::{collections::BTreeMap, time::Duration};
+use holdfast_columnar::sql::{
+    Dialect, Error, ErrorKind, Name, Result, Type, Value, excerpt, statement::Modes, time::Interval,
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The settings that PostgreSQL tells each client, spelt as it spells them.
 pub(crate) const REPORTED: [(&str, &str); 10] = [
@@ -16,11 +18,10 @@ pub(crate) const REPORTED: [(&str, &str); 10] = [
     ("is_superuser", "off"),
     ("application_name", ""),
 ];
-const OTHERS: [(&str, &str); 10] = [
+const OTHERS: [(&str, &str); 9] = [
     ("server_version_num", "150000"),
-    ("transaction_isolation", "read committed"),
     ("default_transaction_isolation", "read committed"),
-    ("transaction_read_only", "off"),
+    ("default_transaction_read_only", "off"),
     ("search_path", Name::PUBLIC),
     ("statement_timeout", "0"),
     ("max_identifier_length", "255"),
@@ -29,7 +30,7 @@ const OTHERS: [(&str, &str); 10] = [
     ("database", "holdfast"),
 ];
 /// The settings that would change answers, with the beginnings of the values that can be had.
-const FIXED: [(&str, &[&str]); 8] = [
+const FIXED: [(&str, &[&str]); 14] = [
     (
         "client_encoding",
         &["utf8", "utf-8", "unicode", "sql_ascii"],
@@ -39,15 +40,48 @@ const FIXED: [(&str, &[&str]); 8] = [
     ("timezone", &["utc", "gmt", "etc/utc", "+00:00"]),
     ("standard_conforming_strings", &["on"]),
     ("bytea_output", &["hex"]),
-    ("default_transaction_isolation", &["read committed"]),
-    ("default_transaction_read_only", &["off"]),
+    ("extra_float_digits", &["1", "2", "3"]),
+    ("array_nulls", &["on", "true"]),
+    ("transform_null_equals", &["off", "false"]),
+    ("quote_all_identifiers", &["off", "false"]),
+    ("default_with_oids", &["off", "false"]),
+    ("replication", &["off", "false", "no", "0"]),
+    ("role", &["none"]),
+    ("session_authorization", &["default"]),
 ];
+/// Settings that cannot change a result. They are kept for `SHOW`.
+const NO_EFFECT: [&str; 4] = [
+    // Labels and messages.
+    "application_name client_min_messages lc_messages log_* debug_* track_* escape_string_warning",
+    // Tuning of PostgreSQL's planner, memory and storage. Every commit is synchronous.
+    "enable_* jit jit_* geqo geqo_* cpu_* parallel_* max_parallel_* min_parallel_* random_page_cost seq_page_cost effective_* \
+     work_mem maintenance_work_mem hash_mem_multiplier temp_buffers temp_file_limit from_collapse_limit join_collapse_limit \
+     plan_cache_mode cursor_tuple_fraction constraint_exclusion default_statistics_target synchronize_seqscans synchronous_commit \
+     default_tablespace temp_tablespaces default_table_access_method default_toast_compression",
+    // Nothing waits for a lock, so an idle session blocks nobody.
+    "lock_timeout deadlock_timeout idle_in_transaction_session_timeout idle_session_timeout tcp_* client_connection_check_interval",
+    // Settings of features that do not exist here.
+    "row_security check_function_bodies session_replication_role xmloption xmlbinary lc_monetary lc_numeric lc_time \
+     default_text_search_config transaction_deferrable default_transaction_deferrable ssl_renegotiation_limit",
+];
+/// The modes of a transaction. Each begins as the setting with `default_` before its name.
+const MODES: [&str; 2] = ["transaction_isolation", "transaction_read_only"];
 const MAX_SETTINGS: usize = 200;
 const MAX_BYTES: usize = 1024;
 /// The version of ClickHouse whose interface this follows.
 const CLICKHOUSE: &str = "24.8.1.1";
 
-pub(crate) struct Settings(BTreeMap<String, String>);
+type Values = BTreeMap<String, String>;
+
+/// A transaction works on a copy, so a rollback undoes its changes by dropping it.
+#[derive(Clone)]
+pub(crate) struct Settings {
+    /// The values that `RESET` restores.
+    initial: Arc<Values>,
+    session: Arc<Values>,
+    /// The values that end with the transaction.
+    local: Values,
+}
 
 impl Settings {
     pub fn new(dialect: Dialect) -> Settings {
@@ -61,74 +95,208 @@ impl Settings {
             .iter()
             .chain(&OTHERS)
             .map(|(name, value)| (name.to_lowercase(), (*value).to_owned()));
-        Settings(usual.chain([("version".to_owned(), version)]).collect())
+        let initial: Arc<Values> =
+            Arc::new(usual.chain([("version".to_owned(), version)]).collect());
+        Settings {
+            session: initial.clone(),
+            initial,
+            local: Values::new(),
+        }
     }
 
-    pub fn all(&self) -> &BTreeMap<String, String> {
-        &self.0
+    /// The copy for a new transaction.
+    pub fn begin(&self) -> Settings {
+        let modes = MODES.map(|mode| {
+            (
+                mode.to_owned(),
+                self.get(&format!("default_{mode}")).to_owned(),
+            )
+        });
+        Settings {
+            local: modes.into(),
+            ..self.clone()
+        }
     }
 
-    /// Sets one, or resets it. Those that tune PostgreSQL are kept and do nothing.
+    /// What remains after a commit.
+    pub fn committed(self) -> Settings {
+        Settings {
+            local: Values::new(),
+            ..self
+        }
+    }
+
+    pub fn get(&self, name: &str) -> &str {
+        self.local
+            .get(name)
+            .or(self.session.get(name))
+            .map_or("", String::as_str)
+    }
+
+    pub fn all(&self) -> Values {
+        let mut all = Values::clone(&self.session);
+        all.extend(self.local.clone());
+        all
+    }
+
+    /// Sets one for a session that is starting.
+    pub fn set_initial(&mut self, name: &str, value: &str) -> Result<()> {
+        match name.to_lowercase().as_str() {
+            name @ ("user" | "database") => {
+                self.check_room(name, value)?;
+                Arc::make_mut(&mut self.session).insert(name.to_owned(), value.to_owned());
+            }
+            mode if MODES.contains(&mode) => self.set(&format!("default_{mode}"), Some(value))?,
+            name => self.set(name, Some(value))?,
+        }
+        self.initial = self.session.clone();
+        Ok(())
+    }
+
+    /// Sets one for the session, or resets it.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
-        let name = name.to_lowercase();
-        let Some(value) = value else {
-            self.0.extend(
-                OTHERS
-                    .iter()
-                    .filter(|(own, _)| {
-                        *own == name || name == "all" && !["user", "database"].contains(own)
-                    })
-                    .map(|(name, usual)| ((*name).to_owned(), (*usual).to_owned())),
-            );
+        if name == "all" && value.is_none() {
+            self.session = self.initial.clone();
+            self.local.retain(|name, _| MODES.contains(&name.as_str()));
             return Ok(());
+        }
+        if MODES.contains(&name) {
+            return self.set_local(name, value);
+        }
+
+        let value = self.checked(name, value)?;
+        self.local.remove(name);
+        Arc::make_mut(&mut self.session).insert(name.to_owned(), value);
+        Ok(())
+    }
+
+    /// Sets one until the transaction ends.
+    pub fn set_local(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        let value = self.checked(name, value)?;
+        self.local.insert(name.to_owned(), value);
+        Ok(())
+    }
+
+    /// Returns the value to store, or rejects the setting.
+    fn checked(&self, name: &str, value: Option<&str>) -> Result<String> {
+        // A name with a period is an application's own, for `current_setting`.
+        let is_free = name == "search_path" || name.contains('.') || is_listed(&NO_EFFECT, name);
+        let fixed = FIXED.iter().find(|(fixed, _)| *fixed == name);
+        self.check_room(name, value.unwrap_or_default())?;
+
+        let Some(value) = value else {
+            return match self.initial.get(name) {
+                Some(initial) => Ok(initial.clone()),
+                None if MODES.contains(&name) => {
+                    Ok(self.get(&format!("default_{name}")).to_owned())
+                }
+                None if is_free || fixed.is_some() => Ok(String::new()),
+                None => Err(Error::unsupported(format!("the setting {name}"))),
+            };
         };
-        if let Some((_, allowed)) = FIXED.iter().find(|(fixed, _)| *fixed == name) {
-            let is_allowed = allowed
+
+        let lower = value.to_lowercase();
+        let unsupported = |advice: &str| {
+            ErrorKind::Unsupported.because(format!(
+                "the setting {} = '{}' is not supported; {advice}",
+                excerpt(name),
+                excerpt(value)
+            ))
+        };
+        if let Some((_, allowed)) = fixed {
+            if !allowed.contains(
+                &lower
+                    .split(',')
+                    .next()
+                    .unwrap_or_default()
+                    .trim_matches('\''),
+            ) {
+                let advice = if name == "timezone" {
+                    "; use AT TIME ZONE in queries"
+                } else {
+                    ""
+                };
+                return Err(unsupported(&format!(
+                    "{name} can only be {}{advice}",
+                    allowed[0]
+                )));
+            }
+            let reported = REPORTED
                 .iter()
-                .any(|allowed| value.to_lowercase().split(',').next() == Some(allowed));
-            let advice = if name == "timezone" {
-                "; use AT TIME ZONE in queries"
-            } else {
-                ""
-            };
-            return if is_allowed {
-                Ok(())
-            } else {
-                Err(ErrorKind::Unsupported
-                    .because(format!("{name} can only be {}{advice}", allowed[0])))
-            };
+                .find(|(reported, _)| reported.eq_ignore_ascii_case(name));
+            return Ok(reported.map_or(value, |(_, value)| value).to_owned());
         }
-        if name == "statement_timeout" {
-            timeout_of(value)?;
+
+        match name {
+            "transaction_isolation" | "default_transaction_isolation" => match lower.as_str() {
+                "read committed" | "read uncommitted" | "repeatable read" => Ok(lower),
+                _ => Err(unsupported("use 'read committed' or 'repeatable read'")),
+            },
+            "transaction_read_only" | "default_transaction_read_only" => {
+                let is_on =
+                    Type::Bool.read(value).map_err(|error| error.at(name))? == Value::Bool(true);
+                Ok(if is_on { "on" } else { "off" }.to_owned())
+            }
+            "statement_timeout" => timeout_of(value).map(|_| value.to_owned()),
+            _ if is_free => Ok(value.to_owned()),
+            _ => Err(unsupported("leave it out")),
         }
-        if self.0.len() >= MAX_SETTINGS || name.len() + value.len() > MAX_BYTES {
+    }
+
+    fn check_room(&self, name: &str, value: &str) -> Result<()> {
+        let is_full = self.session.len() + self.local.len() >= MAX_SETTINGS
+            && !self.session.contains_key(name);
+        if is_full || name.len() + value.len() > MAX_BYTES {
             return Err(ErrorKind::Limit.because(format!(
                 "a session may have at most {MAX_SETTINGS} settings of {MAX_BYTES} bytes"
             )));
         }
-        self.0.insert(name, value.to_owned());
         Ok(())
     }
 
-    /// The schema of tables that name none.
-    pub fn schema(&self) -> String {
-        let mut schemas = self.0["search_path"]
+    /// The modes of the transaction that has this copy.
+    pub fn modes(&self) -> Modes {
+        Modes {
+            is_repeatable: self.get("transaction_isolation") == "repeatable read",
+            is_read_only: self.get("transaction_read_only") == "on",
+        }
+    }
+
+    /// The schemas in which a table is looked up. There is at least one.
+    pub fn search_path(&self) -> Vec<String> {
+        let mut schemas: Vec<String> = self
+            .get("search_path")
             .split(',')
-            .map(|schema| schema.trim().trim_matches('"'));
-        Name::new("", "")
-            .within(
-                schemas
-                    .find(|schema| !["", "$user", "pg_catalog"].contains(schema))
-                    .unwrap_or(Name::PUBLIC),
-            )
-            .schema
+            .map(|schema| schema.trim().trim_matches('"'))
+            .filter(|schema| !["", "$user", "pg_catalog"].contains(schema))
+            .map(|schema| Name::new("", "").within(schema).schema)
+            .collect();
+        if schemas.is_empty() {
+            schemas.push(Name::PUBLIC.to_owned());
+        }
+        schemas
+    }
+
+    /// The schema of new tables that name none.
+    pub fn schema(&self) -> String {
+        self.search_path().swap_remove(0)
     }
 
     pub fn timeout(&self) -> Option<Duration> {
-        timeout_of(&self.0["statement_timeout"])
+        timeout_of(self.get("statement_timeout"))
             .ok()
             .filter(|timeout| !timeout.is_zero())
     }
+}
+
+/// True if one of the lists has the name. In a list, a final `*` stands for any ending.
+pub(crate) fn is_listed(lists: &[&str], name: &str) -> bool {
+    let mut listed = lists.iter().flat_map(|list| list.split_whitespace());
+    listed.any(|listed| {
+        listed
+            .strip_suffix('*')
+            .map_or(listed == name, |prefix| name.starts_with(prefix))
+    })
 }
 
 /// Reads milliseconds, or a number with its unit.

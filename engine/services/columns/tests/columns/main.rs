@@ -3,7 +3,11 @@
 mod clients;
 mod cluster;
 mod files;
+mod honoured;
 mod odd_input;
+mod postgres;
+mod precedence;
+mod round_trip;
 
 use holdfast_fixtures::{Engine, free_ports};
 

@@ -24,7 +24,7 @@ fn exchange(port: u16, bytes: &[u8], ends: Option<Shutdown>) -> Vec<u8> {
 }
 
 /// Returns the status of the answer, and its body.
-fn post(port: u16, target: &str, body: &[u8]) -> (u16, Vec<u8>) {
+pub fn post(port: u16, target: &str, body: &[u8]) -> (u16, Vec<u8>) {
     let head = format!(
         "POST {target} HTTP/1.0\r\ncontent-length: {}\r\n\r\n",
         body.len()
@@ -124,6 +124,8 @@ fn no_statement_meets_a_fault_of_the_program() {
             ("abs(", ")"),
             ("case when true then ", " end"),
             ("", "::int"),
+            ("", " isnull"),
+            ("1 + ", " is distinct from 2"),
         ] {
             let (status, answer) = post(
                 engine.port,
