@@ -2,6 +2,7 @@
 
 use crate::{
     Clocks, Command, Event, Outcome, Refusal, Stored, Values,
+    conditional::Conditional,
     events::{self, Place},
     riak,
     service::{self, values},
@@ -36,8 +37,10 @@ const DEFINITION: Service = Service {
     ),
     foreign: riak::PATHS,
     tables: Some(|services, planted| {
-        let mutant = planted.get();
-        services.with(Clocks { mutant })
+        let clocks = Clocks {
+            mutant: planted.get(),
+        };
+        services.with(clocks).with(Conditional(clocks))
     }),
     ..Service::BARE
 };

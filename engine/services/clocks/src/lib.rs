@@ -6,6 +6,7 @@
 
 pub mod api;
 mod command;
+mod conditional;
 mod events;
 mod mutant;
 pub mod riak;

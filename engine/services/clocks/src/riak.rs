@@ -1,9 +1,12 @@
 //! Riak's HTTP interface to the keys, for clients that were made for it. The key `lamp` of the bucket `shop` is `shop/lamp` in
 //! [`api`](crate::api).
 
+mod options;
+
 use crate::{
     Clocks, Command, Stored, Values,
-    api::{READS, WRITES, context, refusal},
+    api::{READS, WRITES, refusal},
+    conditional::{Conditional, ConditionalCommand, ConditionalError, Precondition},
     service::{MAX_KEYS, keys, values},
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -11,23 +14,20 @@ use holdfast_api::{
     Consistency, Problem, ProblemKind as P, Query, ReplyBody,
     backend::{COMMAND, READ},
     call::json_reply,
-    conditional::{Conditions, EntityTag, Verdict},
     http_date, percent_decode,
     table::{
         Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody, Run,
     },
 };
-use holdfast_causality::{Clock, token};
+use holdfast_causality::token;
 use holdfast_host::UnixTime;
-use holdfast_tables::Reader;
-use http::{HeaderName, Method, Response, StatusCode, header, response::Builder};
+use holdfast_tables::{CallError, Reader, Service};
+use http::{Method, Response, StatusCode, header, response::Builder};
+use options::{InertParameters, VCLOCK};
 use rand_chacha::rand_core::RngCore;
 
 /// The version that clients are told, which decides what they ask for.
 const VERSION: &str = "2.2.3";
-const VCLOCK: HeaderName = HeaderName::from_static("x-riak-vclock");
-/// Headers that are kept with a value begin with this.
-const META: &str = "x-riak-meta-";
 
 /// Its paths.
 pub const PATHS: &[Path] = &[
@@ -120,7 +120,11 @@ const fn operation(method: Method, has_body: bool, run: Run) -> Operation {
         types: None,
         request: if has_body { Some(body) } else { None },
         reply: Reply::text("*/*", "As Riak answers."),
-        refusals: &[READ, COMMAND, &[P::PreconditionFailed, P::QuotaReached]],
+        refusals: &[
+            READ,
+            COMMAND,
+            &[P::PreconditionFailed, P::QuotaReached, P::WrongStatus],
+        ],
         run,
     }
 }
@@ -130,12 +134,20 @@ fn response(builder: Builder, body: impl Into<bytes::Bytes>) -> Response<ReplyBo
     response.expect("headers are ASCII")
 }
 
+/// Checks a request whose handler consumes no query parameter.
+fn check_options(call: &Call<'_>, inert: InertParameters) -> Result<(), Problem> {
+    options::finish(call.head, Query::parse(call.head.uri.query())?, inert)
+}
+
 /// Answers what clients ask before their first call, and for the properties of a bucket.
 async fn about(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let body = match call.head.uri.path() {
         "/ping" => return Ok(response(Response::builder(), "OK")),
         "/stats" => format!(r#"{{"riak_kv_version":"{VERSION}"}}"#),
-        _ => r#"{"props":{"allow_mult":true,"last_write_wins":false}}"#.to_owned(),
+        _ => {
+            check_options(&call, options::OF_PROPERTIES)?;
+            serde_json::json!({"props": options::properties()}).to_string()
+        }
     };
     Ok(response(
         Response::builder().header(header::CONTENT_TYPE, "application/json"),
@@ -146,12 +158,8 @@ async fn about(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 /// Accepts properties that are so anyway.
 async fn set_props(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let body: serde_json::Value = call.json().await?;
-    let props = &body["props"];
-    if props["allow_mult"] == false || props["last_write_wins"] == true {
-        return Err(Problem::bad_request(
-            "every bucket keeps siblings (allow_mult)",
-        ));
-    }
+    check_options(&call, options::OF_PROPERTIES)?;
+    options::check_properties(&body)?;
     Ok(response(
         Response::builder().status(StatusCode::NO_CONTENT),
         "",
@@ -201,6 +209,7 @@ async fn found(call: &Call<'_>, name: &str) -> Result<Values, Problem> {
 
 /// Lists the keys of a bucket.
 async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    check_options(&call, options::OF_KEY_LISTS)?;
     let (bucket, _) = parts(&call)?;
     let (mut names, mut after) = (Vec::new(), bucket.clone());
     loop {
@@ -224,6 +233,7 @@ async fn list(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 
 /// Lists the buckets without a type.
 async fn buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    check_options(&call, options::OF_BUCKET_LISTS)?;
     let read = |reader: Reader<'_>| {
         reader.all(
             "SELECT DISTINCT substr(name, 1, instr(name, '/') - 1) AS bucket FROM clock_keys
@@ -246,35 +256,54 @@ async fn buckets(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 
 async fn get(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
-    let found = found(&call, &name).await?;
-    let tag = Query::parse(call.head.uri.query())?.text("vtag")?;
-    match Conditions::of(&call.head.headers)?.judge(tag_of(&found).as_ref()) {
-        Verdict::Proceed => Ok(answer(&call, &name, &found, tag.as_deref())),
-        Verdict::NotModified => Ok(response(
-            Response::builder().status(StatusCode::NOT_MODIFIED),
-            "",
-        )),
-        Verdict::Failed => Err(failed()),
+    let mut query = Query::parse(call.head.uri.query())?;
+    let tag = query.text("vtag")?;
+    options::finish(call.head, query, options::OF_OBJECTS)?;
+    let preconditions = options::preconditions(&call.head.headers, &name)?;
+
+    let mut found = found(&call, &name).await?;
+    if let Some(tag) = tag {
+        found = sibling(&found, &tag);
     }
-}
 
-/// The entity tag of a key that has one value.
-fn tag_of(found: &Values) -> Option<EntityTag> {
-    let [((_, number), _)] = found.values() else {
-        return None;
+    let is_cached = match first_failed(&preconditions, &found) {
+        Some(Precondition::Absent | Precondition::NoneOf(_)) => true,
+        Some(failed) => return Err(options::failed(failed)),
+        None => is_unmodified(&call.head.headers, &found),
     };
-    Some(EntityTag {
-        is_weak: false,
-        opaque: format!("{number:x}").into_bytes(),
-    })
+    if is_cached {
+        let builder = Response::builder().status(StatusCode::NOT_MODIFIED);
+        return Ok(response(builder, ""));
+    }
+    Ok(answer(&call, &name, &found))
 }
 
-fn failed() -> Problem {
-    Problem::new(P::PreconditionFailed, "the key has another value")
+/// The key with only the value that has this tag, if any, and with its whole context.
+fn sibling(all: &Values, tag: &str) -> Values {
+    let mut one = Values::default();
+    let mut values = all.values().iter();
+    if let Some((dot, value)) = values.find(|((_, number), _)| format!("{number:x}") == tag) {
+        one.put(*dot, &all.context(), value.clone());
+    }
+    one
+}
+
+fn first_failed<'p>(all: &'p [Precondition], current: &Values) -> Option<&'p Precondition> {
+    all.iter().find(|precondition| !precondition.holds(current))
+}
+
+/// Evaluates `If-Modified-Since`. `If-None-Match` overrides it, and an invalid date only costs a full response.
+fn is_unmodified(headers: &http::HeaderMap, current: &Values) -> bool {
+    let Ok(Some(second)) = options::date(headers, &header::IF_MODIFIED_SINCE) else {
+        return false;
+    };
+    !headers.contains_key(header::IF_NONE_MATCH)
+        && current.values().len() == 1
+        && Precondition::UnmodifiedSince(second).holds(current)
 }
 
 /// Answers with one value, or with all that are there.
-fn answer(call: &Call<'_>, name: &str, found: &Values, tag: Option<&str>) -> Response<ReplyBody> {
+fn answer(call: &Call<'_>, name: &str, found: &Values) -> Response<ReplyBody> {
     let all: Vec<_> = found
         .values()
         .iter()
@@ -282,34 +311,32 @@ fn answer(call: &Call<'_>, name: &str, found: &Values, tag: Option<&str>) -> Res
         .collect();
     let context = token::encode(name.as_bytes(), &found.context());
     let builder = Response::builder().header(VCLOCK, BASE64.encode(context));
-    let asked = all.iter().find(|(one, _)| Some(one.as_str()) == tag);
     let is_multipart = |value: &http::HeaderValue| {
         value
             .to_str()
             .is_ok_and(|text| text.contains("multipart/mixed"))
     };
-    match (asked, &all[..]) {
-        (Some((tag, value)), _) | (None, [(tag, value)]) => {
+    match &all[..] {
+        [(tag, value)] => {
             let mut builder = builder.header(header::ETAG, format!("\"{tag}\""));
             for (name, value) in headers(value) {
                 builder = builder.header(name, value);
             }
             response(builder, value.bytes.clone())
         }
-        (None, []) => {
+        [] => {
             let builder = builder.status(StatusCode::NOT_FOUND);
             response(
                 builder.header(header::CONTENT_TYPE, "text/plain"),
                 "not found\n",
             )
         }
-        (None, _)
-            if call
-                .head
-                .headers
-                .get_all(header::ACCEPT)
-                .iter()
-                .any(is_multipart) =>
+        _ if call
+            .head
+            .headers
+            .get_all(header::ACCEPT)
+            .iter()
+            .any(is_multipart) =>
         {
             let boundary = format!("{:032x}", call.backend.host.rng("boundary").next_u64());
             let mut body = Vec::new();
@@ -325,7 +352,7 @@ fn answer(call: &Call<'_>, name: &str, found: &Values, tag: Option<&str>) -> Res
             let builder = builder.status(StatusCode::MULTIPLE_CHOICES);
             response(builder.header(header::CONTENT_TYPE, kind), body)
         }
-        (None, _) => {
+        _ => {
             let tags: Vec<&str> = all.iter().map(|(tag, _)| tag.as_str()).collect();
             let builder = builder.status(StatusCode::MULTIPLE_CHOICES);
             let builder = builder.header(header::CONTENT_TYPE, "text/plain");
@@ -345,36 +372,59 @@ fn headers(value: &Stored) -> impl Iterator<Item = (String, Vec<u8>)> {
     own.into_iter().chain(value.headers.clone())
 }
 
-/// Reads the context in the header `X-Riak-Vclock`.
-fn seen(call: &Call<'_>, name: &str) -> Result<Option<Clock<u64>>, Problem> {
-    let Some(header) = call.head.headers.get(VCLOCK) else {
-        return Ok(None);
-    };
-    let token = BASE64.decode(header).unwrap_or_default();
-    context(name, Some(&String::from_utf8_lossy(&token))).map(Some)
+/// Replicates a command for `key` if the request's preconditions hold.
+async fn propose(
+    call: &Call<'_>,
+    key: &str,
+    body: &[u8],
+    mut command: Command,
+) -> Result<(), Problem> {
+    let backend = call.backend;
+    let caller = call.caller(body)?;
+    let mut preconditions = options::preconditions(&call.head.headers, key)?;
+    if let Command::Put { is_new, .. } = &mut command {
+        // Every data version evaluates this one in the log.
+        *is_new = preconditions
+            .pop_if(|last| *last == Precondition::Absent)
+            .is_some();
+    }
+
+    if !preconditions.is_empty() {
+        match backend.tables.require(Conditional::SINCE).await {
+            Ok(()) => {
+                let conditional = ConditionalCommand {
+                    key: key.to_owned(),
+                    preconditions,
+                    command,
+                };
+                let proposed = backend
+                    .propose_to::<Conditional>(caller, &conditional)
+                    .await?;
+                return proposed.outcome.map(drop).map_err(|error| match error {
+                    ConditionalError::Failed(failed) => options::failed(&failed),
+                    ConditionalError::Command(error) => refusal(error),
+                });
+            }
+            // During a rolling upgrade the check precedes the log, so a concurrent write can become a sibling.
+            Err(CallError::NotUpgraded) => {
+                if let Some(failed) = first_failed(&preconditions, &found(call, key).await?) {
+                    return Err(options::failed(failed));
+                }
+            }
+            Err(error) => return Err(backend.not_carried_out(error)),
+        }
+    }
+
+    let proposed = backend.propose_to::<Clocks>(caller, &command).await?;
+    proposed.outcome.map(drop).map_err(refusal)
 }
 
 async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let (name, bytes) = (name(&call)?, call.read_body().await?);
     let given = &call.head.headers;
-    if given
-        .keys()
-        .any(|name| name.as_str().starts_with("x-riak-index-"))
-    {
-        return Err(Problem::bad_request("secondary indexes are not offered"));
-    }
-    let is_new = given
-        .get(header::IF_NONE_MATCH)
-        .is_some_and(|value| value == "*");
-    let conditions = Conditions::of(given)?;
-    if !is_new && conditions != Conditions::default() {
-        let current = tag_of(&found(&call, &name).await?);
-        if conditions.judge(current.as_ref()) != Verdict::Proceed {
-            return Err(failed());
-        }
-    }
-    let query = call.head.uri.query().unwrap_or_default();
-    let returns = query.contains("returnbody=true");
+    let mut query = Query::parse(call.head.uri.query())?;
+    let returns = query.switch("returnbody")?;
+    options::finish(call.head, query, options::OF_OBJECTS)?;
     if let Some(identity) = call.identity.as_ref().filter(|_| returns) {
         identity.check(READS)?;
     }
@@ -382,11 +432,10 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok());
     let content_type = content_type.ok_or_else(|| Problem::bad_request("say the Content-Type"))?;
-    let is_kept = |name: &str| name.starts_with(META) || name == "content-encoding";
-    let kept = given.iter().filter(|(name, _)| is_kept(name.as_str()));
+    let kept = given.iter().filter(|(name, _)| options::is_stored(name));
     let command = Command::Put {
         key: name.clone(),
-        context: seen(&call, &name)?.unwrap_or_default(),
+        context: options::vclock(given, &VCLOCK, &name)?.unwrap_or_default(),
         value: Stored {
             bytes: bytes.to_vec(),
             content_type: content_type.to_owned(),
@@ -395,13 +444,11 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
                 .collect(),
             written_at: 0,
         },
-        is_new,
+        is_new: false,
     };
-    let caller = call.caller(&bytes)?;
-    let carried = call.backend.propose_to::<Clocks>(caller, &command).await?;
-    carried.outcome.map_err(refusal)?;
+    propose(&call, &name, &bytes, command).await?;
     let mut answered = match returns {
-        true => answer(&call, &name, &found(&call, &name).await?, None),
+        true => answer(&call, &name, &found(&call, &name).await?),
         false => response(Response::builder().status(StatusCode::NO_CONTENT), ""),
     };
     if parts(&call)?.1.is_none() {
@@ -417,14 +464,14 @@ async fn put(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 /// Deletes what the client has read, or else what is there now.
 async fn delete(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let name = name(&call)?;
+    check_options(&call, options::OF_OBJECTS)?;
     let found = found(&call, &name).await?;
-    let context = seen(&call, &name)?.unwrap_or_else(|| found.context());
-    let command = Command::Delete { key: name, context };
-    let carried = call
-        .backend
-        .propose_to::<Clocks>(call.caller(b"")?, &command)
-        .await?;
-    carried.outcome.map_err(refusal)?;
+    let context = options::vclock(&call.head.headers, &VCLOCK, &name)?;
+    let command = Command::Delete {
+        key: name.clone(),
+        context: context.unwrap_or_else(|| found.context()),
+    };
+    propose(&call, &name, b"", command).await?;
     let status = match found.values().is_empty() {
         true => StatusCode::NOT_FOUND,
         false => StatusCode::NO_CONTENT,

@@ -1,7 +1,17 @@
 //! The service as its users reach it: the command line, and Riak's client.
 
-use holdfast_fixtures::{Engine, skip};
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
+use holdfast_fixtures::{Engine, Response, request, skip};
+use rand_chacha::{
+    ChaCha8Rng,
+    rand_core::{RngCore, SeedableRng},
+};
+use serde_json::{Value, json};
 use std::{path::PathBuf, process::Command};
+
+const PLAIN: (&str, &str) = ("Content-Type", "text/plain");
+const JSON: (&str, &str) = ("Content-Type", "application/json");
+const LAMP: &str = "/buckets/shop/keys/lamp";
 
 /// The context at the end of what `clocks get` prints, and the values before it.
 fn get(engine: &Engine, key: &str) -> (String, String) {
@@ -146,4 +156,201 @@ fn riaks_client_works_unchanged() {
         "{}",
         String::from_utf8_lossy(&output.stderr)
     );
+}
+
+/// Sends a request for the key `lamp`. A `PUT` writes `value`.
+fn lamp(port: u16, method: &str, headers: &[(&str, &str)], value: &str) -> Response {
+    let headers = [headers, &[PLAIN]].concat();
+    let body = if method == "PUT" { value } else { "" };
+    request(port, &format!("{method} {LAMP}"), &headers, body.as_bytes())
+}
+
+#[test]
+fn riak_preconditions_guard_writes_and_deletes() {
+    let Some(engine) = Engine::start("clocks-preconditions") else {
+        return;
+    };
+    let send = |method, headers: &[(&str, &str)], value| lamp(engine.port, method, headers, value);
+    send("PUT", &[], "first");
+    let old = send("GET", &[], "");
+    send(
+        "PUT",
+        &[("X-Riak-Vclock", old.header("X-Riak-Vclock"))],
+        "newer",
+    );
+    let new = send("GET", &[], "");
+
+    let long_ago = "Sun, 06 Nov 1994 08:49:37 GMT";
+    for (name, value, status) in [
+        ("If-Match", old.header("ETag"), 412),
+        ("If-None-Match", new.header("ETag"), 412),
+        ("If-None-Match", "*", 412),
+        ("If-Unmodified-Since", long_ago, 412),
+        ("If-Unmodified-Since", "yesterday", 400),
+        ("X-Riak-If-Not-Modified", old.header("X-Riak-Vclock"), 409),
+    ] {
+        for method in ["PUT", "DELETE"] {
+            let response = send(method, &[(name, value)], "late");
+            assert_eq!(response.status, status, "{method} {name}: {value}");
+            assert_eq!(send("GET", &[], "").text(), "newer");
+        }
+    }
+    for (name, value, status) in [
+        ("If-None-Match", new.header("ETag"), 304),
+        ("If-Modified-Since", new.header("Last-Modified"), 304),
+        ("If-Modified-Since", long_ago, 200),
+        ("If-Unmodified-Since", long_ago, 412),
+    ] {
+        assert_eq!(send("GET", &[(name, value)], "").status, status, "{name}");
+    }
+
+    for (name, source) in [
+        ("If-Match", "ETag"),
+        ("If-Unmodified-Since", "Last-Modified"),
+        ("X-Riak-If-Not-Modified", "X-Riak-Vclock"),
+    ] {
+        for (method, afterwards) in [("PUT", 300), ("DELETE", 404)] {
+            send("DELETE", &[], "");
+            send("PUT", &[], "current");
+            let current = send("GET", &[], "");
+            let response = send(method, &[(name, current.header(source))], "next");
+            assert_eq!(response.status, 204, "{method} {name}");
+            assert_eq!(send("GET", &[], "").status, afterwards, "{method} {name}");
+        }
+    }
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "concurrent clients are threads")]
+fn one_of_several_concurrent_conditional_writes_succeeds() {
+    let Some(engine) = Engine::start("clocks-concurrent") else {
+        return;
+    };
+    let port = engine.port;
+    lamp(port, "PUT", &[], "first");
+    let read = lamp(port, "GET", &[], "");
+    let headers = [
+        ("If-Match", read.header("ETag")),
+        ("X-Riak-Vclock", read.header("X-Riak-Vclock")),
+    ];
+
+    let mut statuses = std::thread::scope(|scope| {
+        let writers = [(); 8].map(|()| scope.spawn(|| lamp(port, "PUT", &headers, "next").status));
+        writers.map(|writer| writer.join().expect("a response"))
+    });
+
+    statuses.sort_unstable();
+    assert_eq!(statuses, [204, 412, 412, 412, 412, 412, 412, 412]);
+    assert_eq!(lamp(port, "GET", &[], "").text(), "next");
+}
+
+#[test]
+fn riak_options_are_honoured_or_rejected_by_name() {
+    let Some(engine) = Engine::start("clocks-options") else {
+        return;
+    };
+    let send = |line: &str, headers: &[(&str, &str)], body: &str| {
+        request(engine.port, line, headers, body.as_bytes())
+    };
+    let link = r#"</buckets/shop/keys/bulb>; riaktag="needs""#;
+    let line = format!("PUT {LAMP}?w=all&dw=2&timeout=500&returnbody=true");
+    let stored = send(&line, &[PLAIN, ("Link", link)], "first");
+    assert_eq!(stored.header("Link"), link);
+    assert_eq!(send(&format!("GET {LAMP}?vtag=1"), &[], "").status, 404);
+
+    let props = "/buckets/shop/props";
+    let current = send(&format!("GET {props}"), &[], "").text();
+    assert_eq!(send(&format!("PUT {props}"), &[JSON], &current).status, 204);
+
+    let set = |body| send(&format!("PUT {props}"), &[JSON], body);
+    let put = |name, value| lamp(engine.port, "PUT", &[(name, value)], "");
+    for (response, name) in [
+        (send(&format!("DELETE {LAMP}?vtag=1"), &[], ""), "vtag"),
+        (send(&format!("DELETE {LAMP}?rw=most"), &[], ""), "rw=most"),
+        (send(&format!("PUT {LAMP}?asis=true"), &[PLAIN], ""), "asis"),
+        (
+            send("GET /buckets/shop/keys?max_results=1", &[], ""),
+            "max_results",
+        ),
+        (send("GET /buckets?prefix=s", &[], ""), "prefix"),
+        (put("X-Riak-Deleted", "true"), "x-riak-deleted"),
+        (put("X-Riak-Index-age_int", "1"), "x-riak-index-age_int"),
+        (put("Content-Range", "bytes 0-1/5"), "content-range"),
+        (set(r#"{"props": {"n_val": 5}}"#), "n_val"),
+        (set(r#"{"props": {"allow_mult": "false"}}"#), "allow_mult"),
+        (
+            set(r#"{"props": {"precommit": [{"name": "check"}]}}"#),
+            "precommit",
+        ),
+        (set(r#"{"allow_mult": false}"#), "props"),
+    ] {
+        assert_eq!(response.status, 400, "{name}");
+        assert!(response.text().contains(name), "{}", response.text());
+    }
+    assert_eq!(lamp(engine.port, "GET", &[], "").text(), "first");
+}
+
+/// Up to eight characters that are special in URLs, JSON, headers or SQL, or are not ASCII.
+fn random_text(rng: &mut ChaCha8Rng) -> String {
+    let alphabet: Vec<char> = "a0 +%/:?#&=.-\"'\\\n\r\t\u{7f}üß\u{2028}\u{feff}😀"
+        .chars()
+        .collect();
+    let length = 1 + rng.next_u32() % 8;
+    (0..length)
+        .map(|_| alphabet[rng.next_u32() as usize % alphabet.len()])
+        .collect()
+}
+
+fn escaped(text: &str) -> String {
+    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
+}
+
+fn parsed(response: &Response) -> Value {
+    assert_eq!(response.status, 200, "{}", response.text());
+    serde_json::from_slice(&response.body).expect("JSON")
+}
+
+#[test]
+fn any_value_written_through_one_interface_is_read_through_all() {
+    let Some(engine) = Engine::start("clocks-round-trip") else {
+        return;
+    };
+    let get = |path: &str| request(engine.port, &format!("GET {path}"), &[], b"");
+    let mut rng = ChaCha8Rng::seed_from_u64(59);
+    for round in 0..36 {
+        let key = random_text(&mut rng);
+        let value = match rng.next_u32() % 4 {
+            0 => Vec::new(),
+            1 => rng.next_u64().to_le_bytes().to_vec(),
+            _ => random_text(&mut rng).into_bytes(),
+        };
+        let name = format!("b{round}/{key}");
+        let riak = format!("/buckets/b{round}/keys/{}", escaped(&key));
+        let rest = format!("/v1/clocks/keys/{}", escaped(&name));
+
+        let encoded = BASE64.encode(&value);
+        if round % 3 == 0 {
+            let written = request(engine.port, &format!("PUT {riak}"), &[PLAIN], &value);
+            assert_eq!(written.status, 204, "{name:?}");
+        } else if round % 3 == 1 {
+            let body = json!({"value": encoded, "is_base64": true}).to_string();
+            parsed(&request(
+                engine.port,
+                &format!("PUT {rest}"),
+                &[JSON],
+                body.as_bytes(),
+            ));
+        } else {
+            engine.out(&["clocks", "put", &name, &encoded, "--is-base64"]);
+        }
+
+        let text = String::from_utf8(value.clone()).unwrap_or(encoded);
+        assert_eq!(get(&riak).body, value, "{name:?}");
+        assert_eq!(parsed(&get(&rest))["values"][0]["value"], text, "{name:?}");
+        assert_eq!(self::get(&engine, &name).0, format!("{text}\n"), "{name:?}");
+        let listed = parsed(&get(&format!("/buckets/b{round}/keys?keys=true")));
+        assert_eq!(listed["keys"], json!([key]));
+        let all = parsed(&get("/v1/clocks/keys"));
+        assert!(all["keys"].as_array().expect("keys").contains(&json!(name)));
+    }
 }

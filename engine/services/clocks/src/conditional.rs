@@ -1,0 +1,90 @@
+//! Writes and deletes whose preconditions are evaluated in the log, so that only one of several concurrent writers succeeds.
+
+use crate::{Clocks, Command, Outcome, Refusal, Values, service::values};
+use holdfast_causality::Clock;
+use holdfast_tables::{Change, Fault, Schema, Service};
+use serde::{Deserialize, Serialize};
+
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
+
+/// A condition on the current values of a key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Precondition {
+    /// The key has a value.
+    Exists,
+    /// The key has no value.
+    Absent,
+    /// The key has a single value, written by one of these write numbers.
+    OneOf(Vec<u64>),
+    /// The opposite of `OneOf`.
+    NoneOf(Vec<u64>),
+    /// No value was written after this second since the epoch.
+    UnmodifiedSince(u64),
+    /// The key has a value, and exactly this context.
+    Context(Clock<u64>),
+}
+
+impl Precondition {
+    pub fn holds(&self, current: &Values) -> bool {
+        let values = current.values();
+        let is_one_of = |numbers: &[u64]| matches!(values, [((_, n), _)] if numbers.contains(n));
+        match self {
+            Precondition::Exists => !values.is_empty(),
+            Precondition::Absent => values.is_empty(),
+            Precondition::OneOf(numbers) => is_one_of(numbers),
+            Precondition::NoneOf(numbers) => !is_one_of(numbers),
+            Precondition::UnmodifiedSince(second) => values
+                .iter()
+                .all(|(_, value)| value.written_at / NANOS_PER_SECOND <= *second),
+            Precondition::Context(context) => !values.is_empty() && current.context() == *context,
+        }
+    }
+}
+
+/// A command that is applied only if all preconditions hold for `key`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ConditionalCommand {
+    pub key: String,
+    pub preconditions: Vec<Precondition>,
+    pub command: Command,
+}
+
+/// Why a [`ConditionalCommand`] was not applied.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum ConditionalError {
+    Failed(Precondition),
+    Command(Refusal),
+}
+
+/// Applies conditional commands to the tables of [`Clocks`]. It is a service of its own because it needs a newer data version.
+pub(crate) struct Conditional(pub Clocks);
+
+impl Service for Conditional {
+    type Command = ConditionalCommand;
+    type Outcome = Outcome;
+    type Refusal = ConditionalError;
+
+    const SINCE: u32 = 17;
+    const SCHEMA: Schema = Schema {
+        name: "clocks-conditional",
+        migrations: &[],
+    };
+
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        conditional: ConditionalCommand,
+    ) -> Result<Outcome, Fault<ConditionalError>> {
+        let current = values(**change, &conditional.key)?;
+        let mut preconditions = conditional.preconditions.into_iter();
+        if let Some(failed) = preconditions.find(|precondition| !precondition.holds(&current)) {
+            return Err(Fault::Refused(ConditionalError::Failed(failed)));
+        }
+
+        let applied = self.0.apply(change, conditional.command);
+        applied.map_err(|fault| match fault {
+            Fault::Refused(error) => Fault::Refused(ConditionalError::Command(error)),
+            Fault::Sql(error) => Fault::Sql(error),
+        })
+    }
+}
