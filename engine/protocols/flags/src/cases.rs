@@ -157,10 +157,13 @@ impl<'a> Reader<'a> {
                 Condition::All(pairs.collect::<Result<_, _>>()?)
             }
             Node::In(parts) => match parts.as_ref() {
-                [Node::Attribute(one), Node::List(items)] => {
-                    let items = items.iter().map(value);
-                    let items: Option<Vec<&Value>> = items.collect();
-                    test(one, Test::In(items.ok_or("a list of it is computed")?))?
+                [Node::Attribute(one), Node::Constants(list)]
+                    if !list.items().contains(&Value::Null) =>
+                {
+                    test(one, Test::In(list.items().iter().collect()))?
+                }
+                [Node::Attribute(_), Node::List(_) | Node::Constants(_)] => {
+                    return Err("a list of it is computed".to_owned());
                 }
                 [Node::Value(Value::String(part)), Node::Attribute(whole)] => {
                     test(whole, Test::Contains(part))?

@@ -3,6 +3,7 @@
 use crate::{
     MAX_NAME_BYTES,
     depend::Need,
+    list::ConstantList,
     logic::{
         Arithmetic, Attribute, Branch, Comparison, Name, Node, Other, Pass, Side, Split, Versions,
         Weights, sum_up,
@@ -192,6 +193,10 @@ impl<'t> Compiler<'t> {
 
     fn read(&mut self, rule: &'t RawValue) -> Result<Node, Broken> {
         if let Some(items) = items(rule) {
+            if !items.iter().any(|item| item.get().starts_with(['{', '['])) {
+                let list = ConstantList::new(items.into_iter().map(value).collect());
+                return Ok(Node::Constants(Box::new(list)));
+            }
             let items = items.into_iter().enumerate();
             let items = items.map(|(at, item)| self.part(&format!("[{at}]"), item));
             return Ok(Node::List(items.collect::<Result<_, _>>()?));
@@ -466,7 +471,7 @@ impl<'t> Compiler<'t> {
                             .as_f64()
                             .is_some_and(|w| w >= 0.0 && w.fract() == 0.0)
                 }
-                Node::List(_) => false,
+                Node::List(_) | Node::Constants(_) => false,
                 _ => true,
             };
             if !is_weight {

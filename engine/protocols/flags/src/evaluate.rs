@@ -5,7 +5,7 @@ use crate::{
     value::Val,
 };
 use serde_json::Value;
-use std::fmt;
+use std::{fmt, sync::atomic::AtomicU64};
 
 /// The value of a flag for one context.
 #[derive(Clone, Debug, PartialEq)]
@@ -179,13 +179,25 @@ impl FlagSet {
     /// Says what a flag is in a context: a JSON object in which `targetingKey` names the user. `time` is in seconds since the
     /// epoch.
     pub fn evaluate(&self, key: &str, context: &Value, time: u64) -> Answer<'_> {
-        self.run(key, context, time, None)
+        self.run(key, context, time, None, None)
+    }
+
+    /// Like [`evaluate`](FlagSet::evaluate), but draws anew on each call where Unleash does: for the stickiness `random`, and for
+    /// users without an id. A draw increments `draws`, which may start at any value, and hashes it.
+    pub fn evaluate_with_draws(
+        &self,
+        key: &str,
+        context: &Value,
+        time: u64,
+        draws: &AtomicU64,
+    ) -> Answer<'_> {
+        self.run(key, context, time, Some(draws), None)
     }
 
     /// Says the same, and how it came about.
     pub fn explain<'a>(&'a self, key: &str, context: &Value, time: u64) -> (Answer<'a>, Vec<Step>) {
         let mut steps = Vec::new();
-        let answer = self.run(key, context, time, Some(&mut steps));
+        let answer = self.run(key, context, time, None, Some(&mut steps));
         (answer, steps)
     }
 
@@ -194,6 +206,7 @@ impl FlagSet {
         key: &str,
         context: &Value,
         time: u64,
+        draws: Option<&AtomicU64>,
         notes: Option<&mut Vec<Step>>,
     ) -> Answer<'a> {
         let Some(flag) = self.get(key) else {
@@ -224,7 +237,7 @@ impl FlagSet {
                     Err(TooLong) => Answer::too_long(),
                 }
             }
-            Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time),
+            Rules::Unleash(toggle) => toggle.evaluate(self, flag, context, time, draws),
             Rules::GrowthBook(feature) => feature.evaluate(self, flag, context),
             Rules::Broken(fault) => {
                 let message = format!("its rules cannot be read: {fault}");

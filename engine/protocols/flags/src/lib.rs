@@ -4,17 +4,21 @@
 //! context and the time: it needs a bounded number of steps, and never fails because of a context. [`bucket`] decides who belongs
 //! to which part of a percentage rollout. [`FlagSet::give`] writes the set for client libraries that evaluate it themselves.
 
+mod audit;
 pub mod bucket;
 mod cases;
 mod clients;
 mod compile;
+mod cost;
 mod depend;
 mod difference;
 mod edit;
 mod evaluate;
 mod flagd;
 mod growthbook;
+mod list;
 mod logic;
+mod pattern;
 mod set;
 mod source;
 mod unleash;

@@ -4,6 +4,7 @@ use crate::{
     Flag, FlagSet,
     bucket::{Algorithm, Salted},
     evaluate::Step,
+    list::ConstantList,
     set::Rules,
     value::Val,
     version::{self, Range},
@@ -16,6 +17,8 @@ use std::{borrow::Cow, cmp::Ordering};
 pub(crate) const MAX_STEPS: u32 = 50_000;
 /// Bytes that are written in one step.
 const STEP_BYTES: usize = 64;
+/// Items of a list that are read in one step.
+pub(crate) const ITEMS_PER_STEP: usize = 8;
 
 /// A rule, or a part of one.
 #[derive(Debug)]
@@ -24,6 +27,8 @@ pub(crate) enum Node {
     /// A variant of the flag, by its place.
     Variant(usize),
     List(Box<[Node]>),
+    /// A list without computed items.
+    Constants(Box<ConstantList>),
     Attribute(Box<Attribute>),
     FlagKey,
     Timestamp,
@@ -234,6 +239,10 @@ impl<'a> Run<'a, '_> {
             Node::Value(value) => Val::from(value),
             Node::Variant(place) => Val::Text(Cow::Borrowed(&self.flag.variants[*place].0)),
             Node::List(items) => Val::List(self.all(items, data)?),
+            Node::Constants(list) => {
+                self.spend(list.items().len() / ITEMS_PER_STEP)?;
+                Val::from(list.array())
+            }
             Node::Attribute(attribute) => self.attribute(attribute, data)?,
             Node::FlagKey => Val::Text(Cow::Borrowed(&self.flag.key)),
             Node::Timestamp => Val::Number(self.time as f64),
@@ -252,11 +261,7 @@ impl<'a> Run<'a, '_> {
             Node::Truth(inner) => Val::Bool(self.evaluate(inner, data)?.is_true()),
             Node::Compare(how, parts) => self.compare(*how, parts, data)?,
             Node::Count(how, parts) => count(*how, &self.all(parts, data)?),
-            Node::In(parts) => {
-                let [part, whole] = parts.as_ref();
-                let (part, whole) = (self.evaluate(part, data)?, self.evaluate(whole, data)?);
-                self.contains(&whole, &part)?
-            }
+            Node::In(parts) => Val::Bool(self.contains(parts, data)?),
             Node::Join(parts) => {
                 let mut text = String::new();
                 for part in parts {
@@ -391,18 +396,24 @@ impl<'a> Run<'a, '_> {
         Ok(Val::Bool(true))
     }
 
-    fn contains(&mut self, whole: &Val<'a>, part: &Val<'a>) -> Evaluated<'a> {
-        Ok(Val::Bool(match (whole, part) {
+    fn contains(&mut self, parts: &'a [Node; 2], data: Data<'a, '_>) -> Result<bool, TooLong> {
+        let part = self.evaluate(&parts[0], data)?;
+        let whole = match self.follow(&parts[1], data)? {
+            Some(Node::Constants(list)) => return Ok(list.contains(&part)),
+            Some(leaf) => self.value(leaf, data)?,
+            None => Val::Null,
+        };
+        Ok(match (&whole, &part) {
             (Val::Text(whole), Val::Text(part)) => {
                 self.spend(whole.len() / STEP_BYTES)?;
                 whole.contains(part.as_ref())
             }
             (Val::Json(Value::Array(items)), part) => {
-                self.spend(items.len() / 8)?;
+                self.spend(items.len() / ITEMS_PER_STEP)?;
                 items.iter().any(|item| Val::from(item).is_same(part))
             }
             (whole, part) => whole.items().iter().any(|item| item.is_same(part)),
-        }))
+        })
     }
 
     fn missing(

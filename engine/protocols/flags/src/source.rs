@@ -110,10 +110,10 @@ impl<'t> Source<'t> {
 pub(crate) struct Members<'t>(pub Vec<(Cow<'t, str>, &'t RawValue)>);
 
 impl<'t> Members<'t> {
-    /// `None`: the value is no object.
+    /// `None`: the value is no object, or a name in it has an unpaired surrogate.
     pub fn of(value: &'t RawValue) -> Option<Members<'t>> {
         let is_object = value.get().starts_with('{');
-        is_object.then(|| serde_json::from_str(value.get()).expect("it was read as JSON"))
+        is_object.then(|| serde_json::from_str(value.get()).ok())?
     }
 
     /// The value of a member, if there is one.

@@ -94,7 +94,8 @@ resolved! {
 }
 
 fn whole(value: &Value) -> Option<i64> {
-    let number = value.as_f64().filter(|number| number.fract() == 0.0);
+    let is_whole = |number: &f64| number.fract() == 0.0 && number.abs() < i64::MAX as f64;
+    let number = value.as_f64().filter(is_whole);
     value.as_i64().or(number.map(|number| number as i64))
 }
 

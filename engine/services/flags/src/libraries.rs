@@ -6,7 +6,7 @@
 use crate::{
     api::live,
     audience::{News, listen},
-    ofrep::{self, operation, selected, tagged},
+    ofrep::{self, finish, operation, selected, tagged},
 };
 use holdfast_api::{
     Problem, ProblemKind, Query, ReplyBody,
@@ -15,6 +15,7 @@ use holdfast_api::{
 };
 use holdfast_flags::Library;
 use http::{HeaderValue, Method, Response, StatusCode};
+use serde_json::Value;
 
 /// All paths of foreign protocols.
 pub const PATHS: &[Path] = &[
@@ -66,11 +67,30 @@ const PATH: Path = Path {
 };
 
 async fn unleash(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let project = Query::parse(call.head.uri.query())?.text("project")?;
+    let mut query = Query::parse(call.head.uri.query())?;
+    let project = query.text("project")?;
+    let prefix = query.text("namePrefix")?;
+    finish(query)?;
+
     let headers = &call.head.headers;
     let name = selected(headers, project.as_deref().unwrap_or_default());
     let set = live(call.parts).set(name, None).await?;
-    Ok(tagged(headers, set.written(Library::Unleash).text.clone()))
+    let text = &set.written(Library::Unleash).text;
+    let text = prefix.map_or_else(|| text.clone(), |prefix| with_prefix(text, &prefix));
+    Ok(tagged(headers, text))
+}
+
+/// Keeps the features of Unleash whose names start with `prefix`.
+fn with_prefix(text: &str, prefix: &str) -> String {
+    let mut file: Value = serde_json::from_str(text).expect("it was written as JSON");
+    if let Some(features) = file["features"].as_array_mut() {
+        features.retain(|feature| {
+            feature["name"]
+                .as_str()
+                .is_some_and(|name| name.starts_with(prefix))
+        });
+    }
+    file.to_string()
 }
 
 /// Takes what the server has no use for: Unleash's clients tell who they are, and how often each feature was asked for.
@@ -81,6 +101,7 @@ async fn taken(_: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 async fn growthbook(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    finish(Query::parse(call.head.uri.query())?)?;
     let name = String::from_utf8_lossy(&call.path.get("set")).into_owned();
     let set = live(call.parts).set(&name, None).await?;
     let text = set.written(Library::GrowthBook).text.clone();
@@ -91,6 +112,7 @@ async fn growthbook(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 }
 
 async fn growthbook_events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+    finish(Query::parse(call.head.uri.query())?)?;
     let name = String::from_utf8_lossy(&call.path.get("set")).into_owned();
     // Browsers never come back after a refusal, so that one for a moment is none.
     if let Err(problem) = live(call.parts).set(&name, None).await

@@ -10,7 +10,7 @@ use holdfast_host::Moment;
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, atomic::AtomicU64},
     time::Duration,
 };
 use tokio::sync::watch;
@@ -79,6 +79,8 @@ pub struct LiveSet {
     pub(crate) holds: Vec<Hold>,
     /// Files for client libraries, once somebody has asked for them.
     written: [OnceLock<Written>; Library::ALL.len()],
+    /// The counter for the random draws of Unleash's rollouts.
+    draws: AtomicU64,
     /// A planted bug: the version is part of the salt.
     is_salted: bool,
 }
@@ -114,7 +116,8 @@ impl LiveSet {
             salted["targetingKey"] = format!("{}{}", context["targetingKey"], self.version).into();
             return self.flags.evaluate(key, &salted, time);
         }
-        self.flags.evaluate(key, context, time)
+        self.flags
+            .evaluate_with_draws(key, context, time, &self.draws)
     }
 
     /// Says the same, and how it came about.
@@ -378,6 +381,7 @@ impl LiveFlags {
                 definition: set.definition,
                 holds,
                 written: Default::default(),
+                draws: self.0.backend.host.unix_time().as_nanos().into(),
                 is_salted: self.has(Mutant::SaltedByVersion),
             };
             all.insert(name, Arc::new(live));

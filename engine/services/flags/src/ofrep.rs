@@ -82,6 +82,7 @@ pub(crate) const fn operation(id: &'static str, method: Method, run: Run) -> Ope
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Request {
     #[serde(default)]
     context: Option<Map<String, Value>>,
@@ -170,10 +171,19 @@ pub(crate) fn selected<'a>(headers: &'a HeaderMap, own: &'a str) -> &'a str {
 
 /// The name of a set that a request names itself.
 pub(crate) fn selector<'a>(headers: &'a HeaderMap, own: &'a str) -> Option<&'a str> {
-    let selector = headers.get(SELECTOR).and_then(|value| value.to_str().ok());
+    // An unreadable selector names a set that does not exist, not the default one.
+    let selector = headers
+        .get(SELECTOR)
+        .map(|value| value.to_str().unwrap_or("?"));
     let selectors = [own, selector.unwrap_or_default()].into_iter();
     let mut names = selectors.map(|text| text.trim().trim_start_matches("flagSetId="));
     names.find(|name| !name.is_empty())
+}
+
+/// Rejects the query parameters that a handler has not consumed. An API key is of no use on a node without keys.
+pub(crate) fn finish(mut query: Query) -> Result<(), Problem> {
+    query.bytes("key");
+    query.finish()
 }
 
 /// Evaluates a flag.
@@ -183,6 +193,7 @@ async fn one(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         Ok(context) => context,
         Err(refused) => return Ok(refused),
     };
+    finish(Query::parse(call.head.uri.query())?)?;
     let set = live(call.parts)
         .set(selected(&call.head.headers, ""), None)
         .await;
@@ -210,6 +221,7 @@ async fn all(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let wanted = query.text("flagConfigEtag")?;
     let _ = query.text("flagConfigLastModified")?;
+    finish(query)?;
     let wanted = wanted.and_then(|etag| etag.trim_matches('"').parse().ok());
     let context = match context(&mut call).await? {
         Ok(context) => context,
@@ -266,6 +278,7 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
     let own = query.text("set")?.unwrap_or_default();
     let shown = query.number("version")?;
+    finish(query)?;
     let name = selected(&call.head.headers, &own).to_owned();
     // Browsers never come back after a refusal. So a node that is not sure of its flags opens the stream, too, and ends it soon.
     let _ = live(call.parts).sets().await;

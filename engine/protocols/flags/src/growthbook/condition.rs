@@ -1,5 +1,10 @@
-use crate::{value::Val, version::Range};
-use regex_lite::{Regex, RegexBuilder};
+use crate::{
+    list::ConstantList,
+    logic::ITEMS_PER_STEP,
+    pattern::{INEXACT, Pattern},
+    value::Val,
+    version::Range,
+};
 use serde_json::{Map, Value};
 use std::{borrow::Cow, cell::Cell};
 
@@ -100,14 +105,15 @@ pub(super) enum Test {
     Same(Value),
     Order(Range, Value),
     Version(Range, String),
-    In(Vec<Value>, Case),
+    /// With `Case::Folded` the list is in lower case.
+    In(ConstantList, Case),
     Exists,
     Size(Box<Test>),
     Element(Box<Test>),
     Member(Box<Condition>),
     /// Each of these holds for some item.
     Each(Vec<Test>),
-    Regex(Regex),
+    Regex(Pattern),
     Type(Box<str>),
     Never,
 }
@@ -131,7 +137,12 @@ impl Condition {
                     .iter()
                     .map(|one| Condition::read(one, groups))
                     .collect(),
-                None => vec![Condition::Never],
+                None => {
+                    groups
+                        .doubts
+                        .push(format!("`{name}` needs a list of conditions"));
+                    vec![Condition::Never]
+                }
             };
             all.push(match name.as_str() {
                 "$or" => Condition::Any(list()),
@@ -155,7 +166,9 @@ impl Condition {
             .or_else(|| own?.get("attributeKey"));
         let key: Option<Box<str>> = key.and_then(Value::as_str).map(Box::from);
         match (key, groups.values(id)) {
-            (Some(key), Some(values)) => Condition::Attribute(key, Test::In(values, Case::Exact)),
+            (Some(key), Some(values)) => {
+                Condition::Attribute(key, Test::one_of(values, Case::Exact))
+            }
             _ => Condition::Never,
         }
     }
@@ -174,6 +187,29 @@ impl Condition {
 }
 
 impl Test {
+    fn one_of(mut values: Vec<Value>, case: Case) -> Test {
+        for value in &mut values {
+            if let (Value::String(text), Case::Folded) = (value, case) {
+                *text = text.to_lowercase();
+            }
+        }
+        Test::In(ConstantList::new(values), case)
+    }
+
+    fn regex(operator: &str, wanted: &Value, groups: &mut Groups) -> Option<Test> {
+        let pattern = if operator.ends_with('i') {
+            Pattern::ignoring_case(wanted.as_str()?)?
+        } else {
+            Pattern::exact(wanted.as_str()?)?
+        };
+        if pattern.is_inexact() {
+            groups
+                .doubts
+                .push(format!("`{operator}: {wanted}` {INEXACT}"));
+        }
+        Some(Test::Regex(pattern))
+    }
+
     fn read(wanted: &Value, case: Case, groups: &mut Groups) -> Test {
         let operators = wanted.as_object().filter(|members| {
             !members.is_empty() && members.keys().all(|name| name.starts_with('$'))
@@ -198,15 +234,7 @@ impl Test {
         let list = |case| {
             wanted
                 .as_array()
-                .map(|values| Test::In(values.clone(), case))
-        };
-        let regex = |is_folded| {
-            let mut regex = RegexBuilder::new(wanted.as_str()?);
-            regex
-                .case_insensitive(is_folded)
-                .build()
-                .ok()
-                .map(Test::Regex)
+                .map(|values| Test::one_of(values.clone(), case))
         };
         let mut each = |case| {
             let tests = wanted.as_array()?.iter();
@@ -233,10 +261,10 @@ impl Test {
             "$nini" => list(Case::Folded).map(not),
             "$inGroup" => groups
                 .values(wanted)
-                .map(|values| Test::In(values, Case::Exact)),
+                .map(|values| Test::one_of(values, Case::Exact)),
             "$notInGroup" => groups
                 .values(wanted)
-                .map(|values| not(Test::In(values, Case::Exact))),
+                .map(|values| not(Test::one_of(values, Case::Exact))),
             "$exists" if Val::from(wanted).is_true() => Some(Test::Exists),
             "$exists" => Some(not(Test::Exists)),
             "$not" => Some(not(Test::read(wanted, Case::Exact, groups))),
@@ -251,10 +279,8 @@ impl Test {
                 Test::Like(..) => Test::Member(Box::new(Condition::read(wanted, groups))),
                 test => Test::Element(Box::new(test)),
             }),
-            "$regex" => regex(false),
-            "$regexi" => regex(true),
-            "$notRegex" => regex(false).map(not),
-            "$notRegexi" => regex(true).map(not),
+            "$regex" | "$regexi" => Test::regex(operator, wanted, groups),
+            "$notRegex" | "$notRegexi" => Test::regex(operator, wanted, groups).map(not),
             "$type" => wanted.as_str().map(|name| Test::Type(name.into())),
             _ => None,
         };
@@ -282,13 +308,14 @@ impl Test {
                     _ => matches!(range, Range::Other),
                 },
                 Test::In(values, case) => {
-                    let is_in =
-                        |one: &Value| values.iter().any(|known| is_equal(one, known, *case));
+                    let is_in = |one: &Value| match one {
+                        Value::String(text) => values.contains(&Val::Text(folded(text, *case))),
+                        other => values.contains(&Val::from(other)),
+                    };
                     let given = value
                         .as_array()
                         .map_or(std::slice::from_ref(value), Vec::as_slice);
-                    scope.spend(given.len().saturating_mul(values.len()) / 8)
-                        && given.iter().any(is_in)
+                    scope.spend(given.len() / ITEMS_PER_STEP) && given.iter().any(is_in)
                 }
                 Test::Exists => !value.is_null(),
                 Test::Size(test) => value.is_array() && test.holds(&items().len().into(), scope),

@@ -1,10 +1,13 @@
 use super::Notes;
-use crate::{value::Val, version::Range};
-use regex_lite::{Regex, RegexBuilder};
+use crate::{
+    pattern::{INEXACT, Pattern},
+    value::Val,
+    version::Range,
+};
 use semver::Version;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
-use std::{borrow::Cow, net::IpAddr};
+use std::{borrow::Cow, net::IpAddr, sync::atomic::AtomicU64};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 /// A context in which fields are looked up as Unleash's libraries do.
@@ -13,6 +16,8 @@ pub(super) struct Context<'c> {
     pub all: &'c Value,
     /// Seconds since the epoch.
     pub time: u64,
+    /// The counter that is hashed for a random draw.
+    pub draws: Option<&'c AtomicU64>,
 }
 
 impl<'c> Context<'c> {
@@ -90,7 +95,7 @@ enum Test {
     Number(Range, f64),
     Date(Range, OffsetDateTime),
     Version(Range, Version),
-    Regex(Regex),
+    Regex(Pattern),
     Network(Vec<Network>),
     /// Holds for nobody.
     Never,
@@ -114,8 +119,18 @@ impl Constraint {
     pub fn all(files: Vec<ConstraintFile>, field: &str, notes: &mut Notes<'_>) -> Vec<Constraint> {
         let files = files.into_iter().enumerate();
         let read = files.map(|(at, file)| {
-            Constraint::new(file).unwrap_or_else(|reason| {
-                notes.doubt(&format!("{field}.constraints[{at}]"), reason);
+            let field = format!("{field}.constraints[{at}]");
+            let constraint = Constraint::new(file);
+            if let Ok(Constraint {
+                test: Test::Regex(pattern),
+                ..
+            }) = &constraint
+                && pattern.is_inexact()
+            {
+                notes.doubt(&field, INEXACT);
+            }
+            constraint.unwrap_or_else(|reason| {
+                notes.doubt(&field, reason);
                 Constraint {
                     field: "".into(),
                     test: Test::Never,
@@ -158,9 +173,11 @@ impl Constraint {
                 Test::Version(range, Version::parse(&value).map_err(|_| no("version"))?)
             }
             ("REGEX", ..) => {
-                let mut regex = RegexBuilder::new(&value);
-                regex.case_insensitive(file.case_insensitive);
-                Test::Regex(regex.build().map_err(|_| no("regular expression"))?)
+                let pattern = match case {
+                    Case::Exact => Pattern::exact(&value),
+                    Case::Folded => Pattern::ignoring_case(&value),
+                };
+                Test::Regex(pattern.ok_or_else(|| no("regular expression"))?)
             }
             ("IN_CIDR", ..) => Test::Network(networks(values.iter().map(String::as_str))),
             (unknown, ..) => {

@@ -9,7 +9,11 @@ use crate::{
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    collections::BTreeMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -166,12 +170,17 @@ impl Toggle {
         flag: &'a Flag,
         context: &Value,
         time: u64,
+        draws: Option<&AtomicU64>,
     ) -> Answer<'a> {
         let reason = match self.strategies.is_empty() && !self.has_variants() {
             true => Reason::Static,
             false => Reason::TargetingMatch,
         };
-        let context = Context { all: context, time };
+        let context = Context {
+            all: context,
+            time,
+            draws,
+        };
         match (self.state(set, context), self.has_variants()) {
             (State::On(Some(variant)), _) => variant.answer(reason),
             (State::On(None), false) => flag.answer("on", reason),
@@ -324,14 +333,17 @@ impl Strategy {
 }
 
 /// The text that places a user: a field, or the first of `usual` that is there. Where Unleash's libraries would draw lots, it is
-/// the whole context, so that all nodes give the same answer. `None`: the field is missing.
+/// the next draw, or the whole context if the evaluation must be repeatable. `None`: the field is missing.
 fn unit<'c>(context: Context<'c>, by: &str, usual: &[&str]) -> Option<Cow<'c, str>> {
     let usual = match by {
         "default" => usual.iter().find_map(|name| context.get(name)),
         "random" => None,
         field => return context.get(field),
     };
-    Some(usual.unwrap_or_else(|| context.all.to_string().into()))
+    Some(usual.unwrap_or_else(|| match context.draws {
+        Some(draws) => draws.fetch_add(1, Ordering::Relaxed).to_string().into(),
+        None => context.all.to_string().into(),
+    }))
 }
 
 impl Draw {

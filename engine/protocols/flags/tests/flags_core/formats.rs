@@ -40,6 +40,7 @@ fn unleashs_cases_have_the_answers_of_its_libraries() {
             "{}",
             path.display()
         );
+        assert_eq!(set.audit(&cases["state"].to_string()), []);
         for case in list(&cases, "tests") {
             let answer = set.evaluate(text(&case["toggleName"]), &case["context"], NOW);
             let is_enabled = answer.value.is_some_and(|value| *value != false);

@@ -1,5 +1,6 @@
 //! Integration tests of flag evaluation.
 
+mod audit;
 mod cases;
 mod formats;
 mod rules;

@@ -146,7 +146,7 @@ impl Typed for Apply {
             check_name(&set)?;
             check_unprotected(&asked, &set).await?;
             let note = note.unwrap_or_default();
-            apply(&asked, set, definition, note, from_version).await
+            apply(&asked, set, read(&definition)?, note, from_version).await
         })
     }
 }
@@ -179,22 +179,34 @@ async fn check_unprotected(asked: &Asked<'_>, set: &str) -> Result<(), Problem> 
     }
 }
 
-/// Reads a flag file that may have doubts, and no faults. Returns it as JSON, too.
-pub(super) fn read(definition: &str) -> Result<(String, FlagSet, Vec<FaultReply>), Problem> {
+/// A flag file as JSON, its flags, and its warnings.
+type Checked = (String, FlagSet, Vec<FaultReply>);
+
+/// Reads a new flag file, which may have warnings but no errors.
+pub(super) fn read(definition: &str) -> Result<Checked, Problem> {
+    check(definition, |finding| finding)
+}
+
+/// Reads a file that was accepted before. Findings of the audit are warnings, so that they never block a kill switch or rollback.
+pub(super) fn read_stored(definition: &str) -> Result<Checked, Problem> {
+    check(definition, |finding| Fault {
+        is_doubt: true,
+        ..finding
+    })
+}
+
+fn check(definition: &str, grade: fn(Fault) -> Fault) -> Result<Checked, Problem> {
     let definition = to_json(definition).map_err(|fault| refused(vec![fault]))?;
-    let (flags, faults) = match FlagSet::read(&definition) {
-        Ok(read) => read,
-        Err(fault) => return Err(refused(vec![fault])),
-    };
+    let (flags, mut faults) = FlagSet::read(&definition).map_err(|fault| refused(vec![fault]))?;
+    faults.extend(flags.audit(&definition).into_iter().map(grade));
+
     let (doubts, faults): (Vec<Fault>, Vec<Fault>) =
         faults.into_iter().partition(|fault| fault.is_doubt);
-    match faults.is_empty() {
-        true => {
-            let doubts = doubts.into_iter().map(FaultReply::from).collect();
-            Ok((definition.into_owned(), flags, doubts))
-        }
-        false => Err(refused(faults)),
+    if !faults.is_empty() {
+        return Err(refused(faults));
     }
+    let doubts = doubts.into_iter().map(FaultReply::from).collect();
+    Ok((definition.into_owned(), flags, doubts))
 }
 
 /// Checks that all nodes can read a flag set.
@@ -220,11 +232,10 @@ fn refused(faults: Vec<Fault>) -> Problem {
 async fn apply(
     asked: &Asked<'_>,
     set: String,
-    definition: String,
+    (definition, flags, doubts): Checked,
     note: String,
     expected: Option<u64>,
 ) -> Result<Answer<InForceReply>, Problem> {
-    let (definition, flags, doubts) = read(&definition)?;
     check_nodes(asked, &flags).await?;
     let before = live(asked.parts).set(&set, None).await.ok();
     let switched_on = switched_on(before.as_ref(), &flags);
@@ -315,7 +326,7 @@ impl Typed for Rollback {
             let found = find(&asked, &set, Some(version)).await?;
             check_unprotected(&asked, &set).await?;
             let note = format!("back to version {version}");
-            apply(&asked, set, found.definition, note, None).await
+            apply(&asked, set, read_stored(&found.definition)?, note, None).await
         })
     }
 }
@@ -349,7 +360,14 @@ async fn switch_to(
             Problem::new(P::NotFound, detail)
         })?;
         let note = format!("{flag} {}", if is_on { "on" } else { "off" });
-        let applied = apply(&asked, set.clone(), changed, note, Some(current.version)).await;
+        let applied = apply(
+            &asked,
+            set.clone(),
+            read_stored(&changed)?,
+            note,
+            Some(current.version),
+        )
+        .await;
         match applied {
             Err(problem) if problem.kind == P::PreconditionFailed && tries < TRIES => {}
             applied => return applied,

@@ -2,7 +2,10 @@
 
 use super::{
     ComparedReply, WRITES,
-    apply::{Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, refusal, switched_on},
+    apply::{
+        Apply, InForceReply, OF_CHANGES, check_name, check_nodes, read, read_stored, refusal,
+        switched_on,
+    },
     compare::{Compare, compare},
     default_set,
 };
@@ -299,7 +302,7 @@ impl Typed for Approve {
             // Whoever asks this node next finds the change.
             let _ = super::live(asked.parts).set(&set, Some(version)).await;
             let applied = super::read::find(&asked, &set, Some(version)).await?;
-            let (_, flags, doubts) = read(&applied.definition)?;
+            let (_, flags, doubts) = read_stored(&applied.definition)?;
             let switched_on = switched_on(before.get(&set), &flags);
             let reply = InForceReply {
                 set,

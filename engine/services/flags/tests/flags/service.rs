@@ -5,7 +5,7 @@
     reason = "clients are processes, and read files"
 )]
 
-use holdfast_fixtures::{Engine, public, skip};
+use holdfast_fixtures::{Engine, public, request, skip};
 use serde_json::{Value, json};
 use std::{
     env, fs,
@@ -184,6 +184,55 @@ flags:
             .out(&["flags", "clients"])
             .contains("Unleash\tsize\tthe file is written for GrowthBook")
     );
+}
+
+#[test]
+fn files_and_requests_that_would_be_misread_are_rejected() {
+    let Some(engine) = Engine::start("flags-strict") else {
+        return;
+    };
+    let folder = tempfile::tempdir().expect("a folder");
+    let rollout = json!({"name": "flexibleRollout", "parameters": {"rollout": "50"}});
+    let feature = |name| json!({"name": name, "enabled": true, "strategies": [rollout]});
+    let file = json!({"features": [feature("shop.a"), feature("mail.a")]});
+    engine.out(&[
+        "flags",
+        "apply",
+        &write(folder.path(), "flags.json", &file.to_string()),
+    ]);
+
+    let encrypted = r#"{"status": 200, "features": {}, "encryptedFeatures": "AA==.AA=="}"#;
+    let encrypted = write(folder.path(), "encrypted.json", encrypted);
+    for command in ["apply", "propose", "diff"] {
+        let (_, error) = engine.refused(&["flags", command, &encrypted]);
+        assert!(error.contains("encryptedFeatures"), "{error}");
+    }
+
+    let send = |line: &str, body: &str| {
+        let headers = [("Content-Type", "application/json")];
+        request(engine.port, line, &headers, body.as_bytes())
+    };
+    let filtered = send("GET /api/client/features?namePrefix=mail", "").text();
+    assert!(
+        filtered.contains("mail.a") && !filtered.contains("shop.a"),
+        "{filtered}"
+    );
+
+    let evaluate = "POST /ofrep/v1/evaluate/flags/shop.a";
+    let values = [(); 40].map(|()| send(evaluate, "{}").text().contains(r#""value":true"#));
+    assert!(
+        values.contains(&true) && values.contains(&false),
+        "each call draws anew"
+    );
+
+    for (response, name) in [
+        (send(evaluate, r#"{"targetingKey": "ann"}"#), "targetingKey"),
+        (send(&format!("{evaluate}?set=staging"), "{}"), "`set`"),
+        (send("GET /api/client/features?tag=team:shop", ""), "`tag`"),
+    ] {
+        assert_eq!(response.status, 400, "{name}");
+        assert!(response.text().contains(name), "{}", response.text());
+    }
 }
 
 #[test]

@@ -1,0 +1,58 @@
+//! Constant lists, such as allow-lists, with a lookup whose cost hardly depends on their length.
+
+use crate::value::Val;
+use serde_json::Value;
+use std::cmp::Ordering;
+
+/// A JSON array and an index of its items.
+#[derive(Debug)]
+pub(crate) struct ConstantList {
+    array: Value,
+    /// The positions of the items, sorted by [`compare`].
+    sorted: Box<[usize]>,
+}
+
+impl ConstantList {
+    pub fn new(items: Vec<Value>) -> ConstantList {
+        let mut sorted: Box<[usize]> = (0..items.len()).collect();
+        sorted.sort_by(|a, b| compare(&Val::from(&items[*a]), &Val::from(&items[*b])));
+        ConstantList {
+            array: items.into(),
+            sorted,
+        }
+    }
+
+    pub fn array(&self) -> &Value {
+        &self.array
+    }
+
+    pub fn items(&self) -> &[Value] {
+        self.array.as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether an item is strictly equal to `wanted`.
+    pub fn contains(&self, wanted: &Val<'_>) -> bool {
+        let item = |position: usize| Val::from(&self.items()[position]);
+        let found = self
+            .sorted
+            .binary_search_by(|position| compare(&item(*position), wanted));
+        found.is_ok_and(|index| item(self.sorted[index]).is_same(wanted))
+    }
+}
+
+/// A total order: by type, then by value.
+fn compare(one: &Val<'_>, other: &Val<'_>) -> Ordering {
+    let rank = |value: &Val<'_>| match value {
+        Val::Null => 0,
+        Val::Bool(value) => 1 + u8::from(*value),
+        Val::Number(_) => 3,
+        Val::Text(_) => 4,
+        Val::List(_) | Val::Json(_) => 5,
+    };
+    match (one, other) {
+        // Adding zero turns -0 into 0.
+        (Val::Number(one), Val::Number(other)) => (one + 0.0).total_cmp(&(other + 0.0)),
+        (Val::Text(one), Val::Text(other)) => one.cmp(other),
+        _ => rank(one).cmp(&rank(other)),
+    }
+}
