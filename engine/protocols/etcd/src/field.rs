@@ -24,6 +24,11 @@ pub trait Json: Sized {
 
     /// Reads the value. Unknown members are ignored, as in etcd. The error names the member that is wrong.
     fn from_json(value: &Value) -> Result<Self, String>;
+
+    /// The path of a member that [`from_json`](Json::from_json) would ignore.
+    fn unknown_member(_value: &Value) -> Option<String> {
+        None
+    }
 }
 
 /// One value of a field, on the wire.
@@ -184,6 +189,10 @@ impl<T: Json> Json for Box<T> {
     fn from_json(value: &Value) -> Result<Self, String> {
         T::from_json(value).map(Box::new)
     }
+
+    fn unknown_member(value: &Value) -> Option<String> {
+        T::unknown_member(value)
+    }
 }
 
 impl<T: Json> Json for Option<T> {
@@ -193,6 +202,10 @@ impl<T: Json> Json for Option<T> {
 
     fn from_json(value: &Value) -> Result<Self, String> {
         T::from_json(value).map(Some)
+    }
+
+    fn unknown_member(value: &Value) -> Option<String> {
+        T::unknown_member(value)
     }
 }
 
@@ -204,6 +217,10 @@ impl<T: Json> Json for Vec<T> {
     fn from_json(value: &Value) -> Result<Self, String> {
         let all = value.as_array().ok_or("it must be a list")?;
         all.iter().map(T::from_json).collect()
+    }
+
+    fn unknown_member(value: &Value) -> Option<String> {
+        value.as_array()?.iter().find_map(T::unknown_member)
     }
 }
 
@@ -396,6 +413,17 @@ macro_rules! messages {
                     })*
                 }
                 Ok(message)
+            }
+
+            fn unknown_member(value: &serde_json::Value) -> Option<String> {
+                let mut members = value.as_object()?.iter().filter(|(_, value)| !value.is_null());
+                members.find_map(|(name, value)| {
+                    $(if $crate::field::names(name, [$($json,)? stringify!($field)][0]) {
+                        let inner = <$type as $crate::Json>::unknown_member(value)?;
+                        return Some(format!("{name}.{inner}"));
+                    })*
+                    Some(name.clone())
+                })
             }
         }
 

@@ -2,7 +2,7 @@
 
 use crate::KeyRange;
 use bytes::Bytes;
-use holdfast_etcd::{Error, messages::*};
+use holdfast_etcd::{Code, Error, messages::*};
 use std::collections::BTreeSet;
 
 /// The keys that etcd's pair of a key and an end names.
@@ -30,6 +30,27 @@ pub fn op(step: &RequestOp) -> Result<Op<'_>, Error> {
         .or(step.request_delete_range.as_deref().map(Op::Delete))
         .or(step.request_txn.as_deref().map(Op::Txn));
     found.ok_or(Error::KEY_NOT_FOUND)
+}
+
+/// Rejects a step with several requests, of which [`op`] would take one. It runs only before the log, which may hold such steps.
+pub fn check_one_request_per_step(txn: &TxnRequest) -> Result<(), Error> {
+    for step in txn.success.iter().chain(&txn.failure) {
+        let requests = [
+            step.request_range.is_some(),
+            step.request_put.is_some(),
+            step.request_delete_range.is_some(),
+            step.request_txn.is_some(),
+        ];
+        if requests.into_iter().filter(|is_set| *is_set).count() > 1 {
+            let reason =
+                "etcdserver: a transaction step has several requests; give each its own step";
+            return Err(Error::new(Code::InvalidArgument, reason));
+        }
+        if let Some(nested) = &step.request_txn {
+            check_one_request_per_step(nested)?;
+        }
+    }
+    Ok(())
 }
 
 /// The steps of both branches.

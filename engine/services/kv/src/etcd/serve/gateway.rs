@@ -8,7 +8,10 @@ use holdfast_api::{
     call::json_reply,
     table::{self, Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, RequestBody},
 };
-use holdfast_etcd::{Code, Error, Flow, Method, messages::AlarmType};
+use holdfast_etcd::{
+    Code, Error, Flow, Json, Method,
+    messages::{AlarmType, DeleteRangeRequest, PutRequest, TxnRequest},
+};
 use holdfast_host::race::{First, first};
 use holdfast_http::grpc::{Deframer, PREFIX_BYTES};
 use http::{HeaderValue, Response, StatusCode, header};
@@ -97,14 +100,43 @@ fn refused(error: &Error) -> Response<ReplyBody> {
     response
 }
 
+/// Rejects an unknown member of a request that changes keys. Ignoring a `limit` or a misspelt `compare`, as etcd does, loses data.
+fn check_members(method: Method, request: &Value) -> Result<(), Error> {
+    let unknown = match method {
+        Method::Put => PutRequest::unknown_member(request),
+        Method::DeleteRange => DeleteRangeRequest::unknown_member(request),
+        Method::Txn => TxnRequest::unknown_member(request),
+        _ => None,
+    };
+    unknown.map_or(Ok(()), |path| {
+        Err(invalid(format!(
+            "unknown field `{path}`: correct or remove it"
+        )))
+    })
+}
+
+fn invalid(reason: String) -> Error {
+    Error::new(Code::InvalidArgument, reason)
+}
+
 /// Turns a body of JSON objects into protobuf. An empty one is a request without fields.
 fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let objects = serde_json::Deserializer::from_slice(body).into_iter::<Value>();
-    let all = objects.map(|object| method.request_of(&object.map_err(|error| error.to_string())?));
-    let all: Result<VecDeque<Bytes>, String> = all.collect();
-    let mut all = all.map_err(|why| Error::new(Code::InvalidArgument, why))?;
+    let mut all = VecDeque::new();
+    for object in objects {
+        let object = object.map_err(|error| invalid(error.to_string()))?;
+        check_members(method, &object)?;
+        all.push_back(method.request_of(&object).map_err(invalid)?);
+    }
+
     if method.flow() != Flow::Duplex {
+        if all.len() > 1 {
+            return Err(invalid(format!(
+                "the body has {} requests: send one per call",
+                all.len()
+            )));
+        }
         all.resize(1, Bytes::new());
     }
     Ok(Requests::Read(all))

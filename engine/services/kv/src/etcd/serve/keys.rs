@@ -5,7 +5,7 @@ use crate::{
     EtcdMutant, Kv,
     budget::Budget,
     etcd::{
-        check::{Need, Op},
+        check::{Need, Op, check_one_request_per_step},
         order::{Action, Applied, read},
         users::Who,
     },
@@ -105,6 +105,7 @@ impl Etcd {
 
     pub(super) async fn txn(&self, caller: &Caller, request: &Bytes) -> Result<Bytes, Error> {
         let txn: TxnRequest = read(request)?;
+        check_one_request_per_step(&txn)?;
         let op = Op::Txn(&txn);
         if !op.all(&mut |step| matches!(step, Op::Range(_))) {
             return Ok(self.reply_applied(&self.write(caller, op, request).await?));

@@ -112,6 +112,11 @@ impl Etcd {
     }
 
     async fn alarm(&self, caller: &Caller, request: AlarmRequest) -> Result<Bytes, Error> {
+        if !(AlarmAction::GET..=AlarmAction::DEACTIVATE).contains(&request.action) {
+            let reason = format!("etcdserver: unknown alarm action {}", request.action.0);
+            return Err(Error::new(Code::InvalidArgument, reason));
+        }
+
         let store = self.current().await?;
         let mut answer = AlarmResponse::default();
         if request.action == AlarmAction::GET {
