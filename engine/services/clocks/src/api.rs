@@ -40,7 +40,10 @@ const DEFINITION: Service = Service {
         let clocks = Clocks {
             mutant: planted.get(),
         };
-        services.with(clocks).with(Conditional(clocks))
+        services
+            .with(clocks)
+            .with(Conditional(clocks))
+            .coupled(&["clocks", "clocks-conditional"])
     }),
     ..Service::BARE
 };
