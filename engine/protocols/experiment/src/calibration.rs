@@ -44,6 +44,8 @@ enum World {
     Harmed,
     /// Four in ten units spend a log-normal amount.
     Skewed,
+    /// One unit in twenty places an order, of a log-normal value.
+    FewOrders,
     /// A unit spends by its own level, before and after its exposure.
     Habits,
     /// A unit has several values around its own level.
@@ -122,6 +124,8 @@ pub const CASES: &[Case] = &[
     case("guardrail", [TWO, SEQUENTIAL, GUARDRAIL], World::Harmed),
     Case { alarm: Alarm::Mixture, ..case("mixture", [TWO, SEQUENTIAL, PLANNED], COMMON) },
     Case { alarm: Alarm::Split, promise: 0.01, ..case("split", [TWO, SEQUENTIAL, SHARE], World::Silent) },
+    case("sequential-ratio-of-few-orders", [TWO, SEQUENTIAL, RATIO], World::FewOrders),
+    case("group-sequential-ratio-of-few-orders", [TWO, GROUPED, RATIO], World::FewOrders),
 ];
 
 /// A simulated unit.
@@ -191,6 +195,7 @@ impl Rows {
             World::Chance(chance) if rng.random_bool(chance) => add(1, 1.0),
             World::Harmed if rng.random_bool([0.3, 0.285][person.arm]) => add(1, 1.0),
             World::Skewed if rng.random_bool(0.4) => add(1, 20.0 * log_normal(rng, 1.0)),
+            World::FewOrders if rng.random_bool(0.05) => add(1, 30.0 * log_normal(rng, 0.6)),
             World::Habits => {
                 let level = log_normal(rng, 0.7);
                 for since in [-DAY, 1] {

@@ -4,7 +4,7 @@ use crate::{
     Design, Join, Mutant, Sizing,
     plan::{Correction, Method, Metric, Role},
     report::{Comparison, MetricResult, Point, Status, VariantValue},
-    series::{Look, Series},
+    series::{Cell, Look, Series},
     sizing::SPENDING,
     sql, text,
 };
@@ -102,10 +102,18 @@ pub(crate) fn family(design: &Design, role: Role) -> usize {
 impl Contrast {
     /// Returns the arms with their weights. If each is constant, such as 0 % against 100 %, all get the variance between them.
     fn estimates(&self, look: &Look) -> Option<Vec<(f64, Estimate)>> {
-        let all = self
-            .terms
-            .iter()
-            .map(|(weight, arm)| Some((*weight, look.cells[*arm].estimate?)));
+        self.estimates_by(look, |cell| cell.estimate)
+    }
+
+    fn estimates_by(
+        &self,
+        look: &Look,
+        estimate: fn(&Cell) -> Option<Estimate>,
+    ) -> Option<Vec<(f64, Estimate)>> {
+        let all = self.terms.iter().map(|(weight, arm)| {
+            let cell = &look.cells[*arm];
+            Some((*weight, estimate(cell).filter(|_| !cell.is_sparse)?))
+        });
         let mut all: Vec<(f64, Estimate)> = all.collect::<Option<_>>()?;
         if all.iter().all(|(_, arm)| arm.variance == 0.0) {
             let values = || all.iter().map(|(_, arm)| arm.value);
@@ -149,15 +157,16 @@ impl Contrast {
         Difference::contrast(&self.estimates(look)?)
     }
 
-    /// Returns the difference that decides. With uneven shares, its variance is at least the pooled one.
+    /// Returns the difference that decides, by the effective sample sizes. With uneven shares, its variance is at least the pooled one.
     ///
     /// A small arm often lacks the rare or large values. It then seems both low and certain, and Welch's test alarms far too often.
     fn cautious(&self, design: &Design, look: &Look) -> Option<Difference> {
-        let mut difference = self.difference(look)?;
+        let arms = self.estimates_by(look, Cell::effective)?;
+        let mut difference = Difference::contrast(&arms)?;
         let shares = || self.terms.iter().map(|(_, arm)| design.arms[*arm].share);
         if shares().fold(0.0, f64::max) > UNEVEN * shares().fold(1.0, f64::min) {
             let (mut squares, mut noise) = (0.0, 0.0);
-            for (weight, arm) in self.estimates(look)? {
+            for (weight, arm) in arms {
                 let count = arm.count as f64;
                 squares += arm.variance * count * count;
                 noise += weight * weight / count;
@@ -166,6 +175,9 @@ impl Contrast {
                 .variance
                 .max(squares / difference.count as f64 * noise);
         }
+
+        // A confidence sequence measures its progress in units or clusters.
+        difference.count = self.difference(look)?.count;
         Some(difference)
     }
 
@@ -274,8 +286,12 @@ impl Judge<'_> {
                 moved(self.metric, contrast, point.effect)
             }
             (Some(_), _) => Status::Unclear,
-            // All units have the same value, as when nothing has crashed.
-            (None, _) if is_guardrail && last.is_some_and(|look| contrast.has_enough(look)) => {
+            // All units have the same value. If that is 0, the guardrail may be watching an event that is never sent.
+            (None, _)
+                if is_guardrail
+                    && last
+                        .is_some_and(|look| contrast.has_enough(look) && !look.is_all_zero()) =>
+            {
                 Status::Unclear
             }
             (None, _) => Status::TooEarly,

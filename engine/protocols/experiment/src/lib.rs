@@ -18,6 +18,7 @@ mod mutant;
 mod page;
 pub mod plan;
 mod quantity;
+mod ratio;
 pub mod report;
 mod series;
 mod sizing;

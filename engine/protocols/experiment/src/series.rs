@@ -4,6 +4,7 @@ use crate::{
     Horizon, Join, Mutant,
     join::Unit,
     plan::{Kind, Metric},
+    ratio::Sums,
 };
 use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
 
@@ -78,8 +79,25 @@ pub(crate) struct Cell {
     /// The estimate that tests use, and the variance that it would have without CUPED.
     pub estimate: Option<Estimate>,
     pub plain_variance: f64,
+    /// The effective sample size of a ratio, which can be far below the count of its estimate.
+    pub effective_size: Option<u64>,
+    /// True if so few units contribute to the estimate that no test may use it.
+    pub is_sparse: bool,
     /// The exact interval of a quantile of independent values.
     pub exact: Option<[f64; 2]>,
+}
+
+impl Cell {
+    /// Returns the estimate with the count and the small-sample correction of its effective sample size.
+    pub fn effective(&self) -> Option<Estimate> {
+        let mut estimate = self.estimate?;
+        if let Some(size) = self.effective_size.filter(|size| *size < estimate.count) {
+            let bessel = |count: u64| count as f64 / (count.max(2) - 1) as f64;
+            estimate.variance *= bessel(size) / bessel(estimate.count);
+            estimate.count = size;
+        }
+        Some(estimate)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -92,6 +110,12 @@ pub(crate) struct Look {
 impl Look {
     pub fn units(&self) -> u64 {
         self.cells.iter().map(|cell| cell.units).sum()
+    }
+
+    /// Returns true if the metric is 0 for every unit, as when its event is never sent.
+    pub fn is_all_zero(&self) -> bool {
+        let mut estimates = self.cells.iter().flat_map(|cell| cell.estimate);
+        estimates.all(|estimate| estimate.level == 0.0 && estimate.variance == 0.0)
     }
 }
 
@@ -173,7 +197,8 @@ impl Reading<'_> {
         (measured(self.inputs.0), self.inputs.1.map(measured))
     }
 
-    fn ratio(&self, moments: &Comoments, units: u64) -> Cell {
+    fn ratio(&self, sums: &Sums, units: u64) -> Cell {
+        let moments = &sums.moments;
         let mut estimate = moments.ratio();
         if let Some(estimate) = estimate
             .as_mut()
@@ -187,26 +212,28 @@ impl Reading<'_> {
             units,
             value: value.or((below != 0.0).then(|| moments.y().mean() / below)),
             estimate,
+            effective_size: Some(sums.effective_size()),
+            is_sparse: sums.is_sparse(),
             ..Cell::default()
         }
     }
 
     fn of_units(&self) -> Vec<Look> {
         let arms = self.join.design.arms.len();
-        let mut cohorts = vec![Comoments::default(); (self.open + 1) * arms];
+        let mut cohorts = vec![Sums::default(); (self.open + 1) * arms];
         for (place, unit) in self.join.units.iter().enumerate() {
             let (y, x) = self.pair(place);
             cohorts[self.step(unit) * arms + usize::from(unit.arm)].push(y, x.unwrap_or(0.0));
         }
-        let (mut totals, mut pooled) = (vec![Comoments::default(); arms], Comoments::default());
+        let (mut totals, mut pooled) = (vec![Sums::default(); arms], Comoments::default());
         let looks = cohorts.chunks(arms).enumerate().map(|(step, cohort)| {
             for (total, new) in totals.iter_mut().zip(cohort) {
                 total.merge(new);
-                pooled.merge(new);
+                pooled.merge(&new.moments);
             }
             let theta = self.metric.cuped.map(|_| pooled.theta());
-            let cell = |total: &Comoments| match self.metric.kind {
-                Kind::Ratio => self.ratio(total, total.count()),
+            let cell = |sums @ Sums { moments: total, .. }: &Sums| match self.metric.kind {
+                Kind::Ratio => self.ratio(sums, total.count()),
                 _ => Cell {
                     units: total.count(),
                     value: (total.count() > 0).then(|| total.y().mean()),
@@ -214,7 +241,7 @@ impl Reading<'_> {
                         theta.map_or(total.y().estimate(), |theta| total.adjusted(theta)),
                     ),
                     plain_variance: total.y().estimate().variance,
-                    exact: None,
+                    ..Cell::default()
                 },
             };
             Look {
@@ -244,15 +271,15 @@ impl Reading<'_> {
                 (total.1, total.2) = (total.1 + y, total.2 + x.unwrap_or(1.0));
                 counts[usize::from(unit.arm)] += 1;
             }
-            let mut moments = vec![Comoments::default(); arms];
+            let mut sums = vec![Sums::default(); arms];
             totals
                 .iter()
                 .flatten()
-                .for_each(|(arm, y, x)| moments[usize::from(*arm)].push(*y, *x));
-            let cells = moments
+                .for_each(|(arm, y, x)| sums[usize::from(*arm)].push(*y, *x));
+            let cells = sums
                 .iter()
                 .zip(&counts)
-                .map(|(moments, units)| self.ratio(moments, *units));
+                .map(|(sums, units)| self.ratio(sums, *units));
             Look {
                 time: self.schedule.time(step),
                 cells: cells.collect(),
@@ -303,18 +330,21 @@ impl Reading<'_> {
                 let pair = &mut pairs[*group as usize];
                 *pair = (pair.0 + u32::from(Some(*own) <= value), pair.1 + 1);
             }
-            let mut below = Comoments::default();
+            let mut below = Sums::default();
             pairs
                 .iter()
                 .filter(|(_, all)| *all > 0)
                 .for_each(|(low, all)| below.push(f64::from(*low), f64::from(*all)));
-            let is_independent = below.count() == sorted.len() as u64 && step + 1 == self.open;
+            let is_independent =
+                below.moments.count() == sorted.len() as u64 && step + 1 == self.open;
             Cell {
                 units: counts[arm][..=step].iter().sum(),
                 value,
-                estimate: clustered_quantile(&sorted, share, &below)
-                    .or_else(|| tied(&sorted, share, below.count())),
+                estimate: clustered_quantile(&sorted, share, &below.moments)
+                    .or_else(|| tied(&sorted, share, below.moments.count())),
                 plain_variance: 0.0,
+                effective_size: None,
+                is_sparse: below.is_sparse(),
                 exact: is_independent
                     .then(|| quantile_interval(&sorted, share, confidence))
                     .flatten(),

@@ -170,6 +170,10 @@ pub(crate) fn reading(
             .variants
             .iter()
             .any(|variant| variant.units < LEAST_UNITS);
+        let is_all_zero = result
+            .variants
+            .iter()
+            .all(|variant| variant.value == Some(0.0));
         return match () {
             () if one.status == Status::Unclear => {
                 "No difference so far: all units have the same value.".to_owned()
@@ -186,6 +190,12 @@ pub(crate) fn reading(
             () if is_few || one.absolute.is_some() => {
                 format!("No result: each variant needs at least {LEAST_UNITS} {noun}.")
             }
+            () if is_all_zero => {
+                "No result: it is 0 in every variant. Check that its events are sent, with the names in the plan.".to_owned()
+            }
+            () if matches!(metric.kind, Kind::Ratio | Kind::Quantile) || plan.cluster.is_some() => format!(
+                "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to it, with values that vary, and none that dominates."
+            ),
             () => "No result: the values are too few, or vary too little for a test.".to_owned(),
         };
     };

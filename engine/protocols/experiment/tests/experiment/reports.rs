@@ -317,3 +317,82 @@ fn events_in_another_case_or_before_their_exposures_are_told() {
         assert!(text.contains(words), "{text}");
     }
 }
+
+/// Returns the report on the value of an order, among 1,000 visitors per variant of whom some buy.
+fn report_on_orders(role: &str, buyers: usize, control: &[f64], new: &[f64]) -> Report {
+    let metric = json!({"name": "order", "kind": "ratio", "numerator": {"sum": "e"}, "denominator": {"count": "e"},
+        "role": role, "better": "higher"});
+    Data::default()
+        .with("control", buyers, control)
+        .with("control", 1_000 - buyers, &[])
+        .with("new", buyers, new)
+        .with("new", 1_000 - buyers, &[])
+        .report(
+            &design(&json!({"metrics": [metric]})),
+            Horizon::Running(3 * DAY),
+        )
+}
+
+#[test]
+fn a_ratio_needs_twenty_units_with_a_denominator() {
+    for role in ["primary", "guardrail"] {
+        for buyers in [1, 2, 19] {
+            let report = report_on_orders(role, buyers, &[20.0, 20.001], &[19.99, 19.991]);
+            let comparison = &report.metrics[0].comparisons[0];
+            assert_eq!(
+                (report.decision, comparison.status),
+                (Decision::Wait, Status::TooEarly)
+            );
+            assert!(comparison.absolute.is_none() && comparison.looks.is_empty());
+            assert!(
+                comparison.words.contains("20 units that contribute"),
+                "{}",
+                comparison.words
+            );
+            assert!(report.metrics[0].variants[0].value.is_some());
+        }
+
+        let report = report_on_orders(role, 20, &[20.0, 22.0], &[15.0, 17.0]);
+        assert_eq!(report.decision, Decision::Stop, "{}", report.text());
+    }
+}
+
+#[test]
+fn one_unit_with_most_events_decides_nothing() {
+    let mut data = two(10.0);
+    let bot = Line {
+        value: Some(50.0),
+        ..data.events[399].clone()
+    };
+    data.events.extend(vec![bot; 5_000]);
+
+    for kind in [
+        json!({"kind": "ratio", "event": null, "numerator": {"sum": "e"}, "denominator": {"count": "e"}}),
+        json!({"kind": "quantile", "quantile": 0.5}),
+    ] {
+        let report = data.report(&with_guardrail(kind), Horizon::Whole);
+        assert_eq!(
+            report.metrics[1].comparisons[0].status,
+            Status::TooEarly,
+            "{}",
+            report.text()
+        );
+    }
+}
+
+#[test]
+fn a_guardrail_without_events_does_not_allow_shipping() {
+    let design = with_guardrail(json!({"kind": "count", "event": "crash"}));
+    for (horizon, decision) in [
+        (Horizon::Running(3 * DAY), Decision::Wait),
+        (Horizon::Whole, Decision::Inconclusive),
+    ] {
+        let report = two(12.0).report(&design, horizon);
+        assert_eq!(report.decision, decision);
+        assert!(
+            report.text().contains("it is 0 in every variant"),
+            "{}",
+            report.text()
+        );
+    }
+}
