@@ -13,6 +13,7 @@ mod date;
 mod facts;
 mod list;
 mod listing;
+mod replacement;
 mod schema;
 mod survey;
 mod write;
@@ -22,6 +23,7 @@ pub use date::w3c_date;
 pub use facts::{Facts, url_hash};
 pub use list::read_list;
 pub use listing::{Alternate, Frequency, Listing, News, Video};
+pub use replacement::{Incomplete, Replacement};
 pub use survey::{Ranked, Survey};
 pub use write::{File, Gzip, Omission, Omitted, Summary, Writer};
 

@@ -231,7 +231,7 @@ pub(crate) enum Visit {
     Forbidden,
     /// It may work at the next attempt.
     Missed(String),
-    /// It could not be asked for.
+    /// There is no response, and a retry would not help.
     Unasked(String),
     Failed(String),
     /// The job's options have changed, and rule it out.

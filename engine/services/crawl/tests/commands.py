@@ -189,6 +189,36 @@ class Sitemaps(Case):
         self.assertIn("/new<", self.valid())
         self.assertIn(("/", 304), [asked[1:] for asked in site.asked])
 
+    def test_an_outage_does_not_replace_a_sitemap(self):
+        site = Site(tree(7))
+        self.engine("sitemap", site.url, "--gzip")
+        files = lambda: {file.name: file.read_bytes() for file in self.folder.glob("sitemap*")}
+        before = files()
+        site.pages["/1"] = 403, {}, ""
+        self.engine("crawl", site.url, "--warc", "site.warc")
+        for source in site.url, "site.warc":
+            self.assertIn("/1 returned status 403, and 3 published URLs", self.engine("sitemap", source, "--gzip", code=1).stderr)
+        self.assertIn("unread URLs", self.engine("sitemap", site.url, "--max-pages", 1, code=1).stderr)
+        self.assertEqual(files(), before)
+        self.assertIn("4 URLs", self.engine("sitemap", site.url, "--force").stdout)
+        del site.pages["/2"]
+        self.assertIn("1 URLs", self.engine("sitemap", site.url).stdout)
+
+    def test_a_page_without_a_valid_response_keeps_its_entry(self):
+        site = Site(tree(3))
+        self.engine("sitemap", site.url, "--state", "state")
+        site.pages["/1"] = 200, {"Content-Length": "invalid"}, ""
+        done = self.engine("sitemap", site.url, "--state", "state")
+        self.assertIn("1 failed", done.stderr)
+        self.assertIn("3 URLs", done.stdout)
+
+    def test_a_source_that_fails_late_replaces_no_part(self):
+        (self.folder / "urls.txt").write_text("".join(f"https://example.org/{n}\n" for n in range(50_001)))
+        (self.folder / "broken.txt.gz").write_text("not gzip")
+        (self.folder / "sitemap-1.xml.gz").write_text("published")
+        self.engine("sitemap", "urls.txt", "broken.txt.gz", code=1)
+        self.assertEqual([file.read_bytes() for file in self.folder.glob("sitemap*")], [b"published"])
+
     def test_a_folder_and_an_archive_become_sitemaps(self):
         files = {"index.html": page("home", "docs/index.html"), "docs/index.html": page("docs"), "über uns.html": page("us"), "404.html": page("no")}
         files["robots.txt"] = "User-agent: *\nDisallow: /docs/"

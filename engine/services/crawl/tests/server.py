@@ -37,6 +37,11 @@ class Jobs(Case):
         self.assertRegex(self.ask("sql", f"select count(*) from holdfast.crawl_pages where job = '{job}' and status = 200"), r"\b40\b")
         self.assertEqual(self.engine("warc", next(Path(NODES[0][2]).rglob(f"{job}.warc.gz"))).stdout.count("\tresponse\t200"), 40)
         self.assertIn("40 URLs", self.ask("sitemap", "--job", job))
+        site.pages["/1"] = 403, {}, ""
+        partial = self.ask("crawl", "start", site.url).strip()
+        self.until(lambda: self.job(partial)["status"] == "finished")
+        self.assertIn("status 403", self.engine("--endpoint", ENDPOINTS[0], "sitemap", "--job", partial, code=1).stderr)
+        self.ask("crawl", "delete", partial)
         with self.assertRaisesRegex(urllib.error.HTTPError, "404"):
             urllib.request.urlopen(f"http://{ENDPOINTS[0]}/sitemaps/{job}/sitemap.xml")
 
@@ -143,6 +148,19 @@ class Frontier(Case):
         put(one, found(b + "next"), found(a[0] + "/next"))
         one.SetCrawlLimit(pb.CrawlLimitParams(key="a.example", limit=1))
         self.assertEqual(get(two), [])
+
+        for call, request, name in (
+            (one.DeleteCrawl, pb.DeleteCrawlMessage(value="DEFAULT", local=True), "`local`"),
+            (one.DeleteQueue, pb.QueueWithinCrawlParams(key="b.example", local=True), "`local`"),
+            (one.SetActive, pb.Active(local=True), "`local`"),
+            (one.BlockQueueUntil, pb.BlockQueueParams(key="b.example", local=True), "`local`"),
+            (one.SetCrawlLimit, pb.CrawlLimitParams(key="b.example", local=True), "`local`"),
+            (one.SetDelay, pb.QueueDelayParams(crawlID="other"), "`crawlID`"),
+        ):
+            with self.assertRaises(grpc.RpcError) as rejected:
+                call(request)
+            self.assertIn(name, rejected.exception.details())
+        self.assertTrue(one.GetActive(pb.Local(local=True)).state)
 
         batches = (pb.DiscoveredBatch(ID=str(n), items=[pb.URLInfo(url=f"https://c.example/{n}/{m}", crawlID="big") for m in range(500)]) for n in range(20))
         self.assertEqual([(ack.ID, list(ack.statuses)) for ack in two.PutDiscovered(batches)], [(str(n), [0] * 500) for n in range(20)])

@@ -1,5 +1,6 @@
 //! `engine sitemap`: writes and checks sitemaps.
 
+mod out;
 mod pages;
 
 use super::{
@@ -8,9 +9,7 @@ use super::{
     finish, print_json,
 };
 use crate::production::exists;
-use crate::production::files::{
-    create_folder, is_folder, read_input, real_path, remove_file, replace_file,
-};
+use crate::production::files::{is_folder, read_input, real_path};
 use clap::Args;
 use holdfast_api::{
     Typed,
@@ -19,15 +18,20 @@ use holdfast_api::{
 };
 use holdfast_crawl::{
     CrawlJob, Status,
-    api::{FileRequest, SitemapFile, SitemapRequest, Sitemaps},
+    api::{
+        FileRequest, JobRequest, Pages, PagesRequest, Show, SitemapFile, SitemapRequest, Sitemaps,
+    },
+    pages_after,
     sitemap::of_job,
 };
 use holdfast_host::{Host, race::both};
 use holdfast_node::LoneCrawler;
+use holdfast_replica::Consistency;
 use holdfast_web::{
     address::whole,
     sitemap::{self, BYTE_LIMIT, File, Gzip, Listing, Omission, Summary, Writer},
 };
+use out::Out;
 use serde_json::json;
 use std::{
     io::{self, Read, Write},
@@ -37,13 +41,16 @@ use std::{
 };
 use url::Url;
 
+/// The number of visited pages that are read at once.
+const PAGES: usize = 1000;
+
 /// Write a sitemap from a site, a folder, a list of URLs, a web archive or a crawl job.
 ///
 /// It writes sitemap.xml. Above 50,000 URLs or 50 MiB, that is an index of the files sitemap-1.xml.gz, sitemap-2.xml.gz and so on.
 /// Redirects, copies, and pages that are marked noindex or name another canonical URL are left out.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit codes: 0 done, 1 failed, or a checked file has faults, 2 bad usage, 130 interrupted"
+    after_help = "Exit codes: 0 done, 1 failed, the crawl is too incomplete to replace the sitemap, or a checked file has faults, 2 bad usage, 130 interrupted"
 )]
 pub struct Sitemap {
     /// A site's URL; a folder of HTML files; a WARC file; or a file with a URL in each line, CSV or JSON, `-` for standard input
@@ -70,6 +77,9 @@ pub struct Sitemap {
     /// For a folder: take lastmod from the files' times, unless a page names its own
     #[arg(long)]
     mtime: bool,
+    /// Replace the sitemap even if the crawl is incomplete and loses published URLs
+    #[arg(long, conflicts_with = "check")]
+    force: bool,
     /// Check these sitemap files against the schemas and limits, and write nothing
     #[arg(long, conflicts_with = "job")]
     check: bool,
@@ -79,38 +89,6 @@ pub struct Sitemap {
 
 fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
-
-/// The folder that a sitemap is written into.
-struct Out {
-    folder: PathBuf,
-    names: Vec<String>,
-    /// The `sitemap.xml` that was there before.
-    earlier: String,
-}
-
-impl Out {
-    fn new(folder: &Path) -> Out {
-        let earlier =
-            read_input(&folder.join("sitemap.xml"), BYTE_LIMIT as u64).unwrap_or_default();
-        Out {
-            folder: folder.to_owned(),
-            names: Vec::new(),
-            earlier: String::from_utf8(earlier).unwrap_or_default(),
-        }
-    }
-
-    fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        if name != "sitemap.xml" && !File::is_part(name) {
-            return Err(io::Error::other(format!(
-                "`{name}` is no name of a sitemap's file"
-            )));
-        }
-        create_folder(&self.folder).map_err(in_file(&self.folder))?;
-        let path = self.folder.join(name);
-        self.names.push(name.to_owned());
-        replace_file(&path, bytes).map_err(in_file(&path))
-    }
 }
 
 /// The totals of a sitemap that is written.
@@ -139,10 +117,19 @@ impl Sitemap {
             url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
         });
         let is_file = |source: &&String| *source == "-" || exists(source.as_ref());
-        let (out, files) = (
-            Out::new(&self.out),
-            self.sources.iter().filter(is_file).count(),
-        );
+        let files = self.sources.iter().filter(is_file).count();
+
+        // A list or a folder states which pages exist. A crawl may have missed some.
+        let is_crawl = files == 0
+            || self
+                .sources
+                .iter()
+                .any(|source| pages::is_archive(source.as_ref()));
+        let mut out = Out::new(&self.out);
+        if is_crawl && !self.force {
+            out.protect();
+        }
+
         let result = match (site.transpose(), &self.job) {
             (Err(usage), _) => Err(usage),
             _ if self
@@ -184,7 +171,7 @@ impl Sitemap {
         }
     }
 
-    /// Removes the files of an earlier run that the index no longer names, and tells the result.
+    /// Publishes the staged files, and prints the result.
     fn conclude(&self, connection: &Connection, out: &Out, written: &Written) -> io::Result<()> {
         let Written {
             site,
@@ -199,11 +186,7 @@ impl Sitemap {
                 "there is no page to list below {site}, so nothing was written"
             )));
         }
-        for name in
-            File::parts_of(&out.earlier).filter(|name| !out.names.iter().any(|own| own == name))
-        {
-            remove_file(&out.folder.join(name))?;
-        }
+        out.publish(*urls)?;
         if connection.json {
             return print_json(&json!({"site": site, "urls": urls, "files": out.names}));
         }
@@ -243,6 +226,7 @@ impl Sitemap {
             // A part of a site must not replace its whole sitemap.
             if job.status == Status::Finished {
                 if job.waiting > 0 {
+                    out.replacement.mark_unfinished();
                     eprintln!(
                         "warning: the sitemap is not complete: a budget has left {} URLs unread",
                         job.waiting
@@ -252,7 +236,8 @@ impl Sitemap {
                 let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
                 made.files
                     .iter()
-                    .try_for_each(|(name, bytes)| out.write(name, bytes))?;
+                    .try_for_each(|(name, bytes)| out.stage(name, bytes))?;
+                add_local_visits(crawler, job, &mut out).await?;
                 self.conclude(connection, &out, &Written::new(&made.base, &made.summary))?;
             }
             Ok(())
@@ -291,8 +276,30 @@ impl Sitemap {
             if !answer.status.is_success() {
                 decode::<()>(&answer)?;
             }
-            out.write(&wanted.name, &answer.body)?;
+            out.stage(&wanted.name, &answer.body)?;
         }
+
+        let shown = client
+            .ask::<Show>(&JobRequest {
+                job: job.to_owned(),
+            })
+            .await?;
+        if shown.waiting > 0 {
+            out.replacement.mark_unfinished();
+        }
+        let mut visits = PagesRequest {
+            job: shown.id,
+            ..PagesRequest::default()
+        };
+        while out.replacement.has_missing() {
+            let response = client.ask::<Pages>(&visits).await?;
+            out.add_visits(&response.pages);
+            visits.cursor = response.next;
+            if visits.cursor.is_none() {
+                break;
+            }
+        }
+
         Ok(self.conclude(
             connection,
             &out,
@@ -329,19 +336,25 @@ impl Sitemap {
             ignored: self.local.job.0.ignore_parameters.clone(),
         };
         let (mut read, mut stored) = (None, None);
-        let reading =
-            host.blocking(move |_| source.read(&mut filling).and_then(|()| filling.finish()));
+        let reading = host.blocking(move |_| {
+            let statuses = source.read(&mut filling)?;
+            filling.finish().map(|written| (written, statuses))
+        });
         let storing = host.blocking(move |_| {
             let all = waiting
                 .into_iter()
-                .try_for_each(|file| out.write(&file.name.clone(), &file.into_bytes()));
+                .try_for_each(|file| out.stage(&file.name.clone(), &file.into_bytes()));
             all.map(|()| out)
         });
         both(async { read = Some(reading.await) }, async {
             stored = Some(storing.await)
         })
         .await;
-        let (out, written) = (stored.expect("it has ended")?, read.expect("it has ended")?);
+        let mut out = stored.expect("it has ended")?;
+        let (written, statuses) = read.expect("it has ended")?;
+        for (url, status) in statuses {
+            out.replacement.add_response(&url, Some(status));
+        }
         Ok(self.conclude(connection, &out, &written)?)
     }
 
@@ -370,6 +383,26 @@ impl Sitemap {
             _ => Err(Stopped::Failed(format!("files with faults: {faulty}"))),
         }
     }
+}
+
+/// Reads the results of a crawl in this process, as far as they are needed to account for published URLs.
+async fn add_local_visits(
+    crawler: &LoneCrawler,
+    job: &CrawlJob,
+    out: &mut Out,
+) -> Result<(), Stopped> {
+    let mut after = 0;
+    while out.replacement.has_missing() {
+        let id = job.id.clone();
+        let read = crawler.tables.read(Consistency::Stale, move |reader| {
+            pages_after(reader, &id, after, PAGES)
+        });
+        let pages = read.await?;
+        let Some(last) = pages.last() else { break };
+        after = last.number;
+        out.add_visits(&pages);
+    }
+    Ok(())
 }
 
 /// Prints the verdict on a file, and counts it if it has faults. Returns the names of its parts if it is an index.

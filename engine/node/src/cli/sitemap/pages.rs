@@ -41,6 +41,13 @@ struct Site {
     aliases: BTreeMap<String, String>,
     /// The pages that the folder's robots.txt forbids.
     forbidden: Vec<String>,
+    /// The last status of each URL in the archives.
+    statuses: BTreeMap<String, u16>,
+}
+
+pub(super) fn is_archive(path: &Path) -> bool {
+    let name = path.to_string_lossy().to_ascii_lowercase();
+    name.ends_with(".warc") || name.ends_with(".warc.gz")
 }
 
 fn is_html(path: &Path) -> bool {
@@ -60,7 +67,8 @@ fn facts(bytes: &[u8], content_type: Option<&str>, url: &Url) -> Facts {
 }
 
 impl Source {
-    pub fn read(&self, filling: &mut Filling) -> Result<(), Stopped> {
+    /// Adds the pages to a sitemap. Returns the last status of each URL in the archives.
+    pub fn read(&self, filling: &mut Filling) -> Result<BTreeMap<String, u16>, Stopped> {
         let mut site = Site::default();
         for path in &self.paths {
             let name = path.to_string_lossy().to_ascii_lowercase();
@@ -72,7 +80,7 @@ impl Source {
                     )
                 };
                 self.folder(path, filling.site.as_ref().ok_or_else(usage)?, &mut site)?;
-            } else if name.ends_with(".warc") || name.ends_with(".warc.gz") {
+            } else if is_archive(path) {
                 warc::read(path, |record| {
                     site.archived(&record, &mut filling.site);
                     Ok(())
@@ -103,7 +111,7 @@ impl Source {
         for (url, facts) in site.pages {
             filling.add(ranked.listing(url.clone(), facts).map_err(|why| (why, url)))?;
         }
-        Ok(())
+        Ok(site.statuses)
     }
 
     fn folder(&self, folder: &Path, base: &Url, site: &mut Site) -> Result<(), Stopped> {
@@ -179,6 +187,7 @@ impl Site {
             canonical(&url, &[]),
             message.header("Content-Type").unwrap_or_default(),
         );
+        self.statuses.insert(name.clone(), message.status?);
         let mut found = match message.status? {
             200 if url.path() == "/robots.txt" || url.path().ends_with(".xml") => return None,
             200 if media.contains("html") => facts(&warc::body(&message).ok()?, Some(media), &url),

@@ -1,5 +1,5 @@
-//! The messages of URLFrontier's interface. Those that are the same on the wire share a type, and `local` is left out: every node has
-//! the whole frontier.
+//! The messages of URLFrontier's interface. Those that are the same on the wire share a type, and reads leave out `local`: every node has
+//! the whole frontier. The protocol itself says to ignore a client's `creation_date`.
 
 use prost::Message;
 use std::collections::BTreeMap;
@@ -11,6 +11,8 @@ pub struct Nothing {}
 pub struct Text {
     #[prost(string, tag = "1")]
     pub value: String,
+    #[prost(bool, tag = "2")]
+    pub local: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -23,6 +25,8 @@ pub struct Texts {
 pub struct Flag {
     #[prost(bool, tag = "1")]
     pub state: bool,
+    #[prost(bool, tag = "2")]
+    pub local: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -37,6 +41,8 @@ pub struct QueueName {
     pub key: String,
     #[prost(string, tag = "2")]
     pub crawl: String,
+    #[prost(bool, tag = "3")]
+    pub local: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -47,6 +53,8 @@ pub struct QueueNumber {
     pub number: u32,
     #[prost(string, tag = "3")]
     pub crawl: String,
+    #[prost(bool, tag = "4")]
+    pub local: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -57,6 +65,8 @@ pub struct Block {
     pub time: u64,
     #[prost(string, tag = "3")]
     pub crawl: String,
+    #[prost(bool, tag = "4")]
+    pub local: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -18,6 +18,7 @@ use holdfast_api::{
 use holdfast_tables::{Reader, SqlError};
 use messages::*;
 use prost::Message;
+use std::sync::Arc;
 use tonic::{Request, Response, Status, Streaming, body::Body};
 
 /// The crawl of calls that name none.
@@ -42,26 +43,22 @@ pub fn with_frontier(
     handle: &CrawlHandle,
     nodes: impl Fn() -> Vec<String> + Send + Sync + 'static,
 ) -> GrpcServices {
-    let frontier = Frontier(handle.clone());
+    let frontier = Frontier {
+        handle: handle.clone(),
+        nodes: Arc::new(nodes),
+    };
     services.with_calls(
         "urlfrontier.URLFrontier",
         Access::Scope(WRITES),
-        move |request| match request.uri().path().ends_with("/ListNodes") {
-            true => {
-                let values = nodes();
-                Box::pin(unary(request, move |_: Nothing| {
-                    std::future::ready(Ok(Texts {
-                        values: values.clone(),
-                    }))
-                }))
-            }
-            false => Box::pin(frontier.clone().answer(request)),
-        },
+        move |request| Box::pin(frontier.clone().answer(request)),
     )
 }
 
 #[derive(Clone)]
-struct Frontier(CrawlHandle);
+struct Frontier {
+    handle: CrawlHandle,
+    nodes: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+}
 
 fn crawl_of(name: String) -> String {
     if name.is_empty() {
@@ -156,9 +153,6 @@ where
 impl Frontier {
     async fn answer(self, request: http::Request<Body>) -> http::Response<Body> {
         let own = &self;
-        let set = |asked: QueueNumber, setting: fn(u32) -> Setting| {
-            own.set(asked.crawl, asked.key, setting(asked.number))
-        };
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         match method {
             "PutURLs" => duplex(request, |items| own.acknowledge(items, MESSAGES.0, of_item)).await,
@@ -177,49 +171,20 @@ impl Frontier {
             "GetURLStatus" => unary(request, |asked| own.status(asked)).await,
             "CountURLs" => unary(request, |asked| own.count(asked)).await,
             "PurgeURLs" => unary(request, |asked| own.purge(asked)).await,
-            "DeleteCrawl" => {
-                unary(request, |asked: Text| {
-                    own.remove(Call::DeleteCrawl(crawl_of(asked.value)))
-                })
-                .await
-            }
-            "DeleteQueue" => {
-                let remove = |QueueName { key, crawl }| {
-                    own.remove(Call::DeleteQueue {
-                        crawl: crawl_of(crawl),
-                        key,
+            "ListNodes" => {
+                unary(request, |_: Nothing| async move {
+                    Ok(Texts {
+                        values: (own.nodes)(),
                     })
-                };
-                unary(request, remove).await
-            }
-            "SetActive" => {
-                unary(request, |asked: Flag| {
-                    own.done(Call::SetActive(asked.state))
                 })
                 .await
             }
-            "BlockQueueUntil" => {
-                let block = |asked: Block| {
-                    own.set(
-                        asked.crawl,
-                        asked.key,
-                        Setting::BlockedUntil(in_millis(asked.time)),
-                    )
-                };
-                unary(request, block).await
-            }
-            "SetDelay" => {
-                unary(request, |asked| {
-                    set(asked, |seconds| Setting::Delay(in_millis(seconds)))
-                })
-                .await
-            }
-            "SetCrawlLimit" => {
-                unary(request, |asked| {
-                    set(asked, |most| Setting::Limit(most.into()))
-                })
-                .await
-            }
+            "DeleteCrawl" => unary(request, |asked| own.delete_crawl(asked)).await,
+            "DeleteQueue" => unary(request, |asked| own.delete_queue(asked)).await,
+            "SetActive" => unary(request, |asked| own.set_active(asked)).await,
+            "BlockQueueUntil" => unary(request, |asked| own.block(asked)).await,
+            "SetDelay" => unary(request, |asked| own.set_delay(asked)).await,
+            "SetCrawlLimit" => unary(request, |asked| own.set_limit(asked)).await,
             "SetLogLevel" => {
                 Status::unimplemented("`engine serve --log` sets what a node logs").into_http()
             }
@@ -228,7 +193,12 @@ impl Frontier {
     }
 
     async fn call(&self, call: Call) -> Result<Answer, Problem> {
-        match self.0.propose(None, &Command::Foreign(call)).await?.outcome {
+        match self
+            .handle
+            .propose(None, &Command::Foreign(call))
+            .await?
+            .outcome
+        {
             Done::Foreign(answer) => Ok(answer),
             _ => Ok(Answer::Nothing),
         }
@@ -238,36 +208,89 @@ impl Frontier {
         &self,
         read: impl FnOnce(Reader<'_>) -> Result<T, SqlError> + Clone + Send + 'static,
     ) -> Result<T, Problem> {
-        self.0.read(Consistency::Linearizable, read).await
+        self.handle.read(Consistency::Linearizable, read).await
     }
 
     fn now(&self) -> i64 {
-        millis(self.0.backend.host.unix_time())
+        millis(self.handle.backend.host.unix_time())
     }
 
     async fn done(&self, call: Call) -> Result<Nothing, Problem> {
         self.call(call).await.map(|_| Nothing {})
     }
 
-    async fn set(&self, crawl: String, key: String, setting: Setting) -> Result<Nothing, Problem> {
-        match setting {
-            Setting::Delay(delay) if key.is_empty() => {
-                self.done(Call::SetDefaultDelay(delay)).await
-            }
-            _ if key.is_empty() || key.len().max(crawl.len()) > BYTES.0 => {
-                Err(Problem::bad_request(
-                    "a queue's key has from 1 to 255 bytes, and a crawl's id at most 255",
-                ))
-            }
-            _ => {
-                self.done(Call::Set {
-                    crawl: crawl_of(crawl),
-                    key,
-                    setting,
-                })
-                .await
-            }
+    /// Rejects a change that is meant for this node alone, since it would reach all nodes.
+    fn check_local(&self, local: bool) -> Result<(), Problem> {
+        if local && (self.nodes)().len() > 1 {
+            return Err(Problem::bad_request(
+                "`local` is not supported for changes: all nodes share one frontier; omit it to change the whole cluster",
+            ));
         }
+        Ok(())
+    }
+
+    async fn delete_crawl(&self, Text { value, local }: Text) -> Result<Count, Problem> {
+        self.check_local(local)?;
+        self.remove(Call::DeleteCrawl(crawl_of(value))).await
+    }
+
+    async fn delete_queue(
+        &self,
+        QueueName { key, crawl, local }: QueueName,
+    ) -> Result<Count, Problem> {
+        self.check_local(local)?;
+        let crawl = crawl_of(crawl);
+        self.remove(Call::DeleteQueue { crawl, key }).await
+    }
+
+    async fn set_active(&self, Flag { state, local }: Flag) -> Result<Nothing, Problem> {
+        self.check_local(local)?;
+        self.done(Call::SetActive(state)).await
+    }
+
+    async fn block(&self, request: Block) -> Result<Nothing, Problem> {
+        self.check_local(request.local)?;
+        let setting = Setting::BlockedUntil(in_millis(request.time));
+        self.set(request.crawl, request.key, setting).await
+    }
+
+    async fn set_limit(&self, request: QueueNumber) -> Result<Nothing, Problem> {
+        self.check_local(request.local)?;
+        let setting = Setting::Limit(request.number.into());
+        self.set(request.crawl, request.key, setting).await
+    }
+
+    async fn set_delay(&self, request: QueueNumber) -> Result<Nothing, Problem> {
+        self.check_local(request.local)?;
+        let delay = in_millis(request.number);
+        if !request.key.is_empty() {
+            return self
+                .set(request.crawl, request.key, Setting::Delay(delay))
+                .await;
+        }
+
+        let crawl = crawl_of(request.crawl);
+        if crawl != DEFAULT {
+            return Err(Problem::bad_request(format!(
+                "`crawlID` `{crawl:.100}` needs a `key`: the default delay applies to all crawls; omit `crawlID` to set it"
+            )));
+        }
+        self.done(Call::SetDefaultDelay(delay)).await
+    }
+
+    async fn set(&self, crawl: String, key: String, setting: Setting) -> Result<Nothing, Problem> {
+        if key.is_empty() || key.len().max(crawl.len()) > BYTES.0 {
+            return Err(Problem::bad_request(
+                "a queue's key has from 1 to 255 bytes, and a crawl's id at most 255",
+            ));
+        }
+        let crawl = crawl_of(crawl);
+        self.done(Call::Set {
+            crawl,
+            key,
+            setting,
+        })
+        .await
     }
 
     async fn remove(&self, call: Call) -> Result<Count, Problem> {

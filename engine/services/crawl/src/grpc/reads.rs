@@ -113,7 +113,10 @@ impl Frontier {
 
     pub(super) async fn is_active(&self) -> Result<Flag, Problem> {
         let is_off = self.read(|reader| Ok(!foreign::is_active(reader)?)).await?;
-        Ok(Flag { state: !is_off })
+        Ok(Flag {
+            state: !is_off,
+            local: false,
+        })
     }
 
     pub(super) async fn list_queues(&self, asked: Paging) -> Result<Queues, Problem> {

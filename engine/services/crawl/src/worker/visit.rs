@@ -282,7 +282,8 @@ impl Visiting<'_> {
         drop(exchange.turn);
         let mut all = match exchange.answer {
             Err(error) if error.is_transient() => vec![unasked(Visit::Missed(error.to_string()))],
-            Err(error) => vec![unasked(Visit::Failed(error.to_string()))],
+            // An expired certificate says nothing about the page, which therefore stays in the sitemap.
+            Err(error) => vec![unasked(Visit::Unasked(error.to_string()))],
             Ok(response) => self.read(entry, request, response).await,
         };
         all[0].reports.extend(slowed);
