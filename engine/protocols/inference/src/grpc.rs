@@ -10,7 +10,9 @@ pub use manage::*;
 
 use crate::{
     Malformed, Output, Parameter, Reply, Request, Wanted, layout,
-    message::{CLASSIFICATION, LABELS, excerpt, refuse_shared_memory},
+    message::{
+        CLASSIFICATION, LABELS, check_content_type, check_unused, excerpt, refuse_shared_memory,
+    },
 };
 use holdfast_tensor::{Data, DataType, Tensor};
 use std::{collections::BTreeMap, fmt::Display, mem::take};
@@ -41,11 +43,7 @@ pub fn config_type(datatype: DataType) -> i32 {
 pub fn read_request(message: ModelInferRequest) -> Result<(String, String, Request), Malformed> {
     let raw = message.raw_input_contents;
     let is_binary = !raw.is_empty();
-    let mut shared = message
-        .inputs
-        .iter()
-        .flat_map(|input| input.parameters.keys());
-    shared.try_for_each(|name| refuse_shared_memory(name))?;
+    check_codec(&message.parameters)?;
     if is_binary && raw.len() != message.inputs.len() {
         return Err(Malformed(format!(
             "there are {} inputs, but {} `raw_input_contents`; expected one for each input",
@@ -95,17 +93,31 @@ fn read_parameter(parameter: InferParameter) -> Option<Parameter> {
     })
 }
 
+fn check_codec(parameters: &BTreeMap<String, InferParameter>) -> Result<(), Malformed> {
+    match parameters
+        .get("content_type")
+        .and_then(|codec| codec.parameter_choice.as_ref())
+    {
+        Some(ParameterChoice::String(codec)) => check_content_type(codec),
+        _ => Ok(()),
+    }
+}
+
+fn check_all_unused(parameters: &BTreeMap<String, InferParameter>) -> Result<(), Malformed> {
+    check_codec(parameters)?;
+    parameters.keys().try_for_each(|name| check_unused(name))
+}
+
 fn read_classification(
     mut parameters: BTreeMap<String, InferParameter>,
 ) -> Result<usize, Malformed> {
-    parameters
-        .keys()
-        .try_for_each(|name| refuse_shared_memory(name))?;
     let count = parameters.remove(CLASSIFICATION).and_then(read_parameter);
+    check_all_unused(&parameters)?;
     count.map_or(Ok(0), |count| count.count(CLASSIFICATION))
 }
 
 fn read_input(input: &mut InferInputTensor, raw: Option<&[u8]>) -> Result<Tensor, Malformed> {
+    check_all_unused(&input.parameters)?;
     let datatype = layout::datatype(&input.datatype)?;
     let mut contents = input.contents.take().unwrap_or_default();
     if let Some(raw) = raw {

@@ -158,6 +158,33 @@ pub(crate) fn refuse_shared_memory(name: &str) -> Result<(), Malformed> {
     }
 }
 
+/// Makes the error for a field or a parameter that would have no effect.
+pub(crate) fn unsupported(what: &str, name: &str) -> Malformed {
+    Malformed(format!(
+        "the {what} `{}` is not supported; remove it",
+        excerpt(name)
+    ))
+}
+
+/// Rejects a parameter of a request's tensor, unless it cannot change a result.
+///
+/// `content_type` and `headers` are hints for MLServer's codecs. The others describe the encoding, which gRPC has fields for.
+pub(crate) fn check_unused(name: &str) -> Result<(), Malformed> {
+    refuse_shared_memory(name)?;
+    match name {
+        "content_type" | "headers" | "binary_data" | "binary_data_size" | LABELS => Ok(()),
+        _ => Err(unsupported("parameter", name)),
+    }
+}
+
+/// Rejects the codecs of MLServer that would decode the data before the model sees it.
+pub(crate) fn check_content_type(codec: &str) -> Result<(), Malformed> {
+    match codec {
+        "base64" | "datetime" => Err(unsupported("`content_type`", codec)),
+        _ => Ok(()),
+    }
+}
+
 fn find<'a>(parameters: &'a Parameters, name: &str) -> Option<&'a Parameter> {
     let found = parameters.iter().rfind(|(given, _)| given == name);
     found.map(|(_, value)| value)

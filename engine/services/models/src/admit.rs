@@ -4,22 +4,17 @@ use crate::{
     Blob, Version,
     entry::{Entry, Packed},
     runner::{join, rows_of, run},
+    trial::try_made_up,
 };
 use bytes::Bytes;
 use holdfast_host::contained;
-use holdfast_tensor::{
-    Data, DataType, Model, Named, Runtime, Spec, Tensor, Unfit, bf16_from_f32, f16_from_f32,
-};
+use holdfast_tensor::{Model, Named, Runtime, Spec, Tensor, Unfit};
 use std::sync::Arc;
 
 /// Golden outputs must be met within this, absolutely or relatively, unless the upload says otherwise.
 pub(crate) const TOLERANCE: f64 = 1e-5;
 /// A row in a batch may differ by this from the row alone, where the runtime is not exact.
 pub(crate) const BATCH_TOLERANCE: f64 = 1e-4;
-/// The sizes that made-up inputs try for the open dimensions of a row.
-const OPEN_SIZES: [usize; 3] = [4, 64, 224];
-/// The most elements of a made-up input.
-const MAX_MADE_UP: usize = 4 << 20;
 const MAX_SAMPLE_BYTES: usize = 16 << 20;
 const MAX_COLUMN_BYTES: usize = 256 << 10;
 
@@ -306,50 +301,4 @@ fn check_rows(model: &dyn Model, inputs: &[Tensor], is_exact: bool) -> Result<()
         true => Ok(()),
         false => Err("its outputs for a row depend on the other rows".to_owned()),
     }
-}
-
-/// Runs a model with made-up inputs, and returns those that it takes.
-fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
-    let mut failure = String::new();
-    for open in OPEN_SIZES {
-        let inputs = model
-            .signature()
-            .inputs
-            .iter()
-            .map(|spec| made_up(spec, open));
-        let inputs: Vec<Tensor> = inputs
-            .collect::<Option<_>>()
-            .ok_or("they would be too large")?;
-        match run(model, &inputs) {
-            Ok(_) => return Ok(inputs),
-            Err(why) => failure = why,
-        }
-    }
-    Err(failure)
-}
-
-/// Makes up two different rows. Whole numbers are 0 or 1, since they may be indexes or masks.
-fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
-    let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
-    let shape = Vec::from_iter(
-        sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),
-    );
-    let places = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
-    let float = |at: usize| ((at * 37 + 11) % 101) as f32 / 25.0 - 2.0;
-    let whole = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
-    let data = match spec.datatype {
-        DataType::F16 => Data::F16(places.map(float).map(f16_from_f32).collect()),
-        DataType::BF16 => Data::BF16(places.map(float).map(bf16_from_f32).collect()),
-        DataType::F32 => Data::F32(places.map(float).collect()),
-        DataType::F64 => Data::F64(places.map(float).map(f64::from).collect()),
-        DataType::Bytes => Data::Bytes(places.map(|at| vec![b'0' + whole(at)[0]]).collect()),
-        other => {
-            let width = other.width()?;
-            Data::from_raw(
-                other,
-                &Vec::from_iter(places.flat_map(|at| whole(at).into_iter().take(width))),
-            )?
-        }
-    };
-    Tensor::new(shape, data).ok()
 }

@@ -22,6 +22,7 @@ mod server;
 mod shelf;
 mod store;
 mod tally;
+mod trial;
 mod watch;
 
 pub use apply::Models;

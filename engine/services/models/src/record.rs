@@ -230,6 +230,12 @@ impl Model {
         named.chain(shares.map(|share| share.version)).collect()
     }
 
+    /// Returns the version that a rollback would make live. With a canary, it only ends that.
+    pub(crate) fn rollback_target(&self) -> Option<u64> {
+        let mut earlier = self.earlier.iter().rev().copied();
+        earlier.find(|version| self.canary.is_none() && Some(*version) != self.live)
+    }
+
     /// The roles and aliases of a version, for people.
     pub fn roles(&self, version: u64) -> Vec<String> {
         let mut roles = Vec::from_iter((self.live == Some(version)).then(|| "live".to_owned()));

@@ -1,7 +1,7 @@
 //! What a node does for models: predictions, changes, and the tasks behind them.
 
 use crate::{
-    Changed, Model, ModelsSection, Mutant, Share,
+    Changed, Model, ModelsSection, Mutant, Share, Version,
     admit::{Admitted, Heritage, Runtimes, Upload},
     apply::{Order, Placing},
     entry::{Entry, Packed},
@@ -11,6 +11,7 @@ use crate::{
     runner::{Runner, Urgency},
     shelf::{Served, Shelf},
     store::Store,
+    trial::judge,
 };
 use holdfast_api::{Backend, LateGroup, Parts, Problem, ProblemKind};
 use holdfast_host::{
@@ -33,6 +34,21 @@ pub(crate) const PRIORITY: u64 = 5;
 const MAX_ID_BYTES: usize = 256;
 /// Bounds the other dimensions of an empty input, which cost its sender nothing.
 const MAX_EMPTY_SIZE: usize = 1 << 20;
+
+/// The parameters of a request that have an effect.
+const PARAMETERS: [&str; 5] = ["unit", "min_revision", "priority", "timeout", "log"];
+
+/// Returns true for a parameter that cannot change a result.
+fn is_without_effect(name: &str, value: &Parameter) -> bool {
+    match name {
+        // Each request gets exactly one response, and `headers` are MLServer's copy of the transport's.
+        "triton_enable_empty_final_response" | "headers" => true,
+        // These values mean that the request belongs to no sequence.
+        "sequence_id" => value.as_u64() == Some(0) || value.as_str() == Some(""),
+        "sequence_start" | "sequence_end" => value.as_bool() == Some(false),
+        _ => false,
+    }
+}
 
 /// What a node brings to its [`Server`].
 pub struct Settings {
@@ -74,6 +90,14 @@ impl Wishes {
             Some(None) => Err(wrong(name, "a whole number that is not negative")),
             number => Ok(number.flatten().filter(|number| *number > 0)),
         };
+        for (name, value) in &request.parameters {
+            if !PARAMETERS.contains(&name.as_str()) && !is_without_effect(name, value) {
+                return Err(Problem::bad_request(format!(
+                    "the parameter `{name:.100}` is not supported (supported: {})",
+                    PARAMETERS.join(", ")
+                )));
+            }
+        }
         if request.id.len() > MAX_ID_BYTES {
             return Err(Problem::bad_request(format!(
                 "the id may have at most {MAX_ID_BYTES} bytes"
@@ -230,6 +254,7 @@ impl Server {
         name: &str,
         order: &Order,
     ) -> Result<(Changed, bool), Problem> {
+        self.check_order(name, order).await?;
         let (mut changed, is_replayed) = self.store().order(caller, name, order).await?;
         self.serve(&mut changed).await;
         Ok((changed, is_replayed))
@@ -251,27 +276,51 @@ impl Server {
             });
     }
 
+    /// Returns the inputs of a version's sample. A damaged sample must not keep a new version out, so it counts as none.
+    pub(crate) async fn sample_inputs(
+        &self,
+        version: &Version,
+    ) -> Result<Option<Vec<Tensor>>, Problem> {
+        match self.sample(version).await {
+            Err(problem) if problem.kind == ProblemKind::WrongStatus => Ok(None),
+            sample => Ok(sample?.map(|rows| rows.inputs)),
+        }
+    }
+
     async fn heritage(&self, name: &str) -> Result<Option<Heritage>, Problem> {
-        let model = self.store().model(name).await.map(|model| model.live);
-        let live = model.or_else(|problem| {
-            if problem.kind == ProblemKind::NotFound {
-                Ok(None)
-            } else {
-                Err(problem)
-            }
-        });
-        let Some(live) = live? else { return Ok(None) };
+        let Some(live) = self.find_model(name).await?.and_then(|model| model.live) else {
+            return Ok(None);
+        };
         let version = self.store().version(name, live).await?;
-        // A damaged sample must not keep a new version out.
-        let sample = self.sample(&version).await.or_else(|problem| {
-            if problem.kind == ProblemKind::WrongStatus {
-                Ok(None)
-            } else {
-                Err(problem)
-            }
-        });
-        let sample = sample?.map(|rows| rows.inputs);
+        let sample = self.sample_inputs(&version).await?;
         Ok(Some(Heritage { version, sample }))
+    }
+
+    /// Checks a file, and tries it unless its checks have run it.
+    async fn admit(&self, name: &str, upload: Upload, place: Placing) -> Result<Admitted, Problem> {
+        let heritage = self.heritage(name).await?;
+        let live = heritage.as_ref().map(|heritage| heritage.version.number);
+        let has_golden = upload.golden.is_some();
+        let runtimes = self.shelf.runtimes.clone();
+        let admitted = self
+            .host
+            .blocking(move |_| runtimes.admit(upload, heritage));
+        let admitted = admitted.await.map_err(Problem::bad_request)?;
+        if has_golden || admitted.version.has_run() {
+            return Ok(admitted);
+        }
+
+        let baseline = self.baseline(name, live).await?;
+        let trial = self.host.blocking(move |_| {
+            let verdict = judge(&*admitted.model, &admitted.version, baseline.as_ref());
+            (admitted, verdict)
+        });
+        let (mut admitted, verdict) = trial.await;
+        if place.gives_traffic() {
+            verdict.check()?;
+        }
+        admitted.notes.extend(verdict.warning());
+        Ok(admitted)
     }
 
     /// Checks a file, stores it, and publishes it as a version. It gets `number` if no version has had that or a higher one.
@@ -284,22 +333,14 @@ impl Server {
         number: u64,
     ) -> Result<(Changed, bool), Problem> {
         check_name("a model", name)?;
-        let heritage = self.heritage(name).await?;
-        let (file, runtimes, store) = (
-            upload.file.clone(),
-            self.shelf.runtimes.clone(),
-            self.store(),
-        );
-        let admitted = self
-            .host
-            .blocking(move |_| runtimes.admit(upload, heritage))
-            .await;
+        let file = upload.file.clone();
+        let store = self.store();
         let Admitted {
             mut version,
             model,
             sample,
             notes,
-        } = admitted.map_err(Problem::bad_request)?;
+        } = self.admit(name, upload, place).await?;
         (version.number, version.added_by) = (number, caller.actor.clone());
         let blobs = version
             .sample

@@ -136,6 +136,17 @@ impl Shelf {
         Err(unavailable(why))
     }
 
+    /// Loads a version, whatever its role. Returns `None` if this node lacks its runtime or has a damaged copy.
+    pub async fn try_load(&self, name: &str, number: u64) -> Result<Option<Arc<Runner>>, Problem> {
+        let loaded = Box::pin(self.load(name, number)).await;
+        lock(&self.state).evict();
+        match loaded {
+            Ok(runner) => Ok(Some(runner)),
+            Err(Unloaded::Unfit(_)) => Ok(None),
+            Err(Unloaded::Unread(problem)) => Err(problem),
+        }
+    }
+
     fn tally(&self, name: &str, number: u64) -> Arc<Tally> {
         let tallies = &mut lock(&self.state).tallies;
         tallies

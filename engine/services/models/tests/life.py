@@ -17,6 +17,23 @@ OTHERS = ROOT / "fixtures/models"
 SAMPLE = ["--sample", "customers.csv", "--columns", "months,fee,tickets"]
 
 
+def field(number: int, value: int | str | bytes) -> bytes:
+    """Encodes a field of protobuf whose number or length is below 128."""
+    if isinstance(value, int):
+        return bytes([number << 3, value])
+    content = value.encode() if isinstance(value, str) else value
+    return bytes([number << 3 | 2, len(content)]) + content
+
+
+def network(operator: str, side: int | str, attributes: bytes = b"") -> bytes:
+    """Returns an ONNX model of one operator over images. A text as `side` leaves their size open."""
+    sizes = b"".join(field(1, field(1 if isinstance(size, int) else 2, size)) for size in ("N", 1, side, side))
+    kind = field(2, field(1, field(1, 1) + field(2, sizes)))
+    node = field(1, "X") + field(2, "Y") + field(4, operator) + attributes
+    graph = field(1, node) + field(11, field(1, "X") + kind) + field(12, field(1, "Y") + kind)
+    return field(1, 8) + field(8, field(2, 18)) + field(7, graph)
+
+
 class Case(NodeCase):
     service = "models"
 
@@ -72,6 +89,42 @@ class Life(Case):
         self.assertIn("400 rows are kept", self.say("add", "m", "boosted.onnx", "--sample", "customers.csv"))
         (self.folder / "renamed.onnx").write_bytes((self.folder / "forest.onnx").read_bytes().replace(b"stays", b"waits"))
         self.refuses("its classes are leaves, waits", "add", "m", "renamed.onnx")
+
+    def test_a_version_that_cannot_run_gets_no_traffic(self):
+        self.serve()
+        # rten loads a pool without strides, and fails when it runs. The last bytes are the attribute's type, INTS.
+        kernel = field(5, field(1, "kernel_shape") + field(8, 1) * 2 + b"\xa0\x01\x07")
+        for name, side in ("fixed", 2), ("open", "S"):
+            (self.folder / f"{name}-good.onnx").write_bytes(network("Relu", side))
+            (self.folder / f"{name}-bad.onnx").write_bytes(network("AveragePool", side, kernel))
+        self.refuses("fails its trial run", "add", "churn", "fixed-bad.onnx")
+        # Nothing shows yet whether made-up sizes are the cause.
+        self.assertIn("no trial run has succeeded", self.say("add", "churn", "open-bad.onnx"))
+        self.say("add", "churn", "open-good.onnx")
+        self.say("alias", "churn", "stable", 2)
+        for command in (
+            ["add", "churn", "open-bad.onnx"],
+            ["add", "churn", "open-bad.onnx", "--force"],
+            ["add", "churn", "open-bad.onnx", "--canary", 5],
+            ["deploy", "churn", 1],
+            ["canary", "churn", 1, "--percent", 5],
+            ["alias", "churn", "stable", 1],
+            ["rollback", "churn"],
+        ):
+            self.refuses("inputs that version 2 runs", *command)
+        self.assertIn("no trial run has succeeded", self.say("add", "churn", "fixed-bad.onnx", "--no-traffic"))
+        self.assertEqual(self.infer([[[[1, 2], [3, 4]]]])["model_version"], "2")
+
+    def test_parameters_without_an_effect_are_rejected(self):
+        self.serve()
+        self.say("add", "churn", "forest.onnx")
+        self.infer(sequence_id=0, content_type="np")
+        for name in "min_revison", "sequence_id":
+            self.assertIn(f"`{name}`", self.infer(status=400, **{name: 7})["error"])
+        self.assertIn("version", self.get("/v2/models/churn/config?version=1", status=400))
+        for call in "load", "unload":
+            self.assertIn("`version`", self.get(f"/v2/repository/models/churn/{call}", {"parameters": {"version": 1}}, 400))
+        self.infer()
 
     def changed_golden(self):
         golden = json.loads((OTHERS / "xgb_binary.json").read_text())

@@ -2,11 +2,11 @@
 
 use super::{
     cursor::Cursor,
-    tensor::{self, locate, parameters},
+    tensor::{self, Unknown, locate, parameters},
 };
 use crate::{
     Malformed, Output, Reply, Request, Wanted,
-    message::{CLASSIFICATION, excerpt},
+    message::{CLASSIFICATION, check_unused, excerpt, unsupported},
 };
 use holdfast_tensor::Named;
 
@@ -31,25 +31,31 @@ pub fn read_request(body: &[u8], header_length: Option<usize>) -> Result<Request
             "inputs" if inputs.is_some() => {
                 return Err(Malformed("`inputs` is given twice".into()));
             }
-            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, named)?),
+            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Reject, named)?),
             "outputs" => wanted = list(cursor, "an array as `outputs`", "output", read_wanted)?,
-            "parameters" => parameters(cursor, |name, value| {
+            "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
                 match name {
                     "binary_data_output" => request.is_binary = value.switch(name)?,
                     _ => request.parameters.push((name.to_owned(), value)),
                 }
                 Ok(())
             })?,
+            // KServe's client repeats the name that the path has.
+            "model_name" => cursor.skip()?,
             _ => {
-                if matches!(cursor.peek(), Some(b'[' | b'{')) {
-                    unknown.get_or_insert_with(|| excerpt(member));
+                // An array or an object may be the inputs in another protocol's form.
+                if unknown.is_none() || matches!(cursor.peek(), Some(b'[' | b'{')) {
+                    unknown = Some(excerpt(member));
                 }
                 cursor.skip()?;
             }
         }
         Ok(())
     })?;
-    request.inputs = inputs.ok_or_else(|| no_inputs(unknown))?;
+    request.inputs = inputs.ok_or_else(|| no_inputs(unknown.take()))?;
+    if let Some(member) = unknown {
+        return Err(unsupported("field", &member));
+    }
     finish(cursor, raw)?;
     let settle = |(wanted, is_binary): (Wanted, Option<bool>)| Wanted {
         is_binary: is_binary.unwrap_or(request.is_binary),
@@ -70,11 +76,19 @@ pub fn read_reply(body: &[u8], header_length: Option<usize>) -> Result<Reply, Ma
                 reply.model_version = text_or_number(cursor, "a text as `model_version`")?
             }
             "id" => reply.id = text_or_number(cursor, "a text or a number as `id`")?,
-            "outputs" => outputs = Some(tensors(cursor, "output", &mut raw, |output| output)?),
+            "outputs" => {
+                outputs = Some(tensors(
+                    cursor,
+                    "output",
+                    &mut raw,
+                    Unknown::Skip,
+                    |output| output,
+                )?)
+            }
             "error" if cursor.peek() == Some(b'"') => {
                 error = Some(cursor.text("a text as `error`")?)
             }
-            "parameters" => parameters(cursor, |name, value| {
+            "parameters" => parameters(cursor, Unknown::Skip, |name, value| {
                 reply.parameters.push((name.to_owned(), value));
                 Ok(())
             })?,
@@ -99,8 +113,8 @@ pub fn read_examples(json: &[u8]) -> Result<(Vec<Named>, Vec<Named>), Malformed>
     let (mut inputs, mut outputs) = (None, Vec::new());
     cursor.object(REQUEST, |cursor, member| {
         match member {
-            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, named)?),
-            "outputs" => outputs = tensors(cursor, "output", &mut raw, named)?,
+            "inputs" => inputs = Some(tensors(cursor, "input", &mut raw, Unknown::Skip, named)?),
+            "outputs" => outputs = tensors(cursor, "output", &mut raw, Unknown::Skip, named)?,
             _ => cursor.skip()?,
         }
         Ok(())
@@ -188,11 +202,12 @@ fn tensors<T>(
     cursor: &mut Cursor<'_>,
     role: &str,
     raw: &mut Option<&[u8]>,
+    unknown: Unknown,
     keep: impl Fn(Output) -> T,
 ) -> Result<Vec<T>, Malformed> {
     let what = r#"an array of tensors such as [{"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}]"#;
     list(cursor, what, role, |cursor| {
-        tensor::read(cursor, raw).map(&keep)
+        tensor::read(cursor, raw, unknown).map(&keep)
     })
 }
 
@@ -207,15 +222,15 @@ fn read_wanted(cursor: &mut Cursor<'_>) -> Result<(Wanted, Option<bool>), Malfor
             "name" => cursor
                 .text("a text as `name`")
                 .map(|text| name = Some(text.into_owned())),
-            "parameters" => parameters(cursor, |name, value| {
+            "parameters" => parameters(cursor, Unknown::Reject, |name, value| {
                 match name {
                     "binary_data" => is_binary = Some(value.switch(name)?),
                     CLASSIFICATION => classification = value.count(name)?,
-                    _ => {}
+                    _ => check_unused(name)?,
                 }
                 Ok(())
             }),
-            _ => cursor.skip(),
+            _ => Err(unsupported("field", member)),
         })?;
     }
     let wanted = Wanted {

@@ -8,20 +8,40 @@ use super::{
 use crate::{
     Malformed, Output, Parameter,
     layout::{self, MAX_RANK},
-    message::{LABELS, excerpt, refuse_shared_memory},
+    message::{
+        LABELS, check_content_type, check_unused, excerpt, refuse_shared_memory, unsupported,
+    },
 };
 use holdfast_tensor::{Data, DataType, Tensor};
 use std::collections::BTreeMap;
 
-/// Reads an object of parameters, and passes each to `take`. It leaves out arrays and objects, which some clients add.
+/// What happens to fields and parameters that have no effect.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Unknown {
+    /// For requests, whose sender expects an effect.
+    Reject,
+    /// For replies and example files, which other programs may extend.
+    #[default]
+    Skip,
+}
+
+/// Reads an object of parameters, and passes each to `take`. It leaves out MLServer's `content_type` and `headers`.
 pub(super) fn parameters(
     cursor: &mut Cursor<'_>,
+    unknown: Unknown,
     mut take: impl FnMut(&str, Parameter) -> Result<(), Malformed>,
 ) -> Result<(), Malformed> {
     cursor.object("an object as `parameters`", |cursor, name| {
         refuse_shared_memory(name)?;
         match cursor.peek() {
-            _ if name == "content_type" => cursor.skip(),
+            Some(b'"') if name == "content_type" && unknown == Unknown::Reject => {
+                check_content_type(&cursor.text("a text")?)
+            }
+            _ if matches!(name, "content_type" | "headers") => cursor.skip(),
+            Some(b'[' | b'{') if unknown == Unknown::Reject => Err(cursor.expected(&format!(
+                "a text, a number, true or false as the parameter `{}`",
+                excerpt(name)
+            ))),
             Some(b'[' | b'{') => cursor.skip(),
             Some(b'"') => take(name, Parameter::Text(cursor.text("a text")?.into_owned())),
             _ => {
@@ -69,6 +89,7 @@ pub(super) fn locate(
 /// The members of a tensor, which come in any order.
 #[derive(Default)]
 struct Members<'a> {
+    unknown: Unknown,
     name: Option<String>,
     datatype: Option<DataType>,
     shape: Option<Vec<i64>>,
@@ -88,8 +109,15 @@ fn missing(member: &str) -> Malformed {
 }
 
 /// Reads a tensor. If it is binary, it takes its bytes from the front of `raw`.
-pub(super) fn read(cursor: &mut Cursor<'_>, raw: &mut Option<&[u8]>) -> Result<Output, Malformed> {
-    let mut members = Members::default();
+pub(super) fn read(
+    cursor: &mut Cursor<'_>,
+    raw: &mut Option<&[u8]>,
+    unknown: Unknown,
+) -> Result<Output, Malformed> {
+    let mut members = Members {
+        unknown,
+        ..Members::default()
+    };
     cursor.object(
         r#"a tensor such as {"name": "x", "datatype": "FP32", "shape": [1, 2], "data": [0.5, 3]}"#,
         |cursor, name| members.read(cursor, name),
@@ -122,17 +150,21 @@ impl<'a> Members<'a> {
                 }
             },
             "zipmap" => self.zipmap = Some(zipmap(cursor)?),
-            "parameters" => parameters(cursor, |name, value| {
+            "parameters" => parameters(cursor, self.unknown, |name, value| {
                 match (name, &value) {
                     ("binary_data_size", _) => self.binary_size = Some(value.count(name)?),
                     // Other servers may mean something else by it.
                     (LABELS, Parameter::Text(text)) => {
                         self.labels = serde_json::from_str(text).unwrap_or_default()
                     }
+                    _ if self.unknown == Unknown::Reject => check_unused(name)?,
                     _ => {}
                 }
                 Ok(())
             })?,
+            // Annotations for people.
+            "note" | "comment" | "description" => cursor.skip()?,
+            _ if self.unknown == Unknown::Reject => return Err(unsupported("field", member)),
             _ => cursor.skip()?,
         }
         Ok(())

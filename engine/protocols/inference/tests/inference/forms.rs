@@ -277,3 +277,55 @@ fn classification_gives_the_best_classes_of_each_row() {
     );
     assert!(classify(&classes, 1, &[]).is_err());
 }
+
+#[test]
+fn fields_without_an_effect_are_rejected_by_name() {
+    let tensor = |more: &str| {
+        format!(r#""inputs": [{{"name": "x", "datatype": "BYTES", "data": ["YQ=="], {more}}}]"#)
+    };
+    for (members, name) in [
+        (
+            r#""inputs": [], "model_version": "2""#.to_owned(),
+            "`model_version`",
+        ),
+        (r#""inputs": [], "output": ["y"]"#.to_owned(), "`output`"),
+        (
+            r#""inputs": [], "parameters": {"unit": ["ann"]}"#.to_owned(),
+            "`unit`",
+        ),
+        (
+            r#""inputs": [], "outputs": [{"name": "y", "classification": 1}]"#.to_owned(),
+            "`classification`",
+        ),
+        (
+            r#""inputs": [], "outputs": [{"name": "y", "parameters": {"top_k": 1}}]"#.to_owned(),
+            "`top_k`",
+        ),
+        (tensor(r#""dims": [1, 1]"#), "`dims`"),
+        (tensor(r#""parameters": {"scale": 2}"#), "`scale`"),
+        (
+            tensor(r#""parameters": {"content_type": "base64"}"#),
+            "`base64`",
+        ),
+    ] {
+        let error = rest::read_request(format!("{{{members}}}").as_bytes(), None)
+            .unwrap_err()
+            .0;
+        assert!(error.contains(name), "{error}");
+    }
+
+    let output = grpc::InferRequestedOutputTensor {
+        name: "y".into(),
+        parameters: [("top_k".into(), Default::default())].into(),
+    };
+    let message = grpc::ModelInferRequest {
+        outputs: vec![output],
+        ..Default::default()
+    };
+    assert!(
+        grpc::read_request(message)
+            .unwrap_err()
+            .0
+            .contains("`top_k`")
+    );
+}

@@ -1,6 +1,6 @@
 //! The protocol over gRPC.
 
-use super::{Described, PLATFORM, server_metadata};
+use super::{Described, PLATFORM, check_unload, server_metadata, unsupported};
 use crate::{
     Server,
     api::{INFERS, WRITES},
@@ -135,6 +135,7 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
         }
         "RepositoryIndex" => {
             let answer = |asked: RepositoryIndexRequest| async move {
+                check_repository(&asked.repository_name)?;
                 Ok(RepositoryIndexResponse {
                     models: server.index(asked.ready).await?,
                 })
@@ -145,6 +146,15 @@ async fn ask(server: &Server, request: http::Request<Body>) -> Answer {
             Status::unimplemented(format!("this server has no call `{other:.100}`")).into_http()
         }
     }
+}
+
+fn check_repository(name: &str) -> Result<(), Problem> {
+    if name.is_empty() {
+        return Ok(());
+    }
+    Err(Problem::bad_request(format!(
+        "`repository_name` `{name:.100}` is not supported: there is one repository; leave it empty"
+    )))
 }
 
 fn config(described: &Described) -> ModelConfigResponse {
@@ -291,6 +301,8 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
     let caller = &caller;
     if !is_load {
         let unload = |asked: RepositoryModelUnloadRequest| async move {
+            check_repository(&asked.repository_name)?;
+            check_unload(asked.parameters.keys())?;
             server
                 .change(Some(caller.clone()), &asked.model_name, &Order::Unload)
                 .await?;
@@ -299,6 +311,7 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
         return one(request, SMALL_BYTES, unload).await;
     }
     let load = |asked: RepositoryModelLoadRequest| async move {
+        check_repository(&asked.repository_name)?;
         let (mut config, mut files) = (None, Vec::new());
         for (key, parameter) in asked.parameters {
             match (key.strip_prefix("file:"), parameter.parameter_choice) {
@@ -313,7 +326,7 @@ async fn change(server: &Arc<Server>, request: http::Request<Body>) -> Answer {
                 (None, Some(RepositoryChoice::String(text))) if key == "config" => {
                     config = Some(text)
                 }
-                (None, _) => {}
+                (None, _) => return Err(unsupported(&key)),
             }
         }
         server

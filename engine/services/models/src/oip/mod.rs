@@ -1,5 +1,6 @@
 //! The Open Inference Protocol with Triton's extensions. Both faces answer with the messages of gRPC, which REST turns into JSON.
 
+mod config;
 mod grpc;
 mod rest;
 
@@ -21,7 +22,6 @@ use holdfast_inference::grpc::{
 };
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
-use serde_json::Value;
 use std::{sync::Arc, time::Duration};
 
 const PLATFORM: &str = "onnx_onnxv1";
@@ -111,27 +111,17 @@ fn statistics(one: VersionStats) -> ModelStatistics {
     }
 }
 
-/// Reads the settings of batches from Triton's configuration of a model.
-fn retuning(config: &str) -> Result<Retuning, Problem> {
-    let config: Value = serde_json::from_str(config).map_err(|error| {
-        Problem::bad_request(format!("the parameter `config` is not JSON: {error}"))
-    })?;
-    // Protobuf's JSON has both spellings, and writes large numbers as texts.
-    let number = |places: [&str; 2]| {
-        let value = places.into_iter().find_map(|place| config.pointer(place))?;
-        value.as_u64().or_else(|| value.as_str()?.parse().ok())
-    };
-    let count = |places| number(places).map(|count| count.max(1) as usize);
-    let retuning = Retuning {
-        batch_rows: count(["/max_batch_size", "/maxBatchSize"]),
-        delay_micros: number([
-            "/dynamic_batching/max_queue_delay_microseconds",
-            "/dynamicBatching/maxQueueDelayMicroseconds",
-        ]),
-        instances: count(["/instance_group/0/count", "/instanceGroup/0/count"]),
-        ..Retuning::default()
-    };
-    retuning.check().map(|()| retuning)
+/// Makes the error for a parameter that a call does not implement.
+fn unsupported(name: &str) -> Problem {
+    Problem::bad_request(format!(
+        "the parameter `{name:.100}` is not supported by this call; remove it"
+    ))
+}
+
+/// Checks the parameters of an unload. No model depends on another, so `unload_dependents` changes nothing.
+fn check_unload<'a>(mut parameters: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
+    let unknown = parameters.find(|name| *name != "unload_dependents");
+    unknown.map_or(Ok(()), |name| Err(unsupported(name)))
 }
 
 impl Server {
@@ -224,7 +214,7 @@ impl Server {
         files: Vec<(String, Bytes)>,
     ) -> Result<(), Problem> {
         let retuning = config
-            .map(retuning)
+            .map(config::read)
             .transpose()?
             .filter(|new| *new != Retuning::default());
         let mut numbered = Vec::new();

@@ -1,6 +1,6 @@
 //! The protocol over REST, with binary tensors.
 
-use super::{Described, PLATFORM, server_metadata};
+use super::{Described, PLATFORM, check_unload, server_metadata, unsupported};
 use crate::{
     Server,
     api::{INFERS, OF_CHANGES, WRITES, body},
@@ -8,7 +8,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Problem, ProblemKind, ReplyBody,
+    Problem, ProblemKind, Query, ReplyBody,
     call::{json_reply, json_response},
     table::{
         Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody, Run,
@@ -21,7 +21,7 @@ use holdfast_inference::{
 use holdfast_tables::Caller;
 use holdfast_tensor::{DataType, Spec};
 use http::{HeaderName, HeaderValue, Method, Response, header};
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 
 type Answer = Result<Response<ReplyBody>, Problem>;
@@ -71,9 +71,20 @@ macro_rules! paths {
             template: $template,
             label: "inference",
             parameters: &[],
-            operations: &[operation($id, Method::$method, $access, Effect::$effect, |call| Box::pin($run(call, $($argument),*)))],
+            operations: &[operation($id, Method::$method, $access, Effect::$effect, |call| Box::pin(async move {
+                check_query(&call)?;
+                $run(call, $($argument),*).await
+            }))],
         }),+]
     };
+}
+
+/// The protocol has no query parameters. Probes may have any, since monitors add them to bypass caches.
+fn check_query(call: &Call<'_>) -> Result<(), Problem> {
+    if call.operation.access == Access::Probe {
+        return Ok(());
+    }
+    Query::parse(call.head.uri.query())?.finish()
 }
 
 /// What a path names.
@@ -253,26 +264,34 @@ async fn infer(mut call: Call<'_>, names: Names) -> Answer {
     Ok(response)
 }
 
-/// The body of a call to the repository.
+/// The body of a call for the repository's index.
 #[derive(Default, Deserialize)]
-#[serde(default)]
-struct Options {
+#[serde(default, deny_unknown_fields)]
+struct IndexOptions {
     ready: bool,
+}
+
+/// The body of a load or an unload.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Options {
     parameters: Map<String, Value>,
 }
 
-impl Options {
-    async fn of(call: &mut Call<'_>, limit: u64, key: &str) -> Result<Options, Problem> {
-        match body(call, limit, key).await? {
-            bytes if bytes.trim_ascii().is_empty() => Ok(Options::default()),
-            bytes => holdfast_api::call::decode(&bytes),
-        }
+async fn optional_body<T: Default + DeserializeOwned>(
+    call: &mut Call<'_>,
+    limit: u64,
+    key: &str,
+) -> Result<T, Problem> {
+    match body(call, limit, key).await? {
+        bytes if bytes.trim_ascii().is_empty() => Ok(T::default()),
+        bytes => holdfast_api::call::decode(&bytes),
     }
 }
 
 async fn index(mut call: Call<'_>) -> Answer {
     let server = Server::of(call.parts)?;
-    let options = Options::of(
+    let options: IndexOptions = optional_body(
         &mut call,
         server.section.request_bytes,
         "models.request_bytes",
@@ -293,7 +312,7 @@ fn caller(call: &Call<'_>) -> Caller {
 
 async fn load(mut call: Call<'_>) -> Answer {
     let (server, (name, _)) = (Server::of(call.parts)?, Names::Model.of(&call));
-    let Options { mut parameters, .. } = Options::of(
+    let Options { mut parameters } = optional_body(
         &mut call,
         server.section.file_bytes / 3 * 4 + 4096,
         "models.file_bytes",
@@ -306,13 +325,12 @@ async fn load(mut call: Call<'_>) -> Answer {
     });
     let mut files = Vec::new();
     for (key, value) in parameters {
-        if let Some(path) = key.strip_prefix("file:") {
-            let file = value.as_str().and_then(|text| BASE64.decode(text).ok());
-            let file = file.ok_or_else(|| {
-                Problem::bad_request(format!("the parameter `{key:.100}` is not base64"))
-            })?;
-            files.push((path.to_owned(), file.into()));
-        }
+        let path = key.strip_prefix("file:").ok_or_else(|| unsupported(&key))?;
+        let file = value.as_str().and_then(|text| BASE64.decode(text).ok());
+        let file = file.ok_or_else(|| {
+            Problem::bad_request(format!("the parameter `{key:.100}` is not base64"))
+        })?;
+        files.push((path.to_owned(), file.into()));
     }
     server
         .load(caller(&call), &name, config.as_deref(), files)
@@ -320,9 +338,17 @@ async fn load(mut call: Call<'_>) -> Answer {
     Ok(Response::new(ReplyBody::Full(None)))
 }
 
-async fn unload(call: Call<'_>) -> Answer {
+async fn unload(mut call: Call<'_>) -> Answer {
+    let server = Server::of(call.parts)?;
     let (name, _) = Names::Model.of(&call);
-    Server::of(call.parts)?
+    let Options { parameters } = optional_body(
+        &mut call,
+        server.section.request_bytes,
+        "models.request_bytes",
+    )
+    .await?;
+    check_unload(parameters.keys())?;
+    server
         .change(Some(caller(&call)), &name, &Order::Unload)
         .await?;
     Ok(Response::new(ReplyBody::Full(None)))

@@ -1,0 +1,137 @@
+//! Reads Triton's configuration of a model.
+
+use crate::{apply::Retuning, server::PRIORITY};
+use holdfast_api::Problem;
+use serde_json::Value;
+
+/// Settings that cannot change a result, with everything below them.
+const WITHOUT_EFFECT: &[&str] = &[
+    // They describe the model, as its file does.
+    "name",
+    "platform",
+    "backend",
+    "runtime",
+    "default_model_filename",
+    "metric_tags",
+    "input.name",
+    "input.data_type",
+    "input.dims",
+    "input.format",
+    "output.name",
+    "output.data_type",
+    "output.dims",
+    // They tune speed.
+    "optimization",
+    "parameters",
+    "model_warmup",
+    "response_cache",
+    "instance_group.name",
+    "instance_group.kind",
+    "instance_group.gpus",
+    "dynamic_batching.preferred_batch_size",
+];
+
+/// Reads the settings of batches, and rejects those that are not implemented.
+pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
+    let config: Value = serde_json::from_str(config).map_err(|error| {
+        Problem::bad_request(format!("the parameter `config` is not JSON: {error}"))
+    })?;
+    let mut retuning = Retuning::default();
+    visit("", &config, &mut retuning)?;
+    retuning.check().map(|()| retuning)
+}
+
+fn visit(path: &str, value: &Value, retuning: &mut Retuning) -> Result<(), Problem> {
+    // Protobuf's JSON writes large numbers as texts.
+    let number = || {
+        let number = value.as_u64().or_else(|| value.as_str()?.parse().ok());
+        number.ok_or_else(|| {
+            Problem::bad_request(format!(
+                "config: `{path}` must be a whole number, 0 or more"
+            ))
+        })
+    };
+    match (path, value) {
+        (_, Value::Null) => {}
+        _ if WITHOUT_EFFECT.contains(&path) => {}
+        ("max_batch_size", _) => retuning.batch_rows = Some(number()?.max(1) as usize),
+        ("dynamic_batching.max_queue_delay_microseconds", _) => {
+            retuning.delay_micros = Some(number()?)
+        }
+        ("dynamic_batching.default_priority_level", _) if number()? == PRIORITY => {}
+        ("instance_group.count", _) => {
+            let count = number()?.max(1) as usize;
+            retuning.instances = Some(count.saturating_add(retuning.instances.unwrap_or(0)));
+        }
+        (_, Value::Array(items)) => {
+            for item in items {
+                visit(path, item, retuning)?;
+            }
+        }
+        (
+            "" | "input" | "output" | "dynamic_batching" | "instance_group",
+            Value::Object(fields),
+        ) => {
+            for (name, field) in fields {
+                let path = format!("{path}.{}", snake_case(name));
+                visit(path.trim_start_matches('.'), field, retuning)?;
+            }
+        }
+        // Protobuf's defaults mean that a setting is absent.
+        _ if *value == false || *value == 0 || *value == "" => {}
+        _ => {
+            return Err(Problem::bad_request(format!(
+                "config: `{path:.100}` is not supported; remove it"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Protobuf's JSON also allows `maxBatchSize`.
+fn snake_case(name: &str) -> String {
+    let mut snake = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() {
+            snake.push('_');
+        }
+        snake.push(letter.to_ascii_lowercase());
+    }
+    snake
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_are_read_or_rejected_by_name() {
+        let config = r#"{"backend": "onnxruntime", "maxBatchSize": 8, "input": [{"name": "x", "dims": [3], "optional": false}],
+            "dynamic_batching": {"max_queue_delay_microseconds": "100"}, "instance_group": [{"count": 2}, {"count": 1}]}"#;
+        let retuning = read(config).unwrap();
+        assert_eq!(
+            (
+                retuning.batch_rows,
+                retuning.delay_micros,
+                retuning.instances
+            ),
+            (Some(8), Some(100), Some(3))
+        );
+
+        for (config, name) in [
+            (
+                r#"{"version_policy": {"specific": {"versions": [1]}}}"#,
+                "`version_policy`",
+            ),
+            (r#"{"sequenceBatching": {}}"#, "`sequence_batching`"),
+            (
+                r#"{"output": [{"label_filename": "labels.txt"}]}"#,
+                "`output.label_filename`",
+            ),
+            (r#"{"max_batch_size": "many"}"#, "`max_batch_size`"),
+        ] {
+            let detail = read(config).unwrap_err().detail;
+            assert!(detail.contains(name), "{detail}");
+        }
+    }
+}

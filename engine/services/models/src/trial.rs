@@ -1,0 +1,271 @@
+//! The trial run that a version passes before it gets traffic.
+//!
+//! A runtime may load a file and still fail on every request. But a sound model may also reject made-up inputs, so their failure
+//! counts only if the version to be replaced runs them, or if the inputs cannot be the cause.
+
+use crate::{
+    Role, Server, Version,
+    apply::{Order, Placing},
+    runner::{Runner, rows_of, run},
+};
+use holdfast_api::{Problem, ProblemKind};
+use holdfast_tensor::{Data, DataType, Model, Spec, Tensor, bf16_from_f32, f16_from_f32};
+use std::{ops::ControlFlow, sync::Arc};
+
+/// The sizes that made-up inputs try for the open dimensions of a row.
+const OPEN_SIZES: [usize; 3] = [4, 64, 224];
+/// The most elements of a made-up input.
+const MAX_MADE_UP: usize = 4 << 20;
+/// The number of logged requests that a trial uses.
+const LOGGED_REQUESTS: usize = 8;
+
+/// The version whose traffic is at stake, with real inputs of it.
+pub(crate) struct Baseline {
+    runner: Arc<Runner>,
+    inputs: Vec<Vec<Tensor>>,
+}
+
+/// The result of a trial.
+#[derive(Debug)]
+pub(crate) enum Verdict {
+    Passed,
+    /// No run succeeded, but the inputs may be the cause.
+    Unproven(String),
+    Failed(String),
+}
+
+impl Verdict {
+    /// Fails if the version must not get traffic.
+    pub fn check(&self) -> Result<(), Problem> {
+        let Verdict::Failed(error) = self else {
+            return Ok(());
+        };
+        Err(Problem::bad_request(format!(
+            "the version fails its trial run, so nothing was changed: {error}. Try another --runtime; or, if it needs particular inputs, \
+             add the file with --golden or --sample"
+        )))
+    }
+
+    /// Returns a warning unless the version has passed.
+    pub fn warning(&self) -> Option<String> {
+        let (Verdict::Unproven(error) | Verdict::Failed(error)) = self else {
+            return None;
+        };
+        Some(format!(
+            "warning: no trial run has succeeded ({error}); check it with --golden or --sample"
+        ))
+    }
+}
+
+impl Placing {
+    /// Returns true if clients get the version's responses without naming it.
+    pub fn gives_traffic(&self) -> bool {
+        self.role == Role::Live || (self.role == Role::Canary && self.percent > 0.0)
+    }
+}
+
+impl Version {
+    /// Returns true if its record shows that it ran when it was added.
+    pub(crate) fn has_run(&self) -> bool {
+        self.is_batched || self.sample.is_some()
+    }
+}
+
+/// Runs a model on made-up inputs, and on those that the baseline runs.
+pub(crate) fn judge(model: &dyn Model, version: &Version, baseline: Option<&Baseline>) -> Verdict {
+    let mut error = "made-up inputs would be too large".to_owned();
+    let mut has_failed = false;
+    for inputs in made_up_inputs(model).flat_map(|inputs| with_first_row(model, inputs)) {
+        match run(model, &inputs) {
+            Ok(_) => return Verdict::Passed,
+            Err(failure) => (error, has_failed) = (failure, true),
+        }
+    }
+
+    if let Some(verdict) = baseline.and_then(|baseline| baseline.compare(model)) {
+        return verdict;
+    }
+    // The exact runtime rejects what it lacks when it loads a file, and its encoders reject unknown categories when they run.
+    if has_failed && !version.is_exact && model.signature().inputs.iter().all(is_plain_data) {
+        Verdict::Failed(error)
+    } else {
+        Verdict::Unproven(error)
+    }
+}
+
+/// Returns true for rows of floats with a fixed shape. Other inputs may be indexes, sizes or categories, or need a certain size.
+fn is_plain_data(spec: &Spec) -> bool {
+    let is_float = matches!(
+        spec.datatype,
+        DataType::F16 | DataType::BF16 | DataType::F32 | DataType::F64
+    );
+    let shape = spec.shape.as_deref().unwrap_or_default();
+    is_float && shape.len() > 1 && shape[1..].iter().all(|size| *size > 0)
+}
+
+impl Baseline {
+    /// Runs a model on the inputs that this version runs. Returns `None` if its signature accepts none of them.
+    fn compare(&self, model: &dyn Model) -> Option<Verdict> {
+        let Runner {
+            version,
+            model: own,
+            ..
+        } = &*self.runner;
+        let all = self.inputs.iter().cloned().chain(made_up_inputs(&**own));
+        let mut verdict = None;
+        for inputs in all
+            .flat_map(|inputs| with_first_row(&**own, inputs))
+            .filter(|inputs| run(&**own, inputs).is_ok())
+        {
+            let names = version
+                .signature
+                .inputs
+                .iter()
+                .map(|spec| spec.name.clone());
+            let Ok(inputs) = model.signature().arrange(names.zip(inputs).collect()) else {
+                continue;
+            };
+            let Err(error) = run(model, &inputs) else {
+                return Some(Verdict::Passed);
+            };
+            verdict = Some(Verdict::Failed(format!(
+                "{error}, for inputs that version {} runs",
+                version.number
+            )));
+        }
+        verdict
+    }
+}
+
+impl Server {
+    /// Reads a model as the cluster has it now, if it exists.
+    pub(crate) async fn find_model(&self, name: &str) -> Result<Option<crate::Model>, Problem> {
+        match self.store().model(name).await {
+            Err(problem) if problem.kind == ProblemKind::NotFound => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Returns a version with its newest logged requests and its sample, or `None` if this node cannot load it.
+    pub(crate) async fn baseline(
+        &self,
+        name: &str,
+        number: Option<u64>,
+    ) -> Result<Option<Baseline>, Problem> {
+        let Some(number) = number else {
+            return Ok(None);
+        };
+        let Some(runner) = self.shelf.try_load(name, number).await? else {
+            return Ok(None);
+        };
+
+        let mut inputs = Vec::new();
+        let search = self.store().search(name, i64::MAX, |_, entry| {
+            inputs.extend((entry.version == number).then(|| entry.inputs.tensors()));
+            if inputs.len() < LOGGED_REQUESTS {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        });
+        search.await?;
+        inputs.extend(self.sample_inputs(&runner.version).await?);
+        Ok(Some(Baseline { runner, inputs }))
+    }
+
+    /// Tries the stored version to which an order would move traffic. Invalid orders are left to the state machine.
+    pub(crate) async fn check_order(&self, name: &str, order: &Order) -> Result<(), Problem> {
+        let (version, alias) = match order {
+            Order::Place { version, place } if place.gives_traffic() => (Some(version), None),
+            Order::Alias {
+                alias,
+                version: Some(version),
+            } => (Some(version), Some(alias)),
+            Order::Rollback => (None, None),
+            _ => return Ok(()),
+        };
+        let Some(model) = self.find_model(name).await? else {
+            return Ok(());
+        };
+        let target = version.map_or_else(
+            || model.rollback_target(),
+            |version| model.resolve(version).ok(),
+        );
+        let current = alias.map_or(model.live, |alias| model.aliases.get(alias).copied());
+        // A new alias has no traffic yet.
+        let Some(target) = target
+            .filter(|target| current != Some(*target) && (alias.is_none() || current.is_some()))
+        else {
+            return Ok(());
+        };
+        if self.store().version(name, target).await?.has_run() {
+            return Ok(());
+        }
+
+        // A node that cannot load a version keeps its routes by itself.
+        let Some(runner) = self.shelf.try_load(name, target).await? else {
+            return Ok(());
+        };
+        let baseline = self.baseline(name, current).await?;
+        let trial = self
+            .host
+            .blocking(move |_| judge(&*runner.model, &runner.version, baseline.as_ref()));
+        trial.await.check()
+    }
+}
+
+/// Returns inputs and their first row alone, since some models take one row at a time.
+fn with_first_row(
+    model: &dyn Model,
+    inputs: Vec<Tensor>,
+) -> impl Iterator<Item = Vec<Tensor>> + use<> {
+    let has_rows = model.signature().inputs.iter().all(Spec::has_rows);
+    let first = (has_rows && rows_of(&inputs) > Some(1))
+        .then(|| inputs.iter().map(|input| input.slice(0..1)).collect());
+    [inputs].into_iter().chain(first)
+}
+
+fn made_up_inputs(model: &dyn Model) -> impl Iterator<Item = Vec<Tensor>> {
+    let specs = &model.signature().inputs;
+    OPEN_SIZES
+        .into_iter()
+        .filter_map(move |open| specs.iter().map(|spec| made_up(spec, open)).collect())
+}
+
+/// Runs a model with made-up inputs, and returns those that it takes.
+pub(crate) fn try_made_up(model: &dyn Model) -> Result<Vec<Tensor>, String> {
+    let mut failure = "they would be too large".to_owned();
+    for inputs in made_up_inputs(model) {
+        match run(model, &inputs) {
+            Ok(_) => return Ok(inputs),
+            Err(why) => failure = why,
+        }
+    }
+    Err(failure)
+}
+
+/// Makes up two different rows. Whole numbers are 0 or 1, since they may be indexes or masks.
+fn made_up(spec: &Spec, open: usize) -> Option<Tensor> {
+    let sizes = spec.shape.as_deref().unwrap_or(&[-1]).iter().enumerate();
+    let shape = Vec::from_iter(
+        sizes.map(|(at, size)| usize::try_from(*size).unwrap_or(if at == 0 { 2 } else { open })),
+    );
+    let places = 0..Tensor::count(&shape).filter(|count| *count <= MAX_MADE_UP)?;
+    let float = |at: usize| ((at * 37 + 11) % 101) as f32 / 25.0 - 2.0;
+    let whole = |at: usize| u64::from(at % 3 != 1).to_le_bytes();
+    let data = match spec.datatype {
+        DataType::F16 => Data::F16(places.map(float).map(f16_from_f32).collect()),
+        DataType::BF16 => Data::BF16(places.map(float).map(bf16_from_f32).collect()),
+        DataType::F32 => Data::F32(places.map(float).collect()),
+        DataType::F64 => Data::F64(places.map(float).map(f64::from).collect()),
+        DataType::Bytes => Data::Bytes(places.map(|at| vec![b'0' + whole(at)[0]]).collect()),
+        other => {
+            let width = other.width()?;
+            Data::from_raw(
+                other,
+                &Vec::from_iter(places.flat_map(|at| whole(at).into_iter().take(width))),
+            )?
+        }
+    };
+    Tensor::new(shape, data).ok()
+}
