@@ -149,32 +149,23 @@ pub(crate) fn about(design: &Design, metric: &Metric) -> String {
         }
 }
 
-/// Says what a comparison has found, and how sure that is.
-pub(crate) fn reading(
-    join: &Join,
-    metric: &Metric,
-    result: &MetricResult,
-    one: &Comparison,
-) -> String {
-    let (plan, margin) = (
-        &join.design.plan,
-        percent(metric.margin.unwrap_or_default().0),
-    );
-    let Some(look) = one.looks.last().filter(|_| one.status != Status::TooEarly) else {
-        let noun = if plan.cluster.is_some() {
-            "clusters"
-        } else {
-            "units"
-        };
-        let is_few = result
-            .variants
-            .iter()
-            .any(|variant| variant.units < LEAST_UNITS);
-        let is_all_zero = result
-            .variants
-            .iter()
-            .all(|variant| variant.value == Some(0.0));
-        return match () {
+/// Says why a comparison has no result.
+fn missing_result(join: &Join, metric: &Metric, result: &MetricResult, one: &Comparison) -> String {
+    let plan = &join.design.plan;
+    let noun = if plan.cluster.is_some() {
+        "clusters"
+    } else {
+        "units"
+    };
+    let is_few = result
+        .variants
+        .iter()
+        .any(|variant| variant.units < LEAST_UNITS);
+    let is_all_zero = result
+        .variants
+        .iter()
+        .all(|variant| variant.value == Some(0.0));
+    match () {
             () if one.status == Status::Unclear => {
                 "No difference so far: all units have the same value.".to_owned()
             }
@@ -197,7 +188,19 @@ pub(crate) fn reading(
                 "No result: each variant needs at least {LEAST_UNITS} {noun} that contribute to it, with values that vary, and none that dominates."
             ),
             () => "No result: the values are too few, or vary too little for a test.".to_owned(),
-        };
+        }
+}
+
+/// Says what a comparison has found, and how sure that is.
+pub(crate) fn reading(
+    join: &Join,
+    metric: &Metric,
+    result: &MetricResult,
+    one: &Comparison,
+) -> String {
+    let margin = percent(metric.margin.unwrap_or_default().0);
+    let Some(look) = one.looks.last().filter(|_| one.status != Status::TooEarly) else {
+        return missing_result(join, metric, result, one);
     };
     let is_apart = look.ci[0] > 0.0 || look.ci[1] < 0.0;
     let verdict = match one.status {
