@@ -43,8 +43,13 @@ pub fn merge(
         });
     }
     replace(kept, fewest.path())?;
+    measure(kept, edges(&said))
+}
+
+/// Counts the inputs in `kept` and their bytes.
+pub fn measure(kept: &Path, edges: u64) -> Result<Merged, XtaskError> {
     let mut merged = Merged {
-        edges: edges(&said),
+        edges,
         ..Merged::default()
     };
     for file in files(kept)? {

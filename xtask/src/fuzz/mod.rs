@@ -1,24 +1,22 @@
 //! `cargo xtask fuzz`: what strangers send, changed again and again by what it reaches, until something breaks.
 //!
-//! The targets are functions of `holdfast-kademlia-fuzz`; here they are built into LLVM's libFuzzer, with counters on
-//! every edge, and run. Inputs that reach something new stay in `target/fuzz/corpus`; at the end the fewest that reach
-//! as much are kept in `fixtures/fuzz`, which `cargo xtask test` runs, too.
+//! The targets are functions of `holdfast-fuzz` and `holdfast-kademlia-fuzz`, linked with LLVM's libFuzzer. Inputs that reach
+//! new code stay in `target/fuzz/corpus`. `cargo xtask test` runs the inputs in `fixtures/fuzz`.
 
 mod job;
 mod keep;
+mod targets;
 
 use crate::tools::{self, Tool};
 use crate::{Output, Verdict, XtaskError, cargo};
 use job::{Ended, Job, Status};
 use serde::Serialize;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
+use targets::{Suite, TARGETS, Target};
 
-/// The package with the targets.
-const PACKAGE: &str = "holdfast-kademlia-fuzz";
-/// Where inputs are kept, a folder each target.
-const KEPT: &str = "fixtures/fuzz/kademlia";
 /// The compiler that libFuzzer needs.
 const COMPILER: Tool = Tool {
     program: "c++",
@@ -26,60 +24,19 @@ const COMPILER: Tool = Tool {
     needed_for: "libFuzzer, which is C++",
 };
 
-/// A function that takes any bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Target {
-    name: &'static str,
-    what: &'static str,
-    /// The longest input, bytes.
-    longest: usize,
-    /// Whether libFuzzer sees what is compared with what, and tries that. It more than halves the speed of what
-    /// computes much.
-    sees_comparisons: bool,
-    /// Whether inputs are kept, too, that pass an edge more often than others. The tests run all that is kept.
-    keeps_counts: bool,
-}
-
-const TARGETS: [Target; 3] = [
-    Target {
-        name: "codec",
-        what: "datagrams of the DHT and bencode: read, written, read again",
-        // A bit more than the longest datagram that is read.
-        longest: 2_112,
-        sees_comparisons: true,
-        keeps_counts: true,
-    },
-    Target {
-        name: "formats",
-        what: "saved tables, magnet links, compact forms, ids",
-        longest: 4_096,
-        sees_comparisons: true,
-        keeps_counts: true,
-    },
-    Target {
-        name: "node",
-        what: "histories of a node of the DHT among honest ones and enemies",
-        longest: 4_096,
-        sees_comparisons: false,
-        keeps_counts: false,
-    },
-];
-
 /// Fuzz what reads bytes of strangers, by what inputs reach; keep those that reach something new
 ///
-/// Without a name all targets are fuzzed, one after another. Needs a C++ compiler; everything else is built here, into
-/// target/fuzz. What is found new is in fixtures/fuzz afterwards and belongs into the repository.
+/// Without a name all targets are fuzzed, one after another. Needs a C++ compiler. Changes in fixtures/fuzz belong in the
+/// repository.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
+#[command(after_help = format!("\
 Targets:
-  codec     datagrams of the DHT and bencode: read, written, read again
-  formats   saved tables, magnet links, compact forms, ids
-  node      histories of a node of the DHT among honest ones and enemies
+{}
 
-An input that breaks something is written to fixtures/fuzz/kademlia/TARGET and told. `cargo xtask test` runs it from
-then on, and fails until it is fixed; leave it there afterwards.")]
+An input that crashes a target is written to its directory in fixtures/fuzz. `cargo xtask test` runs it from then on, and
+fails until the bug is fixed; leave it there afterwards.", targets::list()))]
 pub struct Arguments {
-    /// Which target: codec, formats or node
+    /// The target; see the list below
     pub target: Option<String>,
     /// For how long each target is fuzzed
     #[arg(long, default_value_t = 10)]
@@ -125,7 +82,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     for target in &targets {
         let program = build(root, target, output)?;
         let report = fuzz(root, target, &program, arguments, output)?;
-        output.note(&told(&report));
+        output.note(&told(target, &report));
         reports.push(report);
     }
     if output == Output::Json {
@@ -140,15 +97,19 @@ fn chosen(name: Option<&str>) -> Result<Vec<Target>, XtaskError> {
     };
     let found = TARGETS.iter().find(|target| target.name == name);
     let Some(target) = found else {
-        let known = TARGETS.map(|target| format!("  {:<8} {}\n", target.name, target.what));
-        let problem = format!("there is no target `{name}`; there are\n{}", known.concat());
-        return Err(XtaskError::Usage(problem.trim_end().to_string()));
+        let problem = format!(
+            "there is no target `{name}`; there are\n{}",
+            targets::list()
+        );
+        return Err(XtaskError::Usage(problem));
     };
     Ok(vec![*target])
 }
 
 /// What a report says, with what is to be done.
-fn told(report: &Report) -> String {
+fn told(target: &Target, report: &Report) -> String {
+    let package = target.package();
+    let fixtures = target.fixtures();
     let Report {
         target,
         executions,
@@ -159,11 +120,11 @@ fn told(report: &Report) -> String {
     } = report;
     let mut text = format!(
         "{target}: {executions} inputs run, {edges} edges reached, {kept} inputs of {kept_bytes} bytes kept in \
-         {KEPT}/{target}"
+         {fixtures}"
     );
     for input in broken_by {
         text += &format!(
-            "\n{target}: BROKEN by {0}\n  `cargo test --package {PACKAGE}` runs it from now on; mend what it breaks, \
+            "\n{target}: BROKEN by {0}\n  `cargo test --package {package}` runs it from now on; mend what it breaks, \
              and commit it with that",
             input.display()
         );
@@ -179,7 +140,7 @@ fn flags(target: &Target) -> Vec<&'static str> {
         "-Cllvm-args=-sanitizer-coverage-level=4",
         "-Cllvm-args=-sanitizer-coverage-inline-8bit-counters",
         "-Cllvm-args=-sanitizer-coverage-pc-table",
-        "-Ccodegen-units=1",
+        "-Copt-level=1",
     ];
     if target.sees_comparisons {
         flags.push("-Cllvm-args=-sanitizer-coverage-trace-compares");
@@ -187,53 +148,44 @@ fn flags(target: &Target) -> Vec<&'static str> {
     flags
 }
 
-/// The triple of this machine. Cargo has to be told it, or build scripts would be compiled with counters, too.
-fn triple() -> Result<String, XtaskError> {
-    let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let told = Command::new(rustc)
-        .arg("-vV")
-        .output()
-        .map_err(XtaskError::io("start rustc"))?;
-    let text = String::from_utf8_lossy(&told.stdout);
-    let line = text.lines().find_map(|line| line.strip_prefix("host: "));
-    line.map(str::to_string)
-        .ok_or_else(|| XtaskError::Build("anything: rustc does not say for which machine".into()))
+/// Writes a script that calls rustc with [`flags`]. Cargo uses it only for our crates and caches those separately, so the
+/// third-party crates of the normal build are reused.
+fn wrapper(root: &Path, target: &Target) -> Result<PathBuf, XtaskError> {
+    let directory = cargo::target_directory(root).join("fuzz");
+    let path = directory.join(if target.sees_comparisons {
+        "rustc-compares"
+    } else {
+        "rustc-edges"
+    });
+    let script = format!("#!/bin/sh\nexec \"$@\" {}\n", flags(target).join(" "));
+
+    std::fs::create_dir_all(&directory)
+        .and_then(|()| std::fs::write(&path, script))
+        .and_then(|()| std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755)))
+        .map_err(XtaskError::io(format!("write {}", path.display())))?;
+    Ok(path)
 }
 
 /// Builds a target, and tells where it is.
 fn build(root: &Path, target: &Target, output: Output) -> Result<PathBuf, XtaskError> {
-    let triple = triple()?;
-    // A folder for each set of flags, so that neither throws away what the other has built.
-    let folder = match target.sees_comparisons {
-        true => "target/fuzz/build",
-        false => "target/fuzz/build-plain",
-    };
-    let binary = format!("fuzz-{}", target.name);
+    let binary = target.binary();
     output.note(&format!("building {binary} with counters on its edges"));
+
     let mut cargo = cargo::command(root);
     cargo
-        .args(["build", "--package", PACKAGE, "--features", "libfuzzer"])
         .args([
-            "--bin",
-            &binary,
-            "--target",
-            &triple,
-            "--target-dir",
-            folder,
+            "build",
+            "--package",
+            cargo::FEATURES,
+            "--package",
+            target.package(),
         ])
-        .env("CARGO_ENCODED_RUSTFLAGS", flags(target).join("\u{1f}"));
-    if output == Output::Json {
-        cargo.arg("--quiet");
-    }
-    let status = cargo
-        .stdout(std::io::stderr())
-        .status()
-        .map_err(XtaskError::io("start cargo"))?;
-    let program = root.join(folder).join(triple).join("debug").join(&binary);
-    match status.success() && program.is_file() {
-        true => Ok(program),
-        false => Err(XtaskError::Build(binary)),
-    }
+        .args(["--features", "libfuzzer", "--bin", &binary])
+        .env("RUSTC_WORKSPACE_WRAPPER", wrapper(root, target)?);
+    let built = cargo::executables(&mut cargo, &binary, output)?.pop();
+    built
+        .map(|(_, program)| program)
+        .ok_or(XtaskError::Build(binary))
 }
 
 /// Fuzzes one target for the time that was asked for, or until it breaks; then keeps what it has found.
@@ -244,7 +196,7 @@ fn fuzz(
     arguments: &Arguments,
     output: Output,
 ) -> Result<Report, XtaskError> {
-    let kept = root.join(KEPT).join(target.name);
+    let kept = root.join(target.fixtures());
     let corpus = root.join("target/fuzz/corpus").join(target.name);
     for folder in [&kept, &corpus] {
         std::fs::create_dir_all(folder)
@@ -256,18 +208,22 @@ fn fuzz(
         let mut command = Command::new(program);
         command
             .current_dir(root)
+            .env("HOLDFAST_FUZZ_TARGET", target.name)
             .args([&corpus, &kept])
             .arg(format!("-max_total_time={seconds}"))
             .arg(format!("-max_len={}", target.longest))
-            .arg(format!("-dict={KEPT}/krpc.dict"))
             // Whatever comes is dealt with soon, in little memory.
             .args(["-timeout=10", "-rss_limit_mb=512"])
-            .arg(format!("-artifact_prefix={KEPT}/{}/", target.name))
+            .arg(format!("-artifact_prefix={}/", target.fixtures()))
             // What the others find is taken in now and then.
             .arg(format!("-reload={}", u8::from(arguments.jobs > 1)));
+        if target.suite != Suite::Parsers {
+            command.arg("-dict=fixtures/fuzz/kademlia/krpc.dict");
+        }
         jobs.push(Job::start(command)?);
     }
     watch(target, &jobs, Duration::from_secs(seconds), output);
+    let edges = jobs.iter().map(|job| job.status().edges).max();
     let mut broken_by = Vec::new();
     let mut executions = 0;
     for job in jobs {
@@ -283,7 +239,10 @@ fn fuzz(
         }
     }
     let spinner = output.spinner(&format!("{}: keeping what is needed", target.name));
-    let merged = keep::merge(program, target.keeps_counts, &corpus, &kept)?;
+    let merged = match target.suite {
+        Suite::Dht { keeps_counts } => keep::merge(program, keeps_counts, &corpus, &kept)?,
+        Suite::Parsers => keep::measure(&kept, edges.unwrap_or(0))?,
+    };
     spinner.finish_and_clear();
     Ok(Report {
         target: target.name,
@@ -346,6 +305,22 @@ mod tests {
     }
 
     #[test]
+    fn every_directory_of_seeds_has_a_target() {
+        let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/fuzz/parsers");
+        let entries = std::fs::read_dir(seeds).unwrap();
+        let mut directories: Vec<_> = entries.map(|entry| entry.unwrap().file_name()).collect();
+        directories.sort();
+
+        let parsers = TARGETS
+            .iter()
+            .filter(|target| target.suite == Suite::Parsers);
+        assert_eq!(
+            directories,
+            Vec::from_iter(parsers.map(|target| target.name))
+        );
+    }
+
+    #[test]
     fn a_report_says_what_is_to_be_done() {
         let mut report = Report {
             target: "codec",
@@ -356,11 +331,11 @@ mod tests {
             broken_by: Vec::new(),
         };
         let fine = "codec: 5 inputs run, 6 edges reached, 7 inputs of 8 bytes kept in fixtures/fuzz/kademlia/codec";
-        assert_eq!(told(&report), fine);
+        assert_eq!(told(&TARGETS[0], &report), fine);
         report
             .broken_by
             .push("fixtures/fuzz/kademlia/codec/crash-12".into());
-        let text = told(&report);
+        let text = told(&TARGETS[0], &report);
         assert!(
             text.starts_with(fine)
                 && text.contains("BROKEN by fixtures/fuzz/kademlia/codec/crash-12\n")

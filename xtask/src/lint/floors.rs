@@ -32,10 +32,11 @@ enum Room {
 
 impl Room {
     /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 22] = [
+    const FOLDERS: [(&str, Room); 23] = [
         ("engine/host", Room::Host),
         ("engine/http", Room::Http),
         ("fixtures", Room::Fixtures),
+        ("engine/protocols/fuzz", Room::Fuzz),
         ("engine/protocols/kademlia/fuzz", Room::Fuzz),
         ("engine/protocols/invoice/paper", Room::Composite),
         ("engine/protocols/experiment", Room::Composite),

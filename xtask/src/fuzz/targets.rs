@@ -1,0 +1,121 @@
+//! The table of fuzz targets.
+
+/// A function that takes any bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Target {
+    pub name: &'static str,
+    pub what: &'static str,
+    pub suite: Suite,
+    /// The longest input, bytes.
+    pub longest: usize,
+    /// Whether libFuzzer sees what is compared with what, and tries that. It more than halves the speed of what
+    /// computes much.
+    pub sees_comparisons: bool,
+}
+
+/// The package of a target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Suite {
+    /// One binary for each target. A minimised corpus is kept in the repository; with `keeps_counts`, it includes inputs that
+    /// only pass an edge more often than others.
+    Dht { keeps_counts: bool },
+    /// One binary for all targets. Only seeds and crashing inputs are kept in the repository.
+    Parsers,
+}
+
+pub const TARGETS: &[Target] = &[
+    Target {
+        name: "codec",
+        what: "datagrams of the DHT and bencode: read, written, read again",
+        suite: Suite::Dht { keeps_counts: true },
+        // A bit more than the longest datagram that is read.
+        longest: 2_112,
+        sees_comparisons: true,
+    },
+    Target {
+        name: "formats",
+        what: "saved tables, magnet links, compact forms, ids",
+        suite: Suite::Dht { keeps_counts: true },
+        longest: 4_096,
+        sees_comparisons: true,
+    },
+    Target {
+        name: "node",
+        what: "histories of a node of the DHT among honest ones and enemies",
+        suite: Suite::Dht {
+            keeps_counts: false,
+        },
+        longest: 4_096,
+        sees_comparisons: false,
+    },
+    parser("etcd", 512, "etcd messages, as protobuf and as JSON"),
+    parser("events", 1_024, "event and exposure files: CSV and JSON"),
+    parser(
+        "flags",
+        2_048,
+        "flagd, Unleash and GrowthBook files, evaluated",
+    ),
+    parser("gnutella", 1_024, "handshakes, messages and routing tables"),
+    parser("html", 2_048, "HTML, Markdown, CSS and Link headers"),
+    parser("inference", 1_024, "inference requests: REST and gRPC"),
+    parser("invoice", 8_192, "UBL and CII: validated, read and written"),
+    parser("iso20022", 4_096, "bank statements and status reports"),
+    parser("lucene", 256, "query strings in all three syntaxes"),
+    parser("nacha", 2_048, "ACH files"),
+    parser("onnx", 8_192, "networks and tree models, loaded and run"),
+    parser("robots", 1_024, "robots.txt"),
+    parser(
+        "sheets",
+        1_024,
+        "payout lists, invoice lists, CSV and MT940 statements",
+    ),
+    parser("sitemap", 2_048, "sitemaps and URL lists"),
+    parser("sql", 512, "statements; queries are planned and run"),
+    parser(
+        "tigerbeetle",
+        2_048,
+        "accounts, transfers and filters, applied",
+    ),
+    parser("warc", 1_024, "web archives"),
+    parser("yjs", 1_024, "updates: applied, edited, read and encoded"),
+];
+
+const fn parser(name: &'static str, longest: usize, what: &'static str) -> Target {
+    Target {
+        name,
+        what,
+        suite: Suite::Parsers,
+        longest,
+        sees_comparisons: true,
+    }
+}
+
+impl Target {
+    pub fn package(&self) -> &'static str {
+        match self.suite {
+            Suite::Dht { .. } => "holdfast-kademlia-fuzz",
+            Suite::Parsers => "holdfast-fuzz",
+        }
+    }
+
+    pub fn binary(&self) -> String {
+        match self.suite {
+            Suite::Dht { .. } => format!("fuzz-{}", self.name),
+            Suite::Parsers => "fuzz-parsers".to_owned(),
+        }
+    }
+
+    /// The directory of the inputs that the tests run, relative to the root.
+    pub fn fixtures(&self) -> String {
+        match self.suite {
+            Suite::Dht { .. } => format!("fixtures/fuzz/kademlia/{}", self.name),
+            Suite::Parsers => format!("fixtures/fuzz/parsers/{}", self.name),
+        }
+    }
+}
+
+/// One line for each target.
+pub fn list() -> String {
+    let line = |target: &Target| format!("  {:<12} {}", target.name, target.what);
+    TARGETS.iter().map(line).collect::<Vec<_>>().join("\n")
+}
