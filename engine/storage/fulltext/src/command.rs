@@ -26,6 +26,28 @@ pub enum Command {
     Tick,
 }
 
+/// A change that requires data version 17 on all replicas. A [`Command`] keeps its meaning, so that old logs replay alike.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ExtendedCommand {
+    /// Like [`Command::Create`], and the fields are indexed with the options that earlier versions ignored.
+    Create(String, String),
+    /// Like [`Command::Define`], and fields added from now on are indexed with those options.
+    Define(String, String),
+    /// Like [`Command::Write`], with options.
+    Write(Vec<(Write, WriteOptions)>),
+}
+
+/// The options of a [`Write`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WriteOptions {
+    /// The value of `_routing`. An update without one keeps the document's.
+    pub routing: Option<String>,
+    /// An update writes the document even if it changes nothing.
+    pub writes_unchanged: bool,
+}
+
 /// Adds or removes a second name of indexes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AliasChange {

@@ -22,7 +22,9 @@ pub mod source;
 mod store;
 
 pub use analysis::{Analyzer, Token, Tokens};
-pub use command::{Action, AliasChange, Command, Done, Effect, Write, Written};
+pub use command::{
+    Action, AliasChange, Command, Done, Effect, ExtendedCommand, Write, WriteOptions, Written,
+};
 pub use definition::{Asking, Context, Definition, Field, ID, Kind, Mismatch, Spread};
 pub use error::{Error, ErrorKind};
 pub use files::reading;

@@ -39,6 +39,17 @@ impl<'a> Options<'a> {
         Some(self.value(key)).filter(|value| !value.is_null())
     }
 
+    /// Returns a member that has two names, or `null`.
+    pub fn either(&self, key: &'static str, synonym: &'static str) -> Result<&'a Value, String> {
+        match (self.get(key), self.get(synonym)) {
+            (Some(_), Some(_)) => Err(format!(
+                "[{}] has both [{key}] and [{synonym}]; give one",
+                self.name
+            )),
+            (value, other) => Ok(value.or(other).unwrap_or(&Value::Null)),
+        }
+    }
+
     /// Returns the items of a member.
     pub fn list(&self, key: &'static str) -> &'a [Value] {
         listed(self.value(key))

@@ -69,6 +69,17 @@ pub fn members(json: &str) -> Result<Vec<Member<'_>>, String> {
     }
 }
 
+/// Rejects a name that occurs twice in an object, of which a parser would keep only one. The JSON must be valid.
+pub fn check_unique_names(json: &str) -> Result<(), String> {
+    match json.trim_start().as_bytes().first() {
+        Some(b'{') => members(json)?
+            .into_iter()
+            .try_for_each(|(_, json)| check_unique_names(json)),
+        Some(b'[') => items(json).try_for_each(check_unique_names),
+        _ => Ok(()),
+    }
+}
+
 fn items(list: &str) -> impl Iterator<Item = &str> {
     serde_json::from_str::<Vec<&RawValue>>(list)
         .unwrap_or_default()

@@ -1,9 +1,14 @@
 //! Changes, drops and adds tokens.
 
-use super::{Analyzer, Tokens, synonyms::Synonyms, tokenizer::Grams};
+use super::{Analyzer, Token, Tokens, synonyms::Synonyms, tokenizer::Grams};
 use crate::options::{Options, instead};
 use frostem::{Algorithm, Stemmer};
-use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::BTreeSet,
+    ops::{Range, RangeInclusive},
+    sync::Arc,
+};
 use tantivy::tokenizer::{
     AsciiFoldingFilter, RawTokenizer, StopWordFilter, TokenFilter, TokenStream, Tokenizer,
 };
@@ -46,6 +51,8 @@ pub(super) enum Filter {
     Grams(Grams, Original),
     Length(RangeInclusive<usize>),
     Trim,
+    /// Joins the terms at so many consecutive positions.
+    Shingles(u32),
 }
 
 /// The fate of a token beside those that are made of it.
@@ -250,6 +257,7 @@ impl Filter {
                 tokens.retain(|term| lengths.contains(&term.chars().count()))
             }
             Filter::Trim => tokens.map(|term| term.trim().into()),
+            Filter::Shingles(size) => tokens.shingle(*size),
         }
     }
 }
@@ -262,6 +270,44 @@ fn lowercase(text: &str) -> String {
 }
 
 impl Tokens {
+    fn shingle(&mut self, size: u32) {
+        let mut words = self.take();
+        words.list.sort_by_key(|token| token.position);
+        for (term, token) in words.iter() {
+            let first = Token {
+                written: token.written,
+                position: token.position,
+                ..Token::default()
+            };
+            self.push_shingles(
+                &words,
+                term,
+                first,
+                token.position + 1..token.position + size,
+            );
+        }
+    }
+
+    /// Pushes each continuation of `begun` by the words at the positions `rest`. A removed word becomes `_`, as in Lucene.
+    fn push_shingles(&mut self, words: &Tokens, begun: &str, token: Token, mut rest: Range<u32>) {
+        let Some(position) = rest.next() else {
+            return self.push(begun, token);
+        };
+        let later = &words.list[words.list.partition_point(|word| word.position < position)..];
+        if later.first().is_some_and(|word| word.position > position) {
+            return self.push_shingles(words, &format!("{begun} _"), token, rest);
+        }
+
+        for word in later.iter().take_while(|word| word.position == position) {
+            if self.has_overflown {
+                return;
+            }
+            let written = (token.written.0, token.written.1.max(word.written.1));
+            let longer = format!("{begun} {}", words.term(word));
+            self.push_shingles(words, &longer, Token { written, ..token }, rest.clone());
+        }
+    }
+
     fn map(&mut self, change: impl Fn(&str) -> Cow<'_, str>) {
         for (term, token) in self.take().iter() {
             self.push(&change(term), *token);

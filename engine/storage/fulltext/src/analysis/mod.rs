@@ -112,6 +112,14 @@ impl Analyzer {
         tokens
     }
 
+    /// Returns an analyzer whose terms are runs of `size` terms of this one.
+    pub(crate) fn shingled(&self, size: u32) -> Analyzer {
+        let mut shingled = self.clone();
+        shingled.filters.push(Filter::Shingles(size));
+        shingled.recipe += &format!("shingles {size}");
+        shingled
+    }
+
     /// Returns the terms of a text. Those of one synonym stand together.
     fn run(&self, text: &str) -> Tokens {
         let mut tokens = characters::cut(&self.characters, &self.tokenizer, text);

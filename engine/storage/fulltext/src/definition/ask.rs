@@ -180,7 +180,9 @@ impl<'a> Asking<'a> {
                 _ => match targets.remove(0).field.query(leaf, &self.context) {
                     Err(_)
                         if first.is_lenient
-                            && (first.field.kind.is_numeric() || !first.field.is_indexed) =>
+                            && (first.field.kind.is_numeric()
+                                || !first.field.is_indexed
+                                || first.field.extension.omits_frequencies) =>
                     {
                         continue;
                     }
@@ -241,14 +243,18 @@ impl<'a> Asking<'a> {
                     is_lenient: name != field.name || self.mismatch == Mismatch::Forgiven,
                 }),
             };
-            match self.definition.field(name) {
+            match self.definition.queried(name) {
                 Some(field) => add(field),
                 None if self.mismatch == Mismatch::Refused && !name.contains('*') => {
                     add(self.definition.known(name)?)
                 }
                 None => self.definition.fields[1..]
                     .iter()
-                    .filter(|field| field.kind != Kind::Completion && fits(name, &field.name))
+                    .filter(|field| {
+                        field.kind != Kind::Completion
+                            && !field.is_metadata()
+                            && fits(name, &field.name)
+                    })
                     .for_each(add),
             }
         }
@@ -273,6 +279,9 @@ fn comparison(word: &str) -> Leaf {
 impl Definition {
     /// Matches documents with a value in a field, or anywhere in an object.
     pub fn exists(&self, name: &str) -> Query {
+        if let Some(field) = self.queried(name).filter(|field| field.is_metadata()) {
+            return field.test(Test::Exists);
+        }
         let within = format!("{name}.*");
         let fields = self
             .fields
@@ -299,7 +308,18 @@ impl Field {
                 return Err(format!("the field [{}] is not indexed", self.name));
             }
             _ if !self.kind.is_numeric() => {
-                return leaf.on(&self.name, context.analyzer(self), context.operator);
+                let query = leaf.on(&self.name, context.analyzer(self), context.operator)?;
+                if let Some(query) = query.as_ref().filter(|_| self.extension.omits_frequencies) {
+                    let mut has_phrase = false;
+                    query.wanted(&mut |_, test| has_phrase |= matches!(test, Test::Phrase(_)));
+                    if has_phrase {
+                        return Err(format!(
+                            "the field [{}] has [index_options] set to [docs], and a phrase needs positions",
+                            self.name
+                        ));
+                    }
+                }
+                return Ok(query);
             }
             Leaf::Words(text) | Leaf::Phrase(text, _) => {
                 let words: Vec<String> = text.split(' ').map(str::to_owned).collect();
@@ -323,8 +343,11 @@ impl Field {
     /// Matches any of these exact values. A date without a time stands for its whole day.
     pub fn any_of(&self, values: &[String], context: &Context) -> Result<Query, String> {
         let range = |text: &String| {
+            let rounded = self.extension.scaling_factor.and_then(|_| real(text).ok());
             let end = End {
-                text: Some(text.clone()),
+                text: Some(
+                    rounded.map_or_else(|| text.clone(), |number| self.scaled(number).to_string()),
+                ),
                 is_included: true,
             };
             self.range(&end, &end, context).transpose()

@@ -8,7 +8,7 @@ use crate::{
     source::Scalar,
 };
 use serde_json::Value;
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeSet};
 use tantivy::TantivyDocument;
 
 /// The longest term, as in Lucene.
@@ -113,7 +113,19 @@ impl Definition {
             entries.push((field.slot, text, 1));
         }
         for field in weighted.into_iter().map(|slot| &self.fields[slot]) {
+            let first = entries.len();
             add_weighted(field, source, &mut entries).map_err(|fault| refused(field, &fault))?;
+
+            let inputs = entries[first..].to_vec();
+            for slot in &field.subfields {
+                if self.fields[*slot].extension.takes_weighted {
+                    entries.extend(
+                        inputs
+                            .iter()
+                            .map(|(_, text, weight)| (*slot, text.clone(), *weight)),
+                    );
+                }
+            }
         }
         Ok(entries)
     }
@@ -167,13 +179,16 @@ fn add_text(
     document: &mut Prepared,
 ) -> Result<(), String> {
     let (mut terms, mut begin) = (Terms::with_room(values[0].1.len()), 0_u32);
+    let mut seen = BTreeSet::new();
     for (_, text, _) in values {
         let (tokens, mut last) = (field.analyzer.tokens(text), begin);
         tokens.check()?;
         for (term, token) in tokens.iter() {
             check_term(term, document.bytes + terms.packed.len())?;
             last = begin.saturating_add(token.position);
-            terms.push(term, last);
+            if !field.extension.omits_frequencies || seen.insert(term.to_owned()) {
+                terms.push(term, last);
+            }
         }
         if last > i32::MAX as u32 {
             return Err("it has too many values".to_owned());

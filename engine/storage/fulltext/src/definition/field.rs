@@ -4,7 +4,7 @@ use crate::{
     Analyzer,
     analysis::Analyzers,
     date::{DateFormat, Rounding, Zone},
-    options::{Options, excerpt, instead},
+    options::{Options, excerpt, instead, text_of},
 };
 use holdfast_lucene::Number;
 use serde_json::Value;
@@ -63,6 +63,19 @@ impl Kind {
     }
 }
 
+/// The options that only fields of [`Format::Extended`](super::Format::Extended) are indexed with.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) struct Extension {
+    /// Numbers are rounded to multiples of its inverse.
+    pub scaling_factor: Option<f64>,
+    /// Each term of a text counts once.
+    pub omits_frequencies: bool,
+    /// It has the subfields `_2gram` and `_3gram`.
+    pub has_shingles: bool,
+    /// As a subfield of a completion, it gets the inputs that have a weight.
+    pub takes_weighted: bool,
+}
+
 /// A field that can be searched.
 #[derive(Clone)]
 pub struct Field {
@@ -90,6 +103,9 @@ pub struct Field {
     pub(crate) copy_to: Vec<String>,
     /// The slots of other ways to index its values.
     pub(super) subfields: Vec<usize>,
+    /// The length of its text counts in scores.
+    pub(crate) has_norms: bool,
+    pub(super) extension: Extension,
 }
 
 impl Field {
@@ -126,25 +142,59 @@ impl Field {
             null_value: options.text("null_value")?,
             copy_to: options.texts("copy_to")?,
             subfields: Vec::new(),
+            has_norms: text_of(options.value("norms")).is_none_or(|norms| norms != "false"),
+            extension: Extension::default(),
         };
+        // Read by `extend` and by the definition.
+        options.ignore(&["scaling_factor", "index_options", "fields"]);
+        // These choose data structures, and every field is stored, sortable and can be highlighted without them.
         options.ignore(&[
-            "fields",
             "store",
             "doc_values",
             "term_vector",
-            "index_options",
             "index_prefixes",
             "index_phrases",
-            "meta",
-        ]);
-        options.ignore(&[
-            "norms",
             "fielddata",
             "eager_global_ordinals",
-            "scaling_factor",
-            "max_input_length",
         ]);
+        // A note for people, and a bound on memory: completions are indexed in full.
+        options.ignore(&["meta", "max_input_length"]);
         options.finish().map(|()| field)
+    }
+
+    /// Applies the options of the mapping and of the index that earlier versions ignored.
+    pub(super) fn extend(&mut self, mapping: &Value, settings: &Value) -> Result<(), String> {
+        let options = Options::of(&self.name, mapping)?;
+        let scaling_factor = options.number("scaling_factor")?;
+        if scaling_factor.is_some_and(|factor| factor <= 0.0) {
+            return Err(options.wrong("scaling_factor", "above 0"));
+        }
+        self.extension = Extension {
+            scaling_factor: scaling_factor.filter(|_| mapping["type"] == "scaled_float"),
+            omits_frequencies: self.kind == Kind::Text && mapping["index_options"] == "docs",
+            has_shingles: mapping["type"] == "search_as_you_type",
+            takes_weighted: true,
+        };
+
+        let is_number = matches!(self.kind, Kind::Whole(_) | Kind::Real);
+        let inherited = |key: &'static str| {
+            text_of(&settings["mapping"][key]).filter(|_| options.get(key).is_none())
+        };
+        if is_number || self.kind == Kind::Date {
+            self.ignores_malformed |=
+                inherited("ignore_malformed").is_some_and(|value| value == "true");
+        }
+        if is_number {
+            self.coerces &= inherited("coerce").is_none_or(|value| value != "false");
+        }
+        Ok(())
+    }
+
+    /// Rounds a number as the field stores it.
+    pub(super) fn scaled(&self, number: f64) -> f64 {
+        self.extension.scaling_factor.map_or(number, |factor| {
+            (number * factor + 0.5).floor() as i64 as f64 / factor
+        })
     }
 
     /// Reads a value of a numeric field as documents have it. An integer loses its fraction.
@@ -165,7 +215,7 @@ impl Field {
                 fits.then_some(whole as i64)
                     .ok_or_else(|| is_not(&format!("within the range of {bits} bits")))?
             }
-            _ => return real(text).map(Number::Real),
+            _ => return real(text).map(|number| Number::Real(self.scaled(number))),
         };
         Ok(Number::Whole(whole))
     }

@@ -4,6 +4,8 @@ mod ask;
 mod document;
 mod dynamic;
 mod field;
+mod metadata;
+mod validate;
 
 use crate::{
     Analyzer,
@@ -16,6 +18,7 @@ use crate::{
 pub use ask::{Asking, Context, Mismatch, Spread};
 pub(crate) use document::{Prepared, completion_key};
 pub use field::{Field, Kind};
+pub(crate) use metadata::{METADATA, ROUTING};
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -25,6 +28,18 @@ const MAX_FIELDS: usize = 2000;
 const HISTORY: &str = "15m";
 /// The name of the field with the ids of documents. It has the slot 0.
 pub const ID: &str = "_id";
+
+/// The key of `extended_from` among the saved settings. Earlier versions reject it, and so do not open the index.
+const EXTENDED_FROM: &str = "extended_from";
+
+/// The way in which new fields are indexed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// As before data version 17, unless the index has extended fields already.
+    Original,
+    /// With all options of their mappings.
+    Extended,
+}
 
 /// The settings and fields of an index. Fields are only ever added.
 #[derive(Clone)]
@@ -38,30 +53,54 @@ pub struct Definition {
     pub(crate) schema: tantivy::schema::Schema,
     /// Milliseconds for which earlier versions stay readable.
     pub(crate) history: i64,
+    /// The first slot of [`Format::Extended`].
+    pub(crate) extended_from: Option<usize>,
 }
 
 impl Definition {
     /// Reads `settings` and `mappings` as Elasticsearch's API takes them. Both may be `null`.
     pub fn new(settings: &Value, mappings: &Value) -> Result<Definition, String> {
-        Definition::restore(settings, mappings, &[ID.to_owned()])
+        Definition::empty().changed(settings, mappings)
     }
 
-    /// Reads a definition whose first slots have these fields.
-    pub(crate) fn restore(
-        settings: &Value,
-        mappings: &Value,
-        order: &[String],
-    ) -> Result<Definition, String> {
-        let empty = Definition {
+    /// The state before the first change, which adds even the field of ids.
+    pub(crate) fn empty() -> Definition {
+        Definition {
             settings: json!({}),
             mappings: BTreeMap::new(),
             analyzers: Arc::default(),
             fields: Vec::new(),
-            slots: order.iter().cloned().zip(0..).collect(),
+            slots: BTreeMap::new(),
             schema: layout::schema(&[]),
             history: 0,
+            extended_from: None,
+        }
+    }
+
+    /// The settings that [`restore`](Self::restore) reads.
+    pub(crate) fn saved_settings(&self) -> Value {
+        let mut settings = self.settings.clone();
+        if let Some(slot) = self.extended_from {
+            settings[EXTENDED_FROM] = slot.into();
+        }
+        settings
+    }
+
+    /// Reads a definition whose first slots have these fields.
+    pub(crate) fn restore(
+        mut settings: Value,
+        mappings: &Value,
+        order: &[String],
+    ) -> Result<Definition, String> {
+        let extended_from = settings
+            .as_object_mut()
+            .and_then(|settings| settings.remove(EXTENDED_FROM)?.as_u64());
+        let empty = Definition {
+            slots: order.iter().cloned().zip(0..).collect(),
+            extended_from: extended_from.map(|slot| slot as usize),
+            ..Definition::empty()
         };
-        empty.changed(settings, mappings)
+        empty.changed(&settings, mappings)
     }
 
     /// Returns the definition with more settings and mappings.
@@ -69,7 +108,19 @@ impl Definition {
     /// # Errors
     /// If they are malformed, or change how the documents that are there would be indexed.
     pub fn changed(&self, settings: &Value, mappings: &Value) -> Result<Definition, String> {
+        self.changed_in(Format::Original, settings, mappings)
+    }
+
+    pub(crate) fn changed_in(
+        &self,
+        format: Format,
+        settings: &Value,
+        mappings: &Value,
+    ) -> Result<Definition, String> {
         let mut next = self.clone();
+        if format == Format::Extended {
+            next.extended_from.get_or_insert(self.fields.len());
+        }
         for (key, value) in Options::of("settings", settings)?.others() {
             let path: Vec<&str> = key.split('.').skip_while(|name| *name == "index").collect();
             set(&mut next.settings, &path, value, 0)?;
@@ -80,23 +131,21 @@ impl Definition {
             next.analyzers = Arc::new(Analyzers::new(options.value("analysis"))?);
         }
         options.count("max_result_window")?;
+        // Read elsewhere. `validate` checks their members.
+        options.ignore(&["query", "mapping"]);
+        // These place, store and refresh shards. Every node has all documents, durable and searchable at once.
         options.ignore(&[
-            "query",
             "number_of_shards",
             "number_of_replicas",
             "auto_expand_replicas",
             "refresh_interval",
             "codec",
-        ]);
-        options.ignore(&[
-            "max_ngram_diff",
-            "max_shingle_diff",
-            "mapping",
             "translog",
             "merge",
             "routing",
-            "highlight",
         ]);
+        // These raise limits that do not exist here.
+        options.ignore(&["max_ngram_diff", "max_shingle_diff", "highlight"]);
         options.finish()?;
         next.map("", mappings)?;
         next.read_fields().map(|()| next)
@@ -152,44 +201,77 @@ impl Definition {
         Ok(())
     }
 
+    /// Returns the slot of a field, which is the next one if the field is new.
+    fn slot(&mut self, name: &str) -> Result<usize, String> {
+        let next = self.slots.len();
+        check_count(next)?;
+        Ok(*self.slots.entry(name.to_owned()).or_insert(next))
+    }
+
+    fn read_field(&mut self, name: &str, mapping: &Value) -> Result<Field, String> {
+        let slot = self.slot(name)?;
+        let mut field = Field::read(name, slot, mapping, &self.analyzers)?;
+        if self.extended_from.is_some_and(|first| slot >= first) {
+            field.extend(mapping, &self.settings)?;
+        }
+        Ok(field)
+    }
+
+    /// Reads the field at a path, followed by its subfields.
+    fn read_with_subfields(&mut self, path: &str, mapping: &Value) -> Result<Vec<Field>, String> {
+        let mut fields = vec![self.read_field(path, mapping)?];
+        for (name, mapping) in Options::of("fields", &mapping["fields"])?.others() {
+            fields.push(self.read_field(&format!("{path}.{name}"), mapping)?);
+        }
+
+        let shingled: Vec<Field> = fields
+            .iter()
+            .filter(|field| field.extension.has_shingles)
+            .cloned()
+            .collect();
+        for (base, size) in shingled.iter().flat_map(|base| [(base, 2), (base, 3)]) {
+            let name = format!("{}._{size}gram", base.name);
+            if fields.iter().all(|field| field.name != name) {
+                fields.push(Field {
+                    slot: self.slot(&name)?,
+                    name,
+                    analyzer: Arc::new(base.analyzer.shingled(size)),
+                    search_analyzer: Arc::new(base.search_analyzer.shingled(size)),
+                    ..base.clone()
+                });
+            }
+        }
+
+        fields[0].subfields = fields[1..].iter().map(|field| field.slot).collect();
+        for subfield in &mut fields[1..] {
+            path.clone_into(&mut subfield.path);
+        }
+        fields[0]
+            .copy_to
+            .iter()
+            .try_for_each(|target| check_name(target))?;
+        Ok(fields)
+    }
+
     /// Reads all fields from their mappings, and gives slots to the new ones.
     fn read_fields(&mut self) -> Result<(), String> {
-        let mut read = |name: &str, mapping: &Value| {
-            let next = self.slots.len();
-            check_count(next)?;
-            Field::read(
-                name,
-                *self.slots.entry(name.to_owned()).or_insert(next),
-                mapping,
-                &self.analyzers,
-            )
-        };
-        let mut fields = vec![read(ID, &json!({"type": "keyword"}))?];
-        for (path, mapping) in self
-            .mappings
+        let mut fields = vec![self.read_field(ID, &json!({"type": "keyword"}))?];
+        let mappings = std::mem::take(&mut self.mappings);
+        for (path, mapping) in mappings
             .iter()
             .filter(|(_, mapping)| !mapping["type"].is_null())
         {
-            let mut field = read(path, mapping)?;
-            for (name, mapping) in Options::of("fields", &mapping["fields"])?.others() {
-                let subfield = Field {
-                    path: path.clone(),
-                    ..read(&format!("{path}.{name}"), mapping)?
-                };
-                field.subfields.push(subfield.slot);
-                fields.push(subfield);
-            }
-            field
-                .copy_to
-                .iter()
-                .try_for_each(|target| check_name(target))?;
-            fields.push(field);
+            fields.extend(self.read_with_subfields(path, mapping)?);
         }
+        self.mappings = mappings;
+        fields.extend(self.routing_slot().map(metadata::routing_field));
+
         fields.sort_by_key(|field| field.slot);
         for (old, new) in self.fields.iter().zip(&fields) {
             if old.kind != new.kind
                 || old.analyzer != new.analyzer
                 || old.is_indexed != new.is_indexed
+                || old.extension != new.extension
             {
                 let (name, kind) = (&old.name, old.kind.name());
                 return Err(format!(

@@ -2,8 +2,8 @@
 
 use super::Index;
 use crate::{
-    Action, Document, Effect, Error, ErrorKind, Mutant, Write, Written, definition::Prepared,
-    part::layout, source,
+    Action, Document, Effect, Error, ErrorKind, Mutant, Write, WriteOptions, Written,
+    definition::Prepared, part::layout, source,
 };
 use std::{borrow::Cow, sync::Arc};
 
@@ -63,12 +63,28 @@ impl Index {
         }
     }
 
+    fn routing(&self, found: Found) -> Result<Option<String>, Error> {
+        match found.part {
+            _ if self.definition.routing_slot().is_none() => Ok(None),
+            Some(place) => self.parts[place].part.routing(found.doc),
+            None => Ok(layout::routing(
+                &self.buffer.documents[found.doc as usize].0.values,
+            )),
+        }
+    }
+
     pub fn get(&self, id: &str) -> Result<Option<Document>, Error> {
         self.find(id)?.map(|found| self.read(found)).transpose()
     }
 
     /// Changes a document. Nothing has changed if that fails.
-    pub fn write(&mut self, id: &str, write: &Write, now: i64) -> Result<Written, Error> {
+    pub fn write(
+        &mut self,
+        id: &str,
+        write: &Write,
+        options: &WriteOptions,
+        now: i64,
+    ) -> Result<Written, Error> {
         if id.is_empty() || id.len() > MAX_ID_BYTES {
             return Err(format!(
                 "an id must have 1 to {MAX_ID_BYTES} bytes, and this one has {}",
@@ -95,6 +111,7 @@ impl Index {
                 version,
             })
         };
+        let mut routing = options.routing.clone();
         let source: Cow<'_, str> = match (&write.action, old) {
             (Action::Create(_), Some(_)) => return conflict("document already exists"),
             (Action::Put(source) | Action::Create(source), _)
@@ -103,8 +120,11 @@ impl Index {
                 return Err(ErrorKind::NoDocument.because(format!("[{id}]: document missing")));
             }
             (Action::Update(change, _), Some(old)) => {
-                match source::merged(&self.read(old)?.source, change).map_err(refused)? {
+                routing = routing.or(self.routing(old)?);
+                let current = self.read(old)?.source;
+                match source::merged(&current, change).map_err(refused)? {
                     Some(source) => source.into(),
+                    None if options.writes_unchanged => current.into(),
                     None => return written(Effect::Unchanged, old.revision, old.version),
                 }
             }
@@ -115,7 +135,9 @@ impl Index {
                 return written(Effect::Deleted, old.revision + 1, version);
             }
         };
-        let document = self.prepare(id, &source).map_err(refused)?;
+        let document = self
+            .prepare(id, &source, routing.as_deref())
+            .map_err(refused)?;
         let (version, revision) = (self.advance(now), old.map_or(1, |old| old.revision + 1));
         if let Some(old) =
             old.filter(|old| old.part.is_some() || !Mutant::BufferNotAsked.is_in(self.mutant))
@@ -131,7 +153,12 @@ impl Index {
     }
 
     /// Analyses a document, and adds its new fields to the definition if it is good.
-    fn prepare(&mut self, id: &str, source: &str) -> Result<Prepared, String> {
+    fn prepare(
+        &mut self,
+        id: &str,
+        source: &str,
+        routing: Option<&str>,
+    ) -> Result<Prepared, String> {
         if source.len() > MAX_SOURCE_BYTES {
             return Err(format!(
                 "the document has more than {MAX_SOURCE_BYTES} bytes, which is the limit"
@@ -139,18 +166,29 @@ impl Index {
         }
         let scalars = source::scalars(source)
             .map_err(|fault| format!("failed to parse the document: {fault}"))?;
-        let definition = self.definition.covering(&scalars)?;
+        let mut definition = self.definition.covering(&scalars)?;
         let mut document = definition.prepare(source, &scalars, self.mutant)?;
+        if let Some(routing) = routing {
+            if routing.len() > MAX_ID_BYTES {
+                return Err(format!(
+                    "[routing] has more than {MAX_ID_BYTES} bytes, which is the limit"
+                ));
+            }
+            let slot = match definition.routing_slot() {
+                Some(slot) => slot,
+                None => definition.to_mut().add_routing()?,
+            };
+            document.add_terms(slot, routing);
+        }
         if let Cow::Owned(definition) = definition {
             self.define(definition);
         }
         document.add_terms(0, id);
-        document
-            .values
-            .add_bytes(layout::STORED_FIELD, id.as_bytes());
-        document
-            .values
-            .add_bytes(layout::STORED_FIELD, source.as_bytes());
+        for text in [id, source].into_iter().chain(routing) {
+            document
+                .values
+                .add_bytes(layout::STORED_FIELD, text.as_bytes());
+        }
         Ok(document)
     }
 

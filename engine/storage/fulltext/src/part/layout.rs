@@ -3,11 +3,14 @@
 use crate::{Field, Kind};
 use holdfast_lucene::Number;
 use tantivy::{
-    schema::{self, FAST, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions},
+    TantivyDocument,
+    schema::{
+        self, FAST, IndexRecordOption, STORED, Schema, TextFieldIndexing, TextOptions, Value,
+    },
     tokenizer::{Token, TokenStream, Tokenizer},
 };
 
-/// The id and the source of a document.
+/// The id and the source of a document, and its routing if it has one.
 pub(crate) const STORED_FIELD: schema::Field = schema::Field::from_field_id(0);
 /// The version of the index that added a document.
 pub(crate) const VERSION: schema::Field = schema::Field::from_field_id(1);
@@ -15,6 +18,11 @@ pub(crate) const VERSION: schema::Field = schema::Field::from_field_id(1);
 pub(crate) const REVISION: schema::Field = schema::Field::from_field_id(2);
 /// The name of [`Unpack`].
 pub(super) const UNPACK: &str = "unpack";
+
+pub(crate) fn routing(stored: &TantivyDocument) -> Option<String> {
+    let value = stored.get_all(STORED_FIELD).nth(2)?;
+    String::from_utf8(value.as_bytes()?.to_vec()).ok()
+}
 
 /// The terms of a slot. Those of keywords are a column, too.
 pub(crate) fn terms(slot: usize) -> schema::Field {

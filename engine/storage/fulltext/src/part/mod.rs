@@ -157,6 +157,10 @@ impl Part {
         Ok(found)
     }
 
+    pub fn routing(&self, doc: u32) -> Result<Option<String>, Error> {
+        Ok(layout::routing(&self.sources.get(doc)?))
+    }
+
     pub fn document(&self, doc: u32) -> Result<Document, Error> {
         Document::read(
             &self.sources.get(doc)?,

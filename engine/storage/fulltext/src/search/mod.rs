@@ -6,6 +6,7 @@ mod boolean;
 mod cursor;
 mod explain;
 mod highlight;
+mod metadata;
 mod phrase;
 mod plan;
 mod selector;
@@ -43,6 +44,7 @@ pub struct View {
     pub version: u64,
     /// The newest settings and fields of the index.
     pub definition: Arc<Definition>,
+    aliases: Vec<String>,
     pub(crate) parts: Vec<(Arc<Part>, Arc<Live>)>,
     /// By slot.
     statistics: Vec<OnceLock<Box<Statistics>>>,
@@ -82,6 +84,7 @@ impl View {
             id: head.id,
             version,
             definition,
+            aliases: head.aliases.keys().cloned().collect(),
             parts,
             statistics,
             mutant,
@@ -122,6 +125,14 @@ impl<'a> Search<'a> {
     /// Returns the document at an address.
     pub fn document(self, address: Address) -> Result<Document, Error> {
         self.part(address).document(address.doc)
+    }
+
+    /// Returns the routing that the document at an address was written with.
+    pub fn routing(self, address: Address) -> Result<Option<String>, Error> {
+        match self.0[address.view()].definition.routing_slot() {
+            Some(_) => self.part(address).routing(address.doc),
+            None => Ok(None),
+        }
     }
 
     /// Visits the matches in each part, with the address of its first document.

@@ -38,6 +38,8 @@ pub(super) enum Condition {
     Terms(Selector),
     /// The column has a code in one of these rising, separate ranges.
     Codes(Vec<RangeInclusive<u64>>),
+    /// The document was written in one of these ranges of versions, which begin with 1 or later.
+    Versions(Vec<RangeInclusive<u64>>),
 }
 
 /// The weight of a term or phrase.
@@ -56,7 +58,12 @@ impl Weight<'_> {
         Bm25 {
             weight: self.boost * self.idf,
             statistics: self.statistics,
-            norms: part.field(self.field.slot).norms.as_ref(),
+            norms: part
+                .field(self.field.slot)
+                .norms
+                .as_ref()
+                .filter(|_| self.field.has_norms),
+            has_frequencies: self.field.kind == Kind::Text,
         }
     }
 }
@@ -79,7 +86,7 @@ impl<'a> Planner<'a> {
             Query::Nothing => Plan::Nothing,
             Query::Field(name, test) => match self.view.definition.field(name) {
                 Some(field) => self.test(field, test, boost)?,
-                None => Plan::Nothing,
+                None => self.view.plan_metadata(name, test, score)?,
             },
             Query::Bool { clauses, minimum } => {
                 let scored =
@@ -364,6 +371,13 @@ impl Condition {
                     .for_each(|doc| found.insert(doc));
             }
             (Condition::Codes(_), _) => {}
+            (Condition::Versions(ranges), _) => {
+                for range in ranges {
+                    let docs =
+                        part.written_until(range.start() - 1)..part.written_until(*range.end());
+                    docs.for_each(|doc| found.insert(doc));
+                }
+            }
         }
         Ok(found)
     }

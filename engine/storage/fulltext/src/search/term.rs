@@ -71,6 +71,7 @@ pub(super) struct Bm25<'a> {
     pub weight: f32,
     pub statistics: &'a Statistics,
     pub norms: Option<&'a Norms>,
+    pub has_frequencies: bool,
 }
 
 impl Bm25<'_> {
@@ -242,11 +243,11 @@ impl Cursor for TermCursor<'_> {
     }
 
     fn bound(&self) -> f32 {
-        match (&self.peaks, self.bm25.norms) {
-            (Some(peaks), _) => self.bm25.of_density(peaks.highest * self.stretch),
-            (None, Some(_)) => self.bm25.weight,
+        match &self.peaks {
+            Some(peaks) => self.bm25.of_density(peaks.highest * self.stretch),
+            None if self.bm25.has_frequencies => self.bm25.weight,
             // All documents with a keyword have the same score.
-            (None, None) => self.bm25.score(0, 1.0),
+            None => self.bm25.score(0, 1.0),
         }
     }
 

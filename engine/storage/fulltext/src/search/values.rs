@@ -1,7 +1,7 @@
 //! Reads the values of fields, for sorting, facets and aggregations.
 
 use super::{Address, Search};
-use crate::{Error, ErrorKind, Field, Kind, part::PartField};
+use crate::{Error, ErrorKind, Field, Kind, definition::METADATA, part::PartField};
 use holdfast_lucene::Number;
 use serde::{Deserialize, Serialize};
 use std::{cmp::Ordering, collections::BTreeMap, fmt};
@@ -128,6 +128,12 @@ impl<'a> Search<'a> {
     pub fn valued(self, name: &str) -> Result<Option<&'a Field>, Error> {
         let mut fields = self.0.iter().filter_map(|view| view.definition.field(name));
         let Some(first) = fields.next() else {
+            // Aggregations group by `_index` without a column.
+            if METADATA.contains(&name) && name != "_index" {
+                return Err(
+                    format!("the metadata field [{name}] cannot be sorted or aggregated").into(),
+                );
+            }
             return Ok(None);
         };
         let fault = match first.kind {

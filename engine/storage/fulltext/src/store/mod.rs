@@ -5,8 +5,9 @@ mod parts;
 mod saved;
 
 use crate::{
-    Action, Command, Definition, Document, Done, Error, ErrorKind, IndexInfo, Mutant, View, Write,
-    Written,
+    Action, Command, Definition, Document, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
+    Mutant, View, Write, WriteOptions, Written,
+    definition::Format,
     files::Files,
     index::{Head, Index},
     options::Options,
@@ -107,6 +108,21 @@ impl Common {
     }
 }
 
+impl Done {
+    /// Adds the result of a write. A storage error ends the command.
+    fn record(&mut self, written: Result<Written, Error>) -> Result<(), Error> {
+        match written {
+            Err(error) if error.kind == ErrorKind::Storage => return Err(error),
+            written => self.written.push(written),
+        }
+        Ok(())
+    }
+}
+
+fn parse(definition: &str) -> Result<Value, String> {
+    serde_json::from_str(definition).map_err(|error| format!("the definition is not JSON: {error}"))
+}
+
 impl Store {
     /// The number of the last command.
     pub fn applied(&self) -> u64 {
@@ -124,10 +140,7 @@ impl Store {
         now: i64,
         command: &Command,
     ) -> Result<Done, Error> {
-        (self.common.applied, self.common.now) = (number, now.max(self.common.now));
-        self.expire();
-        let done = reading(disk, || self.carry_out(command))?;
-        self.tidy(disk)?;
+        let done = self.step(disk, number, now, |store| store.carry_out(command))?;
         if let Command::Drop(_) = command {
             // That frees the files.
             self.save(disk)?;
@@ -135,23 +148,67 @@ impl Store {
         Ok(done)
     }
 
+    /// Like [`apply`](Self::apply), for an [`ExtendedCommand`].
+    pub fn apply_extended(
+        &mut self,
+        disk: &mut dyn Disk,
+        number: u64,
+        now: i64,
+        command: &ExtendedCommand,
+    ) -> Result<Done, Error> {
+        self.step(disk, number, now, |store| {
+            let mut done = Done::default();
+            match command {
+                ExtendedCommand::Create(name, definition) => {
+                    store.create(name, &parse(definition)?, Format::Extended)?
+                }
+                ExtendedCommand::Define(names, definition) => {
+                    store.define(names, &parse(definition)?, Format::Extended)?
+                }
+                ExtendedCommand::Write(writes) => {
+                    for (write, options) in writes {
+                        done.record(store.write(write, options))?;
+                    }
+                }
+            }
+            Ok(done)
+        })
+    }
+
+    /// True if an [`ExtendedCommand`] has changed an index, which proves that all replicas know such commands.
+    pub fn is_extended(&self) -> bool {
+        let mut indexes = self.indexes.values();
+        indexes.any(|index| index.definition.extended_from.is_some())
+    }
+
+    fn step(
+        &mut self,
+        disk: &mut dyn Disk,
+        number: u64,
+        now: i64,
+        change: impl FnOnce(&mut Store) -> Result<Done, Error>,
+    ) -> Result<Done, Error> {
+        (self.common.applied, self.common.now) = (number, now.max(self.common.now));
+        self.expire();
+        let done = reading(disk, || change(self))?;
+        self.tidy(disk)?;
+        Ok(done)
+    }
+
     fn carry_out(&mut self, command: &Command) -> Result<Done, Error> {
         let (mut done, now) = (Done::default(), self.common.now);
-        let json = |text| {
-            serde_json::from_str::<Value>(text)
-                .map_err(|error| format!("the definition is not JSON: {error}"))
-        };
         match command {
-            Command::Create(name, definition) => self.create(name, &json(definition)?)?,
-            Command::Define(names, definition) => self.define(names, &json(definition)?)?,
+            Command::Create(name, definition) => {
+                self.create(name, &parse(definition)?, Format::Original)?
+            }
+            Command::Define(names, definition) => {
+                self.define(names, &parse(definition)?, Format::Original)?
+            }
             Command::Drop(names) => self.drop_indexes(names)?,
             Command::Alias(changes) => self.change_aliases(changes)?,
             Command::Write(writes) => {
                 for write in writes {
-                    match self.write(write) {
-                        Err(error) if error.kind == ErrorKind::Storage => return Err(error),
-                        written => done.written.push(written),
-                    }
+                    done.record(self.write(write, &WriteOptions::default()))?;
                 }
             }
             Command::Pin(names, keep) => {
@@ -179,13 +236,17 @@ impl Store {
         Ok(done)
     }
 
-    fn create(&mut self, name: &str, definition: &Value) -> Result<(), Error> {
+    fn create(&mut self, name: &str, definition: &Value, format: Format) -> Result<(), Error> {
         self.check_new_name(name)?;
         if self.indexes.len() == MAX_INDEXES {
             return Err(format!("there are {MAX_INDEXES} indexes, which is the limit").into());
         }
         let options = Options::of("index definition", definition)?;
-        let definition = Definition::new(options.value("settings"), options.value("mappings"))?;
+        let definition = Definition::empty().changed_in(
+            format,
+            options.value("settings"),
+            options.value("mappings"),
+        )?;
         let aliases = names::first_aliases(name, options.value("aliases"))?;
         options.finish()?;
         let index = Index::new(
@@ -198,12 +259,14 @@ impl Store {
             .inspect_err(|_| drop(self.indexes.remove(name)))
     }
 
-    fn define(&mut self, names: &str, change: &Value) -> Result<(), Error> {
+    fn define(&mut self, names: &str, change: &Value, format: Format) -> Result<(), Error> {
         let names = self.resolve(names, Absent::Refused)?;
         let changed = names.iter().map(|name| {
-            self.indexes[name]
-                .definition
-                .changed(&change["settings"], &change["mappings"])
+            self.indexes[name].definition.changed_in(
+                format,
+                &change["settings"],
+                &change["mappings"],
+            )
         });
         for (definition, name) in changed
             .collect::<Result<Vec<_>, _>>()?
@@ -229,19 +292,19 @@ impl Store {
         Ok(())
     }
 
-    fn write(&mut self, write: &Write) -> Result<Written, Error> {
+    fn write(&mut self, write: &Write, options: &WriteOptions) -> Result<Written, Error> {
         let alias = self.behind_alias(&write.index)?;
         let (name, now) = (alias.as_ref().unwrap_or(&write.index), self.common.now);
         if !self.indexes.contains_key(name)
             && !matches!(write.action, Action::Delete | Action::Update(_, None))
         {
-            self.create(name, &Value::Null)?;
+            self.create(name, &Value::Null, Format::Original)?;
         }
         let id = write
             .id
             .clone()
             .unwrap_or_else(|| format!("{:016x}", self.common.next_id()));
-        self.index(name)?.write(&id, write, now)
+        self.index(name)?.write(&id, write, options, now)
     }
 
     fn pin(&mut self, names: &str, until: i64) -> Result<u64, Error> {

@@ -189,10 +189,12 @@ impl Store {
         {
             return Err(format!("the alias [{alias}] would have more than one write index").into());
         }
-        self.indexes
-            .values_mut()
-            .zip(all.into_values())
-            .for_each(|(index, aliases)| index.head.aliases = aliases);
+        for (index, aliases) in self.indexes.values_mut().zip(all.into_values()) {
+            if index.head.aliases != aliases {
+                index.head.aliases = aliases;
+                index.forget_view();
+            }
+        }
         Ok(())
     }
 }

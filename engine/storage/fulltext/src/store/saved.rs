@@ -31,7 +31,7 @@ impl SavedIndex {
     fn of(index: &Index) -> SavedIndex {
         SavedIndex {
             head: index.head.clone(),
-            settings: index.definition.settings().to_string(),
+            settings: index.definition.saved_settings().to_string(),
             mappings: index.definition.mappings().to_string(),
             fields: index
                 .definition
@@ -49,7 +49,7 @@ impl SavedIndex {
 
     fn definition(&self) -> Option<Definition> {
         Definition::restore(
-            &self.settings.parse().ok()?,
+            self.settings.parse().ok()?,
             &self.mappings.parse().ok()?,
             &self.fields,
         )

@@ -1,0 +1,77 @@
+//! Fields that describe a document, and are not part of its source.
+
+use super::{Definition, Field};
+use crate::analysis::Analyzers;
+use serde_json::json;
+use std::sync::LazyLock;
+
+pub(crate) const ROUTING: &str = "_routing";
+/// A query on one of these is answered or rejected, and never treated as one on an unknown field.
+pub(crate) const METADATA: [&str; 8] = [
+    "_index",
+    "_seq_no",
+    ROUTING,
+    "_version",
+    "_primary_term",
+    "_source",
+    "_field_names",
+    "_ignored",
+];
+
+/// Their slots are beyond those of any index.
+static FIELDS: LazyLock<Vec<Field>> = LazyLock::new(|| {
+    let numbered = METADATA.iter().enumerate();
+    numbered
+        .map(|(number, name)| field(name, usize::MAX - number))
+        .collect()
+});
+
+fn field(name: &str, slot: usize) -> Field {
+    let mapping = json!({"type": if name == "_seq_no" { "long" } else { "keyword" }});
+    let field =
+        Field::read(name, slot, &mapping, &Analyzers::default()).expect("the mapping is valid");
+    Field {
+        path: String::new(),
+        ..field
+    }
+}
+
+pub(super) fn routing_field(slot: usize) -> Field {
+    field(ROUTING, slot)
+}
+
+impl Field {
+    pub(super) fn is_metadata(&self) -> bool {
+        self.path.is_empty()
+    }
+}
+
+impl Definition {
+    /// The field that a query of this name tests: one of the index, or a metadata field such as `_index`.
+    pub fn queried(&self, name: &str) -> Option<&Field> {
+        self.field(name)
+            .or_else(|| FIELDS.iter().find(|field| field.name == name))
+    }
+
+    /// The slot of `_routing`, once a document was written with a routing.
+    pub(crate) fn routing_slot(&self) -> Option<usize> {
+        let is_in_source = self
+            .mappings
+            .get(ROUTING)
+            .is_some_and(|mapping| !mapping["type"].is_null());
+        self.slots.get(ROUTING).copied().filter(|_| !is_in_source)
+    }
+
+    /// Adds the field `_routing`, and returns its slot.
+    pub(crate) fn add_routing(&mut self) -> Result<usize, String> {
+        if self.slots.contains_key(ROUTING) {
+            return Err(
+                "[routing] cannot be recorded: documents of the index have a field [_routing]"
+                    .to_owned(),
+            );
+        }
+        let slot = self.slot(ROUTING)?;
+        self.extended_from.get_or_insert(slot);
+        self.read_fields().map(|()| slot)
+    }
+}

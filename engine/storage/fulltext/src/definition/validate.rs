@@ -1,0 +1,198 @@
+//! Checks settings and mappings before they enter the log.
+//!
+//! Stored definitions and logged commands do not pass here, so what earlier versions accepted still loads and replays alike.
+
+use super::{Definition, Format};
+use crate::options::{Options, listed, text_of};
+use serde_json::Value;
+
+/// Mapping options that decide what a stored value means, with their defaults.
+const IMMUTABLE: [(&str, &str); 4] = [
+    ("format", "strict_date_optional_time||epoch_millis"),
+    ("null_value", ""),
+    ("scaling_factor", ""),
+    ("enabled", "true"),
+];
+/// Settings under `mapping` that are defaults for fields.
+const FIELD_DEFAULTS: [(&str, &str); 2] = [("ignore_malformed", "false"), ("coerce", "true")];
+
+impl Definition {
+    /// Checks the settings and mappings of a new index. Returns true if they need an [`ExtendedCommand`](crate::ExtendedCommand).
+    pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
+        let empty = Definition::empty();
+        let next = empty.changed_in(Format::Extended, settings, mappings)?;
+        let has_defaults = FIELD_DEFAULTS
+            .iter()
+            .any(|(key, _)| !next.settings["mapping"][key].is_null());
+        Ok(empty.validate(&next)? || has_defaults)
+    }
+
+    /// Like [`validate_new`](Self::validate_new), for a change of this index.
+    pub fn validate_change(&self, settings: &Value, mappings: &Value) -> Result<bool, String> {
+        let next = self.changed_in(Format::Extended, settings, mappings)?;
+        check_unchanged(
+            "index.mapping",
+            &self.settings["mapping"],
+            &next.settings["mapping"],
+            &FIELD_DEFAULTS,
+        )?;
+        self.validate(&next)
+    }
+
+    /// Checks only what differs, so that an index with an option that is now rejected can still be changed.
+    fn validate(&self, next: &Definition) -> Result<bool, String> {
+        if next.settings["query"] != self.settings["query"] {
+            let query = Options::of("index.query", &next.settings["query"])?;
+            query.texts("default_field")?;
+            query.finish()?;
+        }
+        if next.settings["mapping"] != self.settings["mapping"] {
+            let mapping = Options::of("index.mapping", &next.settings["mapping"])?;
+            for (key, _) in FIELD_DEFAULTS {
+                mapping.flag(key)?;
+            }
+            // Limits that protect a cluster's memory. Fixed ones apply here.
+            mapping.ignore(&[
+                "total_fields",
+                "depth",
+                "field_name_length",
+                "nested_fields",
+                "nested_objects",
+            ]);
+            mapping.finish()?;
+        }
+
+        let mut is_extended = false;
+        for (path, new) in &next.mappings {
+            is_extended |=
+                validate_mapping(path, self.mappings.get(path).unwrap_or(&Value::Null), new)?;
+        }
+        Ok(is_extended)
+    }
+}
+
+fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, String> {
+    if old == new {
+        return Ok(false);
+    }
+    if !old.is_null() {
+        check_unchanged(path, old, new, &IMMUTABLE)?;
+        if needs_extension(old) || needs_extension(new) {
+            check_unchanged(
+                path,
+                old,
+                new,
+                &[("type", ""), ("index_options", "positions")],
+            )?;
+        }
+    }
+
+    let mut is_extended = needs_extension(new);
+    for (name, subfield) in Options::of("fields", &new["fields"])?.others() {
+        let path = format!("{path}.{name}");
+        let known = &old["fields"][name];
+        let mut unsupported = ["fields", "copy_to"].into_iter();
+        if let Some(key) = unsupported.find(|key| subfield[key] != known[key]) {
+            return Err(format!(
+                "the subfield [{path}] does not support [{key}]; move it to the parent field"
+            ));
+        }
+        is_extended |= validate_mapping(&path, known, subfield)? || new["type"] == "completion";
+    }
+
+    if new["dynamic_templates"] != old["dynamic_templates"] {
+        let templates = listed(&new["dynamic_templates"])
+            .iter()
+            .filter_map(Value::as_object);
+        for (name, template) in templates.flatten() {
+            if template["match_mapping_type"] == "object" {
+                return Err(format!(
+                    "the dynamic template [{name}] does not support [match_mapping_type] [object]; map the object by name"
+                ));
+            }
+            is_extended |= validate_mapping(name, &Value::Null, &template["mapping"])?;
+        }
+    }
+    Ok(is_extended)
+}
+
+fn needs_extension(mapping: &Value) -> bool {
+    match mapping["type"].as_str() {
+        Some("scaled_float" | "search_as_you_type") => true,
+        Some("keyword" | "wildcard") => false,
+        _ => mapping["index_options"] == "docs",
+    }
+}
+
+fn check_unchanged(
+    path: &str,
+    old: &Value,
+    new: &Value,
+    options: &[(&str, &str)],
+) -> Result<(), String> {
+    for (key, default) in options {
+        let [old, new] =
+            [old, new].map(|mapping| text_of(&mapping[key]).unwrap_or((*default).to_owned()));
+        let is_same_number = old
+            .parse::<f64>()
+            .is_ok_and(|number| new.parse() == Ok(number));
+        // Formats are tried in order, so one more at the end changes no stored date.
+        let is_appended = *key == "format" && new.starts_with(&format!("{old}||"));
+        if old != new && !is_same_number && !is_appended {
+            return Err(format!(
+                "[{key}] of [{path}] cannot be changed from [{old}] to [{new}]; index the documents into a new index"
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Definition, Format};
+    use holdfast_lucene::Number;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn fields_of_earlier_versions_are_indexed_as_before() {
+        let mappings = |name: &str| {
+            let scaled = json!({"type": "scaled_float", "scaling_factor": 10});
+            json!({"properties": {name: {"properties": {"price": scaled, "title": {"type": "search_as_you_type"}}}}})
+        };
+        let settings = json!({"mapping.source.mode": "synthetic"});
+        assert!(Definition::validate_new(&settings, &Value::Null).is_err());
+
+        let old = Definition::new(&settings, &mappings("old")).expect("it loads");
+        assert_eq!(old.saved_settings(), *old.settings());
+        assert_eq!(
+            old.validate_change(&Value::Null, &mappings("old")),
+            Ok(false)
+        );
+        assert_eq!(
+            old.validate_change(&Value::Null, &mappings("new")),
+            Ok(true)
+        );
+
+        let both = old
+            .changed_in(Format::Extended, &Value::Null, &mappings("new"))
+            .expect("it is valid");
+        let order: Vec<String> = both
+            .fields()
+            .iter()
+            .map(|field| field.name.clone())
+            .collect();
+        let restored =
+            Definition::restore(both.saved_settings(), &both.mappings(), &order).expect("it loads");
+        for definition in [both, restored] {
+            let stored = |name| {
+                definition
+                    .known(name)
+                    .and_then(|field| field.number("1.26"))
+            };
+            assert_eq!(stored("old.price"), Ok(Number::Real(1.26)));
+            assert_eq!(stored("new.price"), Ok(Number::Real(1.3)));
+            assert!(definition.field("old.title._2gram").is_none());
+            assert!(definition.field("new.title._2gram").is_some());
+        }
+    }
+}
