@@ -6,9 +6,11 @@ use crate::{
     disk_group::DiskStart,
     founding::Founding,
     groups::{Starter, Want},
+    node::VERSION_PATIENCE,
 };
 use holdfast_api::Planted;
 use holdfast_host::{Disk, TaskHandle};
+use holdfast_replica::lowest_version;
 use holdfast_search::{
     Indexes, IndexesOptions, SearchHandle, SearchLimits, fulltext::StoreOptions, keep_up,
 };
@@ -17,6 +19,8 @@ use std::sync::Arc;
 const GROUP: &str = "search";
 /// The data version that brought search.
 const SINCE: u32 = 6;
+/// The data version that brought extended commands.
+const EXTENDED_SINCE: u32 = 17;
 /// Advice for a cluster of one that has a damaged file.
 const REMEDY: &str = "Put a good copy of this file in its place, and start the node again. Without one, move `groups/search/indexes` \
                       out of its data folder: the next start rebuilds the indexes if the log still has everything. If that start \
@@ -64,6 +68,16 @@ pub(crate) fn start(
         since: SINCE,
     };
     let handle = SearchHandle::new(group, Arc::new(founding.clone()), limits, planted.get());
+    let first = starter.first.clone();
+    let own = starter.settings.raft.id;
+    let handle = handle.with_upgrade_check(move || {
+        let host = first.host().clone();
+        let members = first.cluster().borrow().members.clone();
+        Box::pin(async move {
+            members.len() == 1
+                || lowest_version(&host, own, &members, VERSION_PATIENCE).await >= EXTENDED_SINCE
+        })
+    });
     let (host, starter) = (starter.host.clone(), starter.clone());
     let task = host.clone().spawn("search", async move {
         if founding.is_founded_later().await

@@ -1,16 +1,20 @@
 //! The way from a request to the indexes of its node.
 
-use crate::machine::{encode, in_store};
+use crate::{
+    elastic::Parameters,
+    machine::{encode, encode_extended, in_store},
+};
+use bytes::Bytes;
 use holdfast_api::{
     Backend, Consistency, DiskGroup, Founder, LateGroup, Parts, Problem, ProblemKind,
 };
 use holdfast_fulltext::{
-    Absent, Action, Command, Done, Error, ErrorKind, IndexInfo, Mutant, Store, View, Write,
-    Written, reading, while_wanted,
+    Absent, Action, Command, Done, Error, ErrorKind, ExtendedCommand, IndexInfo, Mutant, Store,
+    View, Write, WriteOptions, Written, reading, while_wanted,
 };
-use holdfast_host::Disk;
-use std::sync::Arc;
-use tokio::sync::Semaphore;
+use holdfast_host::{BoxFuture, Disk, Moment};
+use std::{sync::Arc, time::Duration};
+use tokio::sync::{Mutex, Semaphore};
 
 /// The bytes of documents that go into one command, unless a single one has more.
 const BATCH_BYTES: usize = 1 << 20;
@@ -18,6 +22,10 @@ const BATCH_BYTES: usize = 1 << 20;
 const WRITE_OVERHEAD: usize = 64;
 /// The most searches that run at once. Others wait.
 const SEARCHES: usize = 16;
+/// The time after which a cluster that was not fully upgraded is checked again.
+const UPGRADE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+type UpgradeCheck = Arc<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
 
 /// Bounds on requests.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +42,9 @@ pub struct SearchHandle {
     group: LateGroup,
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
+    upgrade_check: Option<UpgradeCheck>,
+    /// The last result of that check, and its time.
+    upgraded: Arc<Mutex<Option<(bool, Moment)>>>,
     mutant: Option<Mutant>,
 }
 
@@ -49,7 +60,21 @@ impl SearchHandle {
             group: LateGroup { group, founder },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
+            upgrade_check: None,
+            upgraded: Arc::default(),
             mutant,
+        }
+    }
+
+    /// Sets the check that all members know [`ExtendedCommand`]s. Without one, none is proposed.
+    #[must_use]
+    pub fn with_upgrade_check(
+        self,
+        check: impl Fn() -> BoxFuture<'static, bool> + Send + Sync + 'static,
+    ) -> SearchHandle {
+        SearchHandle {
+            upgrade_check: Some(Arc::new(check)),
+            ..self
         }
     }
 
@@ -70,6 +95,7 @@ impl SearchHandle {
             handle: self,
             backend,
             consistency: Consistency::Linearizable,
+            parameters: None,
         };
         let mut results = reach
             .write(documents.into_iter().map(write).collect())
@@ -131,6 +157,8 @@ pub(crate) struct Reach<'a> {
     pub handle: &'a SearchHandle,
     pub backend: &'a Backend,
     pub consistency: Consistency,
+    /// Those of a request of Elasticsearch's API. Nothing is proposed until the handler has consumed all of them.
+    pub parameters: Option<&'a Parameters>,
 }
 
 impl<'a> Reach<'a> {
@@ -147,6 +175,7 @@ impl<'a> Reach<'a> {
             handle,
             backend,
             consistency: Consistency::Linearizable,
+            parameters: None,
         })
     }
 
@@ -219,8 +248,38 @@ impl<'a> Reach<'a> {
         Ok(found?)
     }
 
+    /// True if all members know [`ExtendedCommand`]s.
+    pub async fn is_upgraded(self) -> bool {
+        let host = &self.backend.host;
+        let mut last = self.handle.upgraded.lock().await;
+        match *last {
+            Some((true, _)) => return true,
+            Some((false, time)) if host.now().since(time) < UPGRADE_CHECK_INTERVAL => return false,
+            _ => {}
+        }
+
+        let is_extended = self.look(|store, _| Ok(store.is_extended())).await;
+        let is_upgraded = match (is_extended, &self.handle.upgrade_check) {
+            (Ok(Some(true)), _) => true,
+            (_, Some(check)) => check().await,
+            (_, None) => false,
+        };
+        *last = Some((is_upgraded, host.now()));
+        is_upgraded
+    }
+
     pub async fn propose(self, command: Command) -> Result<Done, Refusal> {
-        let proposed = self.handle.group.propose(self.backend, encode(&command));
+        self.propose_encoded(encode(&command)).await
+    }
+
+    /// The cluster must be [upgraded](Self::is_upgraded).
+    pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, Refusal> {
+        self.propose_encoded(encode_extended(&command)).await
+    }
+
+    async fn propose_encoded(self, payload: Bytes) -> Result<Done, Refusal> {
+        self.parameters.map_or(Ok(()), Parameters::finish)?;
+        let proposed = self.handle.group.propose(self.backend, payload);
         let outcome = proposed.await?;
         Ok(postcard::from_bytes::<Result<Done, Error>>(&outcome)
             .expect("this node has encoded it")?)
@@ -228,6 +287,23 @@ impl<'a> Reach<'a> {
 
     /// Carries out writes in their order, in as many commands as it takes. After the cluster has failed one, the rest is not tried.
     pub async fn write(self, writes: Vec<Write>) -> Vec<Result<Written, Refusal>> {
+        let writes = writes
+            .into_iter()
+            .map(|write| (write, WriteOptions::default()));
+        self.write_with(writes.collect()).await
+    }
+
+    /// Like [`write`](Self::write). Until all members are upgraded, the options are dropped as earlier versions drop them,
+    /// so that an upgrade does not stop writes.
+    pub async fn write_with(
+        self,
+        writes: Vec<(Write, WriteOptions)>,
+    ) -> Vec<Result<Written, Refusal>> {
+        let has_options = writes
+            .iter()
+            .any(|(_, options)| *options != WriteOptions::default());
+        let is_extended = has_options && self.is_upgraded().await;
+
         let (count, most) = (writes.len(), self.handle.limits.command_bytes);
         let (mut results, mut writes) = (Vec::with_capacity(count), writes.into_iter().peekable());
         while let Some(first) = writes.next() {
@@ -242,7 +318,15 @@ impl<'a> Reach<'a> {
                 bytes += bytes_of(&next);
                 batch.push(next);
             }
-            match self.propose(Command::Write(batch)).await {
+            let proposed = if is_extended {
+                self.propose_extended(ExtendedCommand::Write(batch)).await
+            } else {
+                self.propose(Command::Write(
+                    batch.into_iter().map(|(write, _)| write).collect(),
+                ))
+                .await
+            };
+            match proposed {
                 Ok(done) => results.extend(done.written.into_iter().map(|written| Ok(written?))),
                 Err(refusal) => {
                     results.resize(count, Err(refusal));
@@ -254,11 +338,17 @@ impl<'a> Reach<'a> {
     }
 }
 
-fn bytes_of(write: &Write) -> usize {
+fn bytes_of((write, options): &(Write, WriteOptions)) -> usize {
     let source = match &write.action {
         Action::Put(source) | Action::Create(source) => source.len(),
         Action::Update(change, new) => change.len() + new.as_ref().map_or(0, String::len),
         Action::Delete => 0,
     };
-    WRITE_OVERHEAD + write.index.len() + write.id.as_ref().map_or(0, String::len) + source
+    let names: usize = write
+        .id
+        .iter()
+        .chain(&options.routing)
+        .map(String::len)
+        .sum();
+    WRITE_OVERHEAD + write.index.len() + names + source
 }

@@ -7,6 +7,7 @@
 //! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
 
 pub mod api;
+mod define;
 mod elastic;
 mod handle;
 pub mod import;

@@ -2,7 +2,7 @@
 
 use crate::Due;
 use bytes::Bytes;
-use holdfast_fulltext::{Command, Error, ErrorKind, Store, StoreOptions};
+use holdfast_fulltext::{Command, Error, ErrorKind, ExtendedCommand, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{
     Consistency, DiskAccess, DiskCommand, DiskHandle, DiskMachine, DiskMachineError, HeldFile,
@@ -32,6 +32,15 @@ pub struct Indexes {
 
 pub(crate) fn encode(command: &Command) -> Bytes {
     postcard::to_stdvec(command)
+        .expect("commands encode")
+        .into()
+}
+
+/// The first byte of an [`ExtendedCommand`]. No [`Command`] has it, so an earlier version stops at the entry and asks for an upgrade.
+const EXTENDED: u8 = 127;
+
+pub(crate) fn encode_extended(command: &ExtendedCommand) -> Bytes {
+    postcard::to_stdvec(&(EXTENDED, command))
         .expect("commands encode")
         .into()
 }
@@ -135,12 +144,22 @@ fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Resul
             command.index
         ))
     };
-    match store.apply(
-        disk,
-        command.index,
-        (command.time / 1_000_000) as i64,
-        &postcard::from_bytes(&command.payload).map_err(unknown)?,
-    ) {
+    let now = (command.time / 1_000_000) as i64;
+    let outcome = match &command.payload[..] {
+        [EXTENDED, payload @ ..] => store.apply_extended(
+            disk,
+            command.index,
+            now,
+            &postcard::from_bytes(payload).map_err(unknown)?,
+        ),
+        payload => store.apply(
+            disk,
+            command.index,
+            now,
+            &postcard::from_bytes(payload).map_err(unknown)?,
+        ),
+    };
+    match outcome {
         Err(error) if error.kind == ErrorKind::Storage => Err(error),
         outcome => Ok(postcard::to_stdvec(&outcome)
             .expect("outcomes encode")

@@ -71,6 +71,8 @@ struct Hit {
     id: String,
     #[serde(rename = "_source")]
     source: Box<RawValue>,
+    #[serde(rename = "_routing")]
+    routing: Option<String>,
     sort: Value,
 }
 
@@ -176,9 +178,12 @@ async fn copy(client: &Client, index: &IndexReply, target: &mut Target) -> Resul
         let Some(last) = hits.last() else { break };
         // A line break in JSON is never within a string.
         let lines = |hit: &Hit| {
+            let mut action = json!({"index": {"_index": index.index, "_id": hit.id}});
+            if let Some(routing) = &hit.routing {
+                action["index"]["routing"] = routing.as_str().into();
+            }
             format!(
-                "{}\n{}\n",
-                json!({"index": {"_index": index.index, "_id": hit.id}}),
+                "{action}\n{}\n",
                 hit.source.get().replace(['\r', '\n'], " ")
             )
         };

@@ -218,12 +218,7 @@ impl Typed for Create {
                 settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
             }
             let reach = reach(&asked)?;
-            reach
-                .propose(Command::Create(
-                    request.index.clone(),
-                    definition.to_string(),
-                ))
-                .await?;
+            reach.create(&request.index, definition).await?;
             Ok(IndexReply::named(reach, &request.index).await?.into())
         })
     }

@@ -2,16 +2,18 @@
 
 use super::{
     Answer, Request,
-    documents::{action, describe, if_version},
+    documents::{Change, describe, if_version},
     reply::Object,
 };
 use crate::handle::Refusal;
-use holdfast_fulltext::{Error, Write, Written, options::Options};
+use holdfast_fulltext::{Error, Write, WriteOptions, Written, options::Options};
 use serde_json::Value;
 
 const VERBS: [&str; 4] = ["index", "create", "update", "delete"];
 /// The most actions in a request.
 const MAX_ACTIONS: usize = 500_000;
+
+type Writes = Vec<(Write, WriteOptions)>;
 
 /// An action of the request.
 struct Item {
@@ -19,6 +21,7 @@ struct Item {
     index: String,
     id: Option<String>,
     if_version: Option<u64>,
+    routing: Option<String>,
     /// The line of its document, from 1.
     line: usize,
     /// The reason why it is not even tried.
@@ -45,20 +48,51 @@ fn read_action(text: &str, line: usize, index: Option<&str>) -> Result<Item, Str
     } else {
         options.text("_id")?
     };
-    let if_version = if_version(options.text("if_seq_no")?.as_deref())?;
-    options.ignore(&["if_primary_term", "routing", "retry_on_conflict", "_type"]);
+    let if_version = if_version(
+        options.text("if_seq_no")?.as_deref(),
+        options.text("if_primary_term")?.as_deref(),
+    )?;
+    let routing = options.text("routing")?;
+    // An update has no conflict to retry, and types no longer exist.
+    options.ignore(&["retry_on_conflict", "_type"]);
     options.finish().map(|()| Item {
         verb,
         index,
         id,
         if_version,
+        routing,
         line,
         fault: None,
     })
 }
 
+/// Reads the line after an action. `routing` is that of the request.
+fn read_write(
+    item: &Item,
+    text: &str,
+    routing: Option<&str>,
+) -> Result<(Write, WriteOptions), String> {
+    let change = Change::read(item.verb, text, item.routing.as_deref().or(routing))?;
+    if !matches!(change.source, Value::Null | Value::Bool(false)) {
+        return Err(
+            "[update] does not support [_source] in a bulk request; use [_mget]".to_owned(),
+        );
+    }
+    let write = Write {
+        index: item.index.clone(),
+        id: item.id.clone(),
+        action: change.action,
+        if_version: item.if_version,
+    };
+    Ok((write, change.options))
+}
+
 /// Returns all items, and the writes of those without a fault.
-fn read(body: &str, index: Option<&str>) -> Result<(Vec<Item>, Vec<Write>), String> {
+fn read(
+    body: &str,
+    index: Option<&str>,
+    routing: Option<&str>,
+) -> Result<(Vec<Item>, Writes), String> {
     let mut lines = (1..)
         .zip(body.lines())
         .filter(|(_, text)| !text.trim().is_empty());
@@ -71,13 +105,8 @@ fn read(body: &str, index: Option<&str>) -> Result<(Vec<Item>, Vec<Write>), Stri
                 .next()
                 .ok_or_else(|| format!("the action in line [{line}] has no document after it"))?;
         }
-        match action(item.verb, text) {
-            Ok(action) => writes.push(Write {
-                index: item.index.clone(),
-                id: item.id.clone(),
-                action,
-                if_version: item.if_version,
-            }),
+        match read_write(&item, text, routing) {
+            Ok(write) => writes.push(write),
             Err(fault) => item.fault = Some(fault),
         }
         if items.len() == MAX_ACTIONS {
@@ -124,13 +153,16 @@ pub(super) async fn bulk(request: &Request<'_>) -> Answer {
     // A large body would hold up the tasks that keep the cluster together.
     let (host, body, index) = (
         &request.reach.backend.host,
-        request.body.clone(),
+        request.body().to_owned(),
         request.indexes.clone(),
     );
+    let routing = request.parameter("routing").map(str::to_owned);
+    request.parameters.finish()?;
+
     let (items, writes) = host
-        .blocking(move |_| read(&body, index.as_deref()))
+        .blocking(move |_| read(&body, index.as_deref(), routing.as_deref()))
         .await?;
-    let results = request.reach.write(writes).await;
+    let results = request.reach.write_with(writes).await;
     if let Some(Err(refusal @ Refusal::Node(_))) = results.first() {
         return Err(refusal.clone());
     }

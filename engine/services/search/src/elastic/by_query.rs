@@ -3,7 +3,9 @@
 use super::{Answer, Reply, Request, hits::read_selection, query, reply::Object};
 use crate::handle::Refusal;
 use holdfast_fulltext::{
-    Action, Address, Effect, Error, ErrorKind, Search, Write, options::Options, source::Selection,
+    Action, Address, Effect, Error, ErrorKind, Search, Write, WriteOptions,
+    options::{Options, text_of},
+    source::Selection,
 };
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -28,12 +30,7 @@ struct Job {
 }
 
 impl Job {
-    fn new(
-        names: String,
-        query: &Value,
-        change: Change,
-        body: &Options<'_>,
-    ) -> Result<Job, String> {
+    fn new(names: String, query: Value, change: Change, body: &Options<'_>) -> Result<Job, String> {
         let most = body.count("max_docs")?.unwrap_or(usize::MAX);
         let goes_on_after_conflicts = body
             .choice("conflicts", &[("abort", false), ("proceed", true)])?
@@ -41,7 +38,7 @@ impl Job {
         body.choice("wait_for_completion", &[("true", ())])?;
         body.finish().map(|()| Job {
             names,
-            query: query.clone(),
+            query,
             change,
             most,
             goes_on_after_conflicts,
@@ -49,7 +46,11 @@ impl Job {
     }
 
     /// Makes the writes for the first few of some documents.
-    fn writes(&self, search: Search<'_>, documents: &[Address]) -> Result<Vec<Write>, Error> {
+    fn writes(
+        &self,
+        search: Search<'_>,
+        documents: &[Address],
+    ) -> Result<Vec<(Write, WriteOptions)>, Error> {
         let (mut writes, mut bytes) = (Vec::new(), 0);
         for address in documents.iter().take(BATCH.0) {
             let (document, own) = (search.document(*address)?, &search.0[address.view()].name);
@@ -61,12 +62,17 @@ impl Job {
                     (index, action(selection.of(&document.source)), None)
                 }
             };
-            writes.push(Write {
+            let mut options = WriteOptions::default();
+            if action != Action::Delete {
+                options.routing = search.routing(*address)?;
+            }
+            let write = Write {
                 index: index.clone(),
                 id: Some(document.id),
                 action,
                 if_version,
-            });
+            };
+            writes.push((write, options));
             if bytes > BATCH.1 {
                 break;
             }
@@ -77,6 +83,7 @@ impl Job {
     async fn run(self, request: &Request<'_>) -> Answer {
         let (reach, now) = (request.reach, request.reach.now());
         let views = reach.views(&self.names, request.absent()).await?;
+        request.parameters.finish()?;
         let work = reach.search(move || {
             let mut matches =
                 Search(&views).matches(&query::read_all(&views, &self.query, now)?)?;
@@ -91,13 +98,13 @@ impl Job {
                 .await?;
             let named: Vec<Object> = writes
                 .iter()
-                .map(|write| {
+                .map(|(write, _)| {
                     Object::default()
                         .with("index", &write.index)
                         .with("id", &write.id)
                 })
                 .collect();
-            for (result, named) in reach.write(writes).await.into_iter().zip(named) {
+            for (result, named) in reach.write_with(writes).await.into_iter().zip(named) {
                 tally.add(&work.0, result.map(|written| written.effect), named);
             }
             tally.batches += 1;
@@ -162,24 +169,36 @@ impl Tally {
     }
 }
 
-const PARAMETERS: [&str; 3] = ["conflicts", "max_docs", "wait_for_completion"];
+/// The body, with the parameters that stand for its members.
+fn read_body(request: &Request<'_>) -> Result<Value, String> {
+    let mut body = request.json_with(&["conflicts", "wait_for_completion"])?;
+    // `size` is the older name.
+    for limit in ["max_docs", "size"]
+        .into_iter()
+        .filter_map(|name| request.parameter(name))
+    {
+        if let Some(other) = text_of(&body["max_docs"]).filter(|other| other != limit) {
+            return Err(format!(
+                "[max_docs] is given as both [{other}] and [{limit}]; give one"
+            ));
+        }
+        body["max_docs"] = limit.into();
+    }
+    Ok(body)
+}
+
+fn read_change(request: &Request<'_>, change: Change) -> Result<Job, String> {
+    let body = read_body(request)?;
+    let body = Options::of("request", &body)?;
+    let query = request.query_of(&body)?;
+    if matches!(change, Change::Delete) && query.is_null() {
+        return Err("[query] is missing; [match_all] deletes all documents".to_owned());
+    }
+    Job::new(request.names().to_owned(), query, change, &body)
+}
 
 pub(super) async fn change(request: &Request<'_>, change: Change) -> Answer {
-    let body = request.json_with(&PARAMETERS)?;
-    if matches!(change, Change::Delete) && body["query"].is_null() {
-        return Err("[query] is missing; [match_all] deletes all documents"
-            .to_owned()
-            .into());
-    }
-    let job = Options::of("request", &body).and_then(|body| {
-        Job::new(
-            request.names().to_owned(),
-            body.value("query"),
-            change,
-            &body,
-        )
-    })?;
-    job.run(request).await
+    read_change(request, change)?.run(request).await
 }
 
 fn read_reindex(body: &Value) -> Result<Job, String> {
@@ -202,16 +221,15 @@ fn read_reindex(body: &Value) -> Result<Job, String> {
     );
     let job = Job::new(
         source.texts("index")?.join(","),
-        source.value("query"),
+        source.value("query").clone(),
         change,
         &body,
     )?;
+    // The size of a batch.
     source.ignore(&["size"]);
     source.finish().and(target.finish()).map(|()| job)
 }
 
 pub(super) async fn reindex(request: &Request<'_>) -> Answer {
-    read_reindex(&request.json_with(&PARAMETERS)?)?
-        .run(request)
-        .await
+    read_reindex(&read_body(request)?)?.run(request).await
 }

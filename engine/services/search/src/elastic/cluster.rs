@@ -23,8 +23,8 @@ pub(super) fn info() -> Reply {
 }
 
 /// Is green if a majority answers, and fails otherwise.
-pub(super) async fn health(request: &Request<'_>) -> Answer {
-    let shards = request.reach.describe("*", Absent::Skipped).await?.len();
+pub(super) async fn health(request: &Request<'_>, names: &str) -> Answer {
+    let shards = request.reach.describe(names, Absent::Refused).await?.len();
     Ok(Reply::from(json!({
         "cluster_name": "holdfast", "status": "green", "timed_out": false, "number_of_nodes": 1, "number_of_data_nodes": 1,
         "active_primary_shards": shards, "active_shards": shards, "relocating_shards": 0, "initializing_shards": 0,
@@ -159,7 +159,14 @@ fn tabulate<'a>(
         .filter(|wanted| !wanted.is_empty())
         .unwrap_or(header.to_vec());
     let shown: Vec<usize> = wanted.into_iter().map(column).collect::<Result<_, _>>()?;
-    if request.parameter("format") == Some("json") {
+    let has_header = request.flag("v");
+    let format = request.parameter("format").unwrap_or("text");
+    if !matches!(format, "json" | "text" | "txt") {
+        return Err(format!(
+            "the parameter [format] must be [json] or [text], not [{format}]"
+        ));
+    }
+    if format == "json" {
         return Ok(rows
             .iter()
             .map(|row| {
@@ -171,7 +178,7 @@ fn tabulate<'a>(
             .collect::<Value>()
             .into());
     }
-    rows.splice(0..0, request.flag("v").then(|| header.to_vec()));
+    rows.splice(0..0, has_header.then(|| header.to_vec()));
     let widths: Vec<usize> = (0..header.len())
         .map(|at| rows.iter().map(|row| row[at].len()).max().unwrap_or(0))
         .collect();

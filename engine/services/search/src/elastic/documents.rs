@@ -7,51 +7,104 @@ use super::{
 };
 use crate::handle::Refusal;
 use holdfast_fulltext::{
-    Action, Document, Effect, Error, ErrorKind, Write, Written,
+    Action, Document, Effect, Error, ErrorKind, Write, WriteOptions, Written,
     options::Options,
     source::{self, Selection},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
-/// Reads the body of one of the actions `index`, `create`, `update` and `delete`.
-pub(super) fn action(verb: &str, body: &str) -> Result<Action, String> {
-    match verb {
-        "index" => return Ok(Action::Put(body.to_owned())),
-        "create" => return Ok(Action::Create(body.to_owned())),
-        "delete" => return Ok(Action::Delete),
-        _ => {}
-    }
-    let (mut change, mut new, mut is_upsert) = (None, None, false);
-    for (name, json) in
-        source::members(body).map_err(|fault| format!("failed to parse the update: {fault}"))?
-    {
-        match &*name {
-            "doc" => change = Some(json),
-            "upsert" => new = Some(json),
-            "doc_as_upsert" => is_upsert = json.contains("true"),
-            "detect_noop" | "_source" => {}
-            _ => {
-                return Err(format!(
-                    "[update] does not support [{name}]; put the fields to change into [doc]"
-                ));
-            }
-        }
-    }
-    let change = change.ok_or("[update] needs [doc]")?;
-    Ok(Action::Update(
-        change.to_owned(),
-        is_upsert.then_some(change).or(new).map(str::to_owned),
-    ))
+/// One of the actions `index`, `create`, `update` and `delete`, as its body describes it.
+pub(super) struct Change {
+    pub action: Action,
+    pub options: WriteOptions,
+    /// The `_source` of an update, or `null`.
+    pub source: Value,
 }
 
-/// Turns `if_seq_no` into a version of the index. Sequence numbers begin with 0, and versions with 1.
-pub(super) fn if_version(sequence_number: Option<&str>) -> Result<Option<u64>, String> {
-    let read = |text: &str| {
-        text.parse::<u64>()
-            .map(|number| number.saturating_add(1))
-            .map_err(|_| format!("[if_seq_no] must be a number, not [{text}]"))
+impl Change {
+    pub fn read(verb: &str, body: &str, routing: Option<&str>) -> Result<Change, String> {
+        let mut options = WriteOptions::default();
+        options.routing = routing
+            .filter(|routing| !routing.is_empty())
+            .map(str::to_owned);
+        let action = match verb {
+            "index" => Action::Put(body.to_owned()),
+            "create" => Action::Create(body.to_owned()),
+            "update" => return Change::read_update(body, options),
+            _ => {
+                // There is one shard, so a deletion finds its document without the routing.
+                options.routing = None;
+                Action::Delete
+            }
+        };
+        Ok(Change {
+            action,
+            options,
+            source: Value::Null,
+        })
+    }
+
+    fn read_update(body: &str, mut options: WriteOptions) -> Result<Change, String> {
+        // Documents stay text, which keeps their numbers and the order of their members.
+        let mut documents = BTreeMap::new();
+        let mut others = json!({});
+        for (name, json) in
+            source::members(body).map_err(|fault| format!("failed to parse the update: {fault}"))?
+        {
+            match &*name {
+                "doc" | "upsert" => drop(documents.insert(name, json)),
+                "doc_as_upsert" | "detect_noop" | "_source" => {
+                    others[&*name] = json
+                        .parse()
+                        .map_err(|error| format!("failed to parse [{name}]: {error}"))?
+                }
+                _ => {
+                    return Err(format!(
+                        "[update] does not support [{name}]; put the fields to change into [doc]"
+                    ));
+                }
+            }
+        }
+
+        let others = Options::of("update", &others)?;
+        let change = documents.get("doc").ok_or("[update] needs [doc]")?;
+        let new = if others.flag("doc_as_upsert")? == Some(true) {
+            Some(change)
+        } else {
+            documents.get("upsert")
+        };
+        options.writes_unchanged = others.flag("detect_noop")? == Some(false);
+        Ok(Change {
+            action: Action::Update((*change).to_owned(), new.map(|new| (*new).to_owned())),
+            options,
+            source: others.value("_source").clone(),
+        })
+    }
+}
+
+/// Turns `if_seq_no` and `if_primary_term` into a version of the index. Sequence numbers begin with 0, and versions with 1.
+pub(super) fn if_version(
+    sequence_number: Option<&str>,
+    primary_term: Option<&str>,
+) -> Result<Option<u64>, String> {
+    let read = |name, text: Option<&str>| {
+        let parse = |text: &str| {
+            text.parse::<u64>()
+                .map_err(|_| format!("[{name}] must be a number, not [{text}]"))
+        };
+        text.map(parse).transpose()
     };
-    sequence_number.map(read).transpose()
+    match (
+        read("if_seq_no", sequence_number)?,
+        read("if_primary_term", primary_term)?,
+    ) {
+        (None, None) => Ok(None),
+        (None, Some(_)) => Err("[if_primary_term] needs [if_seq_no]".to_owned()),
+        (Some(number), None | Some(1)) => Ok(Some(number.saturating_add(1))),
+        // The term is always 1. No document has the version 0, so the write is a conflict.
+        (Some(_), Some(_)) => Ok(Some(0)),
+    }
 }
 
 impl Object {
@@ -100,27 +153,35 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
                 .into(),
         );
     }
-    let verb = request
-        .parameter("op_type")
-        .filter(|asked| verb == "index" && *asked == "create")
-        .unwrap_or(verb);
-    let (action, if_version) = (
-        action(verb, &request.body)?,
-        if_version(request.parameter("if_seq_no"))?,
-    );
+    let verb = match (verb, request.parameter("op_type")) {
+        (_, None) | ("index", Some("index")) => verb,
+        ("index" | "create", Some("create")) => "create",
+        (_, Some(other)) => {
+            return Err(format!("[op_type] cannot be [{other}] for the action [{verb}]").into());
+        }
+    };
+    let body = if verb == "delete" { "" } else { request.body() };
+    let change = Change::read(verb, body, request.parameter("routing"))?;
     let write = Write {
         index: request.names().to_owned(),
         id: id.map(str::to_owned),
-        action,
-        if_version,
+        action: change.action,
+        if_version: if_version(
+            request.parameter("if_seq_no"),
+            request.parameter("if_primary_term"),
+        )?,
     };
-    let source = if verb == "update" {
-        request.search()?["_source"].take()
-    } else {
-        Value::Null
+    let source = match (verb == "update").then(|| request.source()) {
+        None | Some(Value::Null) => change.source,
+        Some(source) => source,
     };
     let selection = read_selection(&source)?.filter(|_| !source.is_null());
-    let written = request.reach.write(vec![write]).await.remove(0)?;
+
+    let written = request
+        .reach
+        .write_with(vec![(write, change.options)])
+        .await
+        .remove(0)?;
     let (status, mut answer) = describe(&written);
     if selection.is_some() {
         let view = request
@@ -148,11 +209,21 @@ pub(super) async fn write(request: &Request<'_>, verb: &str, id: Option<&str>) -
 
 async fn fetch(request: &Request<'_>, id: &str) -> Result<(String, Option<Document>), Refusal> {
     let (name, id) = (request.names().to_owned(), id.to_owned());
-    Ok(request
+    let (index, document) = request
         .reach
         .look(move |store, disk| store.get(disk, &name, &id))
         .await?
-        .ok_or_else(|| Error::no_index(request.names()))?)
+        .ok_or_else(|| Error::no_index(request.names()))?;
+    if let (Some(version), Some(Document { id, revision, .. })) =
+        (request.parameter("version"), &document)
+        && version != revision.to_string()
+    {
+        let message = format!(
+            "[{id}]: version conflict, the current version is [{revision}], not [{version}]"
+        );
+        return Err(ErrorKind::Conflict.because(message).into());
+    }
+    Ok((index, document))
 }
 
 fn found(
@@ -206,7 +277,7 @@ fn read_wanted(
     let ids: Vec<Value> = body
         .list("ids")
         .iter()
-        .map(|id| serde_json::json!({"_id": id}))
+        .map(|id| json!({"_id": id}))
         .collect();
     let read = |one| {
         let one = Options::of("docs", one)?;
@@ -219,6 +290,7 @@ fn read_wanted(
             one.required("_id")?,
             read_selection(one.get("_source").unwrap_or(&usual))?,
         );
+        // There is one shard.
         one.ignore(&["routing"]);
         one.finish().map(|()| wanted)
     };
@@ -237,7 +309,7 @@ fn read_wanted(
 
 pub(super) async fn get_many(request: &Request<'_>) -> Answer {
     let wanted = read_wanted(request, &request.json()?)?;
-    let mut views = std::collections::BTreeMap::new();
+    let mut views = BTreeMap::new();
     for (index, ..) in &wanted {
         if !views.contains_key(index) {
             views.insert(index.clone(), request.reach.view(index, None).await);

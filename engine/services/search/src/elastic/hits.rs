@@ -117,6 +117,7 @@ pub(super) fn read_selection(source: &Value) -> Result<Option<Selection>, String
         }));
     };
     let options = Options::of("_source", source)?;
+    // There are no vector fields.
     options.ignore(&["exclude_vectors"]);
     let selection = Selection {
         includes: options.texts("includes")?,
@@ -205,10 +206,11 @@ fn read_shape(options: &Options<'_>, usual: &Fragments) -> Result<Fragments, Str
     if shape.tags.iter().any(|tag| tag.len() > 256) {
         return Err("a tag has more than 256 bytes, which is the limit".to_owned());
     }
+    // One highlighter serves all types. It analyses the whole text, and cuts at sentences and words in any language.
+    options.choice("boundary_scanner", &[("sentence", ()), ("chars", ())])?;
     options.ignore(&[
         "type",
         "fragmenter",
-        "boundary_scanner",
         "boundary_scanner_locale",
         "max_analyzed_offset",
     ]);
@@ -285,8 +287,9 @@ impl Wanted<'_> {
                 Ok,
             )
         };
-        let hides_source =
-            options.get("stored_fields").is_some() && options.get("_source").is_none();
+        let hides_source = options.get("stored_fields").is_some()
+            && options.get("_source").is_none()
+            && !options.list("stored_fields").contains(&"_source".into());
         Ok(Wanted {
             selection: read_selection(options.value("_source"))?.filter(|_| !hides_source),
             from,
@@ -417,6 +420,7 @@ impl Wanted<'_> {
             scope.search.document(hit.address)?,
         );
         let mut answer = Object::naming(&view.name, &document.id)
+            .maybe("_routing", scope.search.routing(hit.address)?)
             .maybe("_version", self.has_versions.then_some(document.revision));
         if self.has_sequence_numbers {
             answer = answer.sequenced(document.version);

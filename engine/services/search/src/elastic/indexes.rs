@@ -18,10 +18,7 @@ async fn acknowledge(request: &Request<'_>, command: Command) -> Answer {
 pub(super) async fn create(request: &Request<'_>) -> Answer {
     request
         .reach
-        .propose(Command::Create(
-            request.names().to_owned(),
-            request.json()?.to_string(),
-        ))
+        .create(request.names(), request.json()?)
         .await?;
     Ok(json!({"acknowledged": true, "shards_acknowledged": true, "index": request.names()}).into())
 }
@@ -50,15 +47,17 @@ pub(super) async fn delete(request: &Request<'_>) -> Answer {
 
 /// Adds `settings` or `mappings`.
 pub(super) async fn define(request: &Request<'_>, part: &str) -> Answer {
-    let body = request.json()?;
-    acknowledge(
-        request,
-        Command::Define(
-            request.names().to_owned(),
-            json!({part: body.get(part).unwrap_or(&body)}).to_string(),
-        ),
-    )
-    .await
+    let mut body = request.json()?;
+    // The wrapper is optional. With other members beside it, the whole body is read, and rejected.
+    if body
+        .as_object()
+        .is_some_and(|members| members.len() == 1 && members.contains_key(part))
+    {
+        body = body[part].take();
+    }
+    let names = request.present_names().await?;
+    request.reach.define(&names, json!({part: body})).await?;
+    Ok(json!({"acknowledged": true}).into())
 }
 
 /// There is nothing to do: writes are durable and searchable, and each node merges by itself.
@@ -72,10 +71,14 @@ pub(super) async fn refresh(request: &Request<'_>) -> Answer {
 
 /// The aliases of an index that fit a list of patterns.
 pub(crate) fn aliases(index: &IndexInfo, patterns: &str) -> Value {
-    let fitting = index
-        .aliases
-        .iter()
-        .filter(|(alias, _)| patterns.split(',').any(|pattern| fits(pattern, alias)));
+    // The last pattern that fits decides, and one with `-` excludes.
+    let is_listed = |alias: &str| {
+        let last = patterns
+            .rsplit(',')
+            .find(|pattern| fits(pattern.trim_start_matches('-'), alias));
+        last.is_some_and(|pattern| !pattern.starts_with('-'))
+    };
+    let fitting = index.aliases.iter().filter(|(alias, _)| is_listed(alias));
     fitting
         .map(|(alias, writes)| {
             (
@@ -173,6 +176,15 @@ pub(super) async fn change_aliases(request: &Request<'_>) -> Answer {
 
 pub(super) async fn change_alias(request: &Request<'_>, verb: &str, names: &str) -> Answer {
     let mut options = request.json()?;
+    for (key, in_path) in [("index", request.names()), ("alias", names)] {
+        if !options[key].is_null() && options[key] != in_path {
+            return Err(format!(
+                "[{key}] is {} in the body and [{in_path}] in the path; give one",
+                options[key]
+            )
+            .into());
+        }
+    }
     (options["index"], options["alias"]) = (request.names().into(), names.split(',').collect());
     acknowledge(request, read_changes(&json!({"actions": {verb: options}}))?).await
 }

@@ -61,7 +61,9 @@ pub(super) async fn validate(request: &Request<'_>) -> Answer {
     Ok(answer
         .maybe(
             "explanations",
-            (request.flag("explain") || request.flag("rewrite")).then_some(told),
+            [request.flag("explain"), request.flag("rewrite")]
+                .contains(&true)
+                .then_some(told),
         )
         .into())
 }
@@ -91,6 +93,9 @@ fn tokens(definition: &Definition, body: &Value) -> Result<Vec<Value>, Error> {
         .filter_map(|step| Some((step, options.get(step)?.clone())))
         .collect();
     let analyzer = match (options.text("analyzer")?, options.text("field")?) {
+        (Some(_), _) | (_, Some(_)) if steps != json!({}) => {
+            return Err("[analyzer] and [field] cannot be combined with [tokenizer], [filter] or [char_filter]".to_owned().into());
+        }
         (Some(name), _) => definition.analyzer(&name.into())?,
         (_, Some(name)) => definition.known(&name)?.analyzer.clone(),
         _ if steps == json!({}) => definition.analyzer(&"default".into())?,

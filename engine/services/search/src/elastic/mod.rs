@@ -8,6 +8,7 @@ mod documents;
 mod hits;
 mod indexes;
 mod inspect;
+mod parameters;
 mod query;
 mod reply;
 mod request;
@@ -25,6 +26,7 @@ use holdfast_api::table::{
 use holdfast_host::BoxFuture;
 use http::Method;
 pub(crate) use indexes::aliases;
+pub(crate) use parameters::Parameters;
 use reply::Reply;
 use request::Request;
 
@@ -107,7 +109,11 @@ pub(crate) const PATHS: &[Path] = &[
 
 fn serve(mut call: Call<'_>) -> Answering<'_> {
     Box::pin(async move {
-        let request = match Request::read(&mut call).await {
+        let parameters = match Parameters::parse(call.head.uri.query()) {
+            Ok(parameters) => parameters,
+            Err(problem) => return Ok(Reply::refusing(&problem.into()).into_response()),
+        };
+        let request = match Request::read(&mut call, &parameters).await {
             Ok(request) => request,
             Err(refusal) => return Ok(Reply::refusing(&refusal).into_response()),
         };
@@ -117,13 +123,19 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
             call.head.method.as_str()
         };
         let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
+        request.begin(method, &path);
+        let is_pretty = request.flag("pretty");
+        let filter_path = request.list("filter_path");
+
         let change =
             || changes(&request, method, &path).filter(|_| call.operation.effect == Effect::Change);
         let answer = match reads(&request, method, &path).or_else(change) {
             Some(answer) => {
                 async {
                     request.check().await?;
-                    answer.await
+                    let reply = answer.await?;
+                    parameters.finish()?;
+                    Ok(reply)
                 }
                 .await
             }
@@ -135,14 +147,9 @@ fn serve(mut call: Call<'_>) -> Answering<'_> {
         };
         let reply = answer.map_or_else(
             |refusal| Reply::refusing(&refusal),
-            |reply| reply.filtered(&request),
+            |reply| reply.filtered(&filter_path),
         );
-        Ok(if request.flag("pretty") {
-            reply.indented()
-        } else {
-            reply
-        }
-        .into_response())
+        Ok(if is_pretty { reply.indented() } else { reply }.into_response())
     })
 }
 
@@ -154,7 +161,12 @@ fn reads<'a>(
 ) -> Option<BoxFuture<'a, Answer>> {
     Some(match (method, path) {
         ("GET", []) if request.indexes.is_none() => Box::pin(async { Ok(cluster::info()) }),
-        ("GET", ["_cluster", "health", ..]) => Box::pin(cluster::health(request)),
+        (_, ["_cluster" | "_cat", ..] | ["_search", "scroll", ..]) if request.indexes.is_some() => {
+            return None;
+        }
+        ("GET", ["_cluster", "health", names @ ..]) => {
+            Box::pin(cluster::health(request, names.first().unwrap_or(&"*")))
+        }
         ("GET", ["_cluster", "state", "metadata", names]) => {
             Box::pin(cluster::state(request, names))
         }
@@ -200,6 +212,7 @@ fn changes<'a>(
 ) -> Option<BoxFuture<'a, Answer>> {
     Some(match (method, path) {
         ("PUT" | "POST", ["_bulk"]) => Box::pin(bulk::bulk(request)),
+        ("POST", ["_aliases" | "_reindex"]) if request.indexes.is_some() => return None,
         ("POST", ["_aliases"]) => Box::pin(indexes::change_aliases(request)),
         ("POST", ["_reindex"]) => Box::pin(by_query::reindex(request)),
         _ if request.indexes.is_none() => return None,

@@ -1,6 +1,5 @@
 //! Writes answers and errors.
 
-use super::Request;
 use crate::handle::Refusal;
 use holdfast_api::{ProblemKind, ReplyBody, call::json_response};
 use holdfast_fulltext::{ErrorKind, source::Selection};
@@ -145,12 +144,12 @@ impl Reply {
     }
 
     /// Applies `filter_path`.
-    pub fn filtered(self, request: &Request<'_>) -> Reply {
+    pub fn filtered(self, paths: &[&str]) -> Reply {
         let mut selection = Selection::default();
-        for path in request.list("filter_path") {
+        for path in paths {
             match path.strip_prefix('-') {
                 Some(path) => selection.excludes.push(path.to_owned()),
-                None => selection.includes.push(path.to_owned()),
+                None => selection.includes.push((*path).to_owned()),
             }
         }
         match self.is_json() && selection != Selection::default() {

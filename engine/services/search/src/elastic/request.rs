@@ -1,19 +1,16 @@
 //! Reads the path, the parameters and the body of a request.
 
-use super::ROOT;
+use super::{Parameters, ROOT};
 use crate::handle::{Reach, Refusal};
-use holdfast_api::{Problem, ProblemKind, Query, percent_decode, table::Call};
-use holdfast_fulltext::{
-    Absent, Error,
-    options::{Options, instead},
-};
+use holdfast_api::{Problem, ProblemKind, percent_decode, table::Call};
+use holdfast_fulltext::{Absent, Error, options::Options, source::check_unique_names};
 use holdfast_host::Moment;
 use http::header::CONTENT_ENCODING;
 use serde_json::{Map, Value, json};
-use std::{collections::BTreeMap, io::Read};
+use std::io::Read;
 
 /// Parameters that stand for members of the body.
-const IN_BODY: [&str; 9] = [
+const IN_BODY: [&str; 8] = [
     "from",
     "size",
     "track_total_hits",
@@ -22,25 +19,16 @@ const IN_BODY: [&str; 9] = [
     "version",
     "seq_no_primary_term",
     "min_score",
-    "stored_fields",
 ];
 /// Parameters that describe the query `q`, with their names in `query_string`.
-const OF_QUERY: [(&str, &str); 5] = [
+const OF_QUERY: [(&str, &str); 6] = [
     ("q", "query"),
     ("df", "default_field"),
     ("default_operator", "default_operator"),
     ("analyzer", "analyzer"),
     ("lenient", "lenient"),
+    ("analyze_wildcard", "analyze_wildcard"),
 ];
-/// Other parameters that some handler reads.
-const READ: &str = "pretty filter_path ignore_unavailable sort _source _source_includes _source_excludes scroll scroll_id keep_alive \
-    typed_keys rest_total_hits_as_int op_type if_seq_no if_primary_term conflicts max_docs wait_for_completion format h v bytes s allow_no_indices";
-/// Parameters that change no result here: there is one shard, and writes are durable and searchable when they are acknowledged.
-const WITHOUT_EFFECT: &str = "refresh routing preference timeout master_timeout cluster_manager_timeout wait_for_active_shards human \
-    error_trace request_cache search_type expand_wildcards allow_partial_search_results retry_on_conflict realtime \
-    analyze_wildcard rewrite all_shards local level wait_for_status wait_for_no_relocating_shards max_num_segments only_expunge_deletes \
-    flush force wait_if_ongoing slices scroll_size requests_per_second max_concurrent_searches batched_reduce_size reopen \
-    ccs_minimize_roundtrips max_concurrent_shard_requests include_defaults _source_exclude_vectors";
 
 pub(super) struct Request<'a> {
     pub reach: Reach<'a>,
@@ -48,8 +36,8 @@ pub(super) struct Request<'a> {
     pub indexes: Option<String>,
     /// The rest of the path.
     pub path: Vec<String>,
-    parameters: BTreeMap<String, String>,
-    pub body: String,
+    pub parameters: &'a Parameters,
+    body: String,
     /// Refuses a caller who may only read.
     pub may_write: Result<(), Problem>,
     began: Moment,
@@ -105,13 +93,29 @@ pub(super) fn object(text: &str) -> Result<Value, String> {
     } else {
         serde_json::from_str(text)
     };
-    members
-        .map(Value::Object)
-        .map_err(|error| format!("the body is not a JSON object: {error}"))
+    let members = members.map_err(|error| format!("the body is not a JSON object: {error}"))?;
+    check_unique_names(text)?;
+    Ok(members.into())
+}
+
+/// Rejects a value of `expand_wildcards` that would leave out indexes. All indexes are open, and none is hidden.
+pub(super) fn check_expansion(states: &str) -> Result<(), String> {
+    if states
+        .split(',')
+        .any(|state| matches!(state, "open" | "all"))
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "[expand_wildcards] must include [open] or [all], since all indexes are open, and is [{states}]"
+    ))
 }
 
 impl<'a> Request<'a> {
-    pub async fn read(call: &mut Call<'a>) -> Result<Request<'a>, Refusal> {
+    pub async fn read<'c: 'a>(
+        call: &mut Call<'c>,
+        parameters: &'a Parameters,
+    ) -> Result<Request<'a>, Refusal> {
         let (reach, uri) = (Reach::new(call.backend, call.parts)?, &call.head.uri);
         let text = |bytes: bytes::Bytes| String::from_utf8_lossy(&bytes).into_owned();
         let segments = uri.path()[ROOT.len()..]
@@ -124,10 +128,6 @@ impl<'a> Request<'a> {
             .first()
             .is_some_and(|first| !first.starts_with('_') || first == "_all")
             .then(|| path.remove(0));
-        let parameters: BTreeMap<_, _> = Query::parse(uri.query())?
-            .into_parameters()
-            .map(|(name, value)| (name, text(value)))
-            .collect();
         let limit = if path == ["_bulk"] {
             reach.handle.limits.bulk_bytes
         } else {
@@ -135,7 +135,10 @@ impl<'a> Request<'a> {
         };
         let body = read_body(call, limit).await?;
         Ok(Request {
-            reach,
+            reach: Reach {
+                parameters: Some(parameters),
+                ..reach
+            },
             indexes,
             path,
             parameters,
@@ -148,26 +151,17 @@ impl<'a> Request<'a> {
         })
     }
 
-    /// Refuses unknown parameters, and a pattern without indexes if the request says so.
+    pub fn begin(&self, method: &str, path: &[&str]) {
+        self.parameters.begin(method, path, &self.body);
+    }
+
+    /// Applies the parameters that say how patterns of indexes are expanded.
     pub async fn check(&self) -> Result<(), Refusal> {
-        let known = || {
-            READ.split(' ')
-                .chain(IN_BODY)
-                .chain(OF_QUERY.map(|(name, _)| name))
-                .chain(WITHOUT_EFFECT.split(' '))
-        };
-        if let Some(name) = self
-            .parameters
-            .keys()
-            .find(|name| !known().any(|known| known == *name))
-        {
-            return Err(format!(
-                "the parameter [{name}] is not supported{}",
-                instead(name, &known().collect::<Vec<_>>())
-            )
-            .into());
+        let has_pattern = self.names().contains('*') || self.names() == "_all";
+        if let Some(states) = self.parameter("expand_wildcards").filter(|_| has_pattern) {
+            check_expansion(states)?;
         }
-        if self.parameter("allow_no_indices") == Some("false")
+        if self.parameters.flag("allow_no_indices") == Some(false)
             && self
                 .reach
                 .describe(self.names(), Absent::Skipped)
@@ -184,20 +178,33 @@ impl<'a> Request<'a> {
         self.indexes.as_deref().unwrap_or("*")
     }
 
-    pub fn parameter(&self, name: &str) -> Option<&str> {
-        self.parameters.get(name).map(String::as_str)
+    /// The named indexes for a command, which rejects absent ones: without them if `ignore_unavailable` says so.
+    pub async fn present_names(&self) -> Result<String, Refusal> {
+        if self.absent() == Absent::Refused {
+            return Ok(self.names().to_owned());
+        }
+        let indexes = self.reach.describe(self.names(), Absent::Skipped).await?;
+        // The exclusion keeps the list valid if no index is left.
+        let names = ["-*"]
+            .into_iter()
+            .chain(indexes.iter().map(|index| index.name.as_str()));
+        Ok(names.collect::<Vec<_>>().join(","))
+    }
+
+    pub fn parameter(&self, name: &'static str) -> Option<&str> {
+        self.parameters.get(name)
     }
 
     /// A parameter with commas.
-    pub fn list(&self, name: &str) -> Vec<&str> {
+    pub fn list(&self, name: &'static str) -> Vec<&str> {
         self.parameter(name)
             .into_iter()
             .flat_map(|list| list.split(','))
             .collect()
     }
 
-    pub fn flag(&self, name: &str) -> bool {
-        self.parameter(name).is_some_and(|value| value != "false")
+    pub fn flag(&self, name: &'static str) -> bool {
+        self.parameters.flag(name).unwrap_or(false)
     }
 
     pub fn absent(&self) -> Absent {
@@ -213,34 +220,51 @@ impl<'a> Request<'a> {
         self.reach.backend.host.now().since(self.began).as_millis() as u64
     }
 
-    pub fn json(&self) -> Result<Value, String> {
-        object(&self.body)
+    pub fn body(&self) -> &str {
+        self.parameters.consume_body();
+        &self.body
     }
 
-    /// The body, with these parameters as members, and with the query that `q` gives.
-    pub fn json_with(&self, names: &[&str]) -> Result<Value, String> {
+    pub fn json(&self) -> Result<Value, String> {
+        object(self.body())
+    }
+
+    /// The body, with these parameters as members.
+    pub fn json_with(&self, names: &[&'static str]) -> Result<Value, String> {
         let mut body = self.json()?;
-        for (name, value) in names
-            .iter()
-            .filter_map(|name| Some((name, self.parameter(name)?)))
-        {
-            body[name] = if value.is_empty() { "true" } else { value }.into();
-        }
-        if self.parameter("q").is_some() {
-            let options: Value = OF_QUERY
-                .iter()
-                .filter_map(|(name, member)| Some((*member, self.parameter(name)?)))
-                .collect();
-            body["query"] = json!({"query_string": options});
+        for name in names {
+            if let Some(value) = self.parameter(name) {
+                body[name] = if value.is_empty() { "true" } else { value }.into();
+            }
         }
         Ok(body)
     }
 
+    /// The query that the parameter `q` gives.
+    fn query_parameter(&self) -> Option<Value> {
+        self.parameter("q")?;
+        let options: Value = OF_QUERY
+            .iter()
+            .filter_map(|(name, member)| Some((*member, self.parameter(name)?)))
+            .collect();
+        Some(json!({"query_string": options}))
+    }
+
+    /// The query of a body or of the parameter `q`, or `null`.
+    pub fn query_of(&self, body: &Options<'_>) -> Result<Value, String> {
+        match (self.query_parameter(), body.get("query")) {
+            (Some(_), Some(_)) => {
+                Err("the request has both the parameter [q] and a [query]; give one".to_owned())
+            }
+            (parameter, member) => Ok(parameter.or(member.cloned()).unwrap_or_default()),
+        }
+    }
+
     /// The query of a request that has nothing else.
     pub fn query(&self) -> Result<Value, String> {
-        let body = self.json_with(&["min_score"])?;
+        let body = self.json()?;
         let options = Options::of("request", &body)?;
-        let query = options.value("query").clone();
+        let query = self.query_of(&options)?;
         options.finish().map(|()| query)
     }
 
@@ -250,16 +274,23 @@ impl<'a> Request<'a> {
         match self.parameter("_source") {
             Some("false") => false.into(),
             None if includes.is_empty() && excludes.is_empty() => Value::Null,
-            None | Some("true" | "") => json!({"includes": includes, "excludes": excludes}),
-            Some(_) => json!({"includes": self.list("_source"), "excludes": excludes}),
+            Some(list) if includes.is_empty() && !matches!(list, "true" | "") => {
+                json!({"includes": self.list("_source"), "excludes": excludes})
+            }
+            _ => json!({"includes": includes, "excludes": excludes}),
         }
     }
 
     /// The body of a search, with all that the parameters add.
     pub fn search(&self) -> Result<Value, String> {
         let mut body = self.json_with(&IN_BODY)?;
-        if self.parameter("sort").is_some() {
-            body["sort"] = self.list("sort").into();
+        for name in ["sort", "stored_fields"] {
+            if self.parameter(name).is_some() {
+                body[name] = self.list(name).into();
+            }
+        }
+        if let Some(query) = self.query_parameter() {
+            body["query"] = query;
         }
         if !self.source().is_null() {
             body["_source"] = self.source();

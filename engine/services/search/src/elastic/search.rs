@@ -5,15 +5,15 @@ use super::{
     hits::{Budget, Scope, Wanted},
     query,
     reply::{Object, SHARDS},
-    request::object,
+    request::{check_expansion, object},
     suggest,
 };
 use crate::handle::Refusal;
 use holdfast_fulltext::{
-    Command, Error, ErrorKind, Key, Search, View,
+    Absent, Command, Error, ErrorKind, Key, Search, View,
     date::duration,
     lucene::{Occur, Query},
-    options::{Options, listed, text_of},
+    options::{Options, text_of},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ impl Progress {
             filters: Default::default(),
         };
         let (aggregations, suggestions) = (
-            body.get("aggs").or(body.get("aggregations")),
+            Some(body.either("aggs", "aggregations")?).filter(|all| !all.is_null()),
             body.get("suggest"),
         );
         let only_suggests =
@@ -85,6 +85,7 @@ impl Progress {
                     .collect()
             }
         };
+        // A search always runs to its end, and there are no statistics by group.
         body.ignore(&["timeout", "stats"]);
         body.finish()?;
         if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
@@ -152,11 +153,8 @@ fn pin_named(id: &str) -> Result<u64, String> {
 }
 
 async fn pin(request: &Request<'_>, keep: i64) -> Result<u64, Refusal> {
-    Ok(request
-        .reach
-        .propose(Command::Pin(request.names().to_owned(), keep))
-        .await?
-        .pins[0])
+    let names = request.present_names().await?;
+    Ok(request.reach.propose(Command::Pin(names, keep)).await?.pins[0])
 }
 
 async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, String), Refusal> {
@@ -167,39 +165,105 @@ async fn pinned(request: &Request<'_>, pin: u64) -> Result<(Vec<Arc<View>>, Stri
     Ok(found.ok_or_else(|| ErrorKind::NoPin.because("No search context found"))?)
 }
 
-async fn once(request: &Request<'_>, names: &str, body: Value) -> Result<Object, Refusal> {
-    let point = body["pit"]["id"].as_str().map(str::to_owned);
-    let views = match &point {
-        None => request.reach.views(names, request.absent()).await?,
-        Some(id) => {
-            let (views, note) = pinned(request, pin_named(id)?).await?;
-            if let Some(time) = body["pit"]["keep_alive"].as_str() {
-                request
-                    .reach
-                    .propose(Command::Renew(pin_named(id)?, keep(time)?, note))
-                    .await?;
-            }
-            views
+/// The indexes of one search.
+struct Target {
+    /// `None` for all indexes, or those of a point in time.
+    names: Option<String>,
+    absent: Absent,
+}
+
+impl Target {
+    fn of(request: &Request<'_>) -> Target {
+        Target {
+            names: request.indexes.clone(),
+            absent: request.absent(),
         }
-    };
-    Ok(Progress::new(request, body)
-        .go_on(request, views)
-        .await?
-        .0
-        .maybe("pit_id", point))
+    }
+
+    /// Reads the header line of a search in `_msearch`.
+    fn of_header(request: &Request<'_>, header: &str) -> Result<Target, String> {
+        let header = object(header)?;
+        let options = Options::of("msearch header", &header)?;
+        let default = Target::of(request);
+        let names = Some(options.texts("index")?.join(",")).filter(|names| !names.is_empty());
+        let absent = options.choice(
+            "ignore_unavailable",
+            &[("true", Absent::Skipped), ("false", Absent::Refused)],
+        )?;
+        options.choice("allow_no_indices", &[("true", ())])?;
+        if options.get("expand_wildcards").is_some() {
+            check_expansion(&options.texts("expand_wildcards")?.join(","))?;
+        }
+        // Without effect for the same reasons as in the URL. No index is throttled, and types no longer exist.
+        options.ignore(&[
+            "routing",
+            "preference",
+            "search_type",
+            "request_cache",
+            "allow_partial_search_results",
+            "ccs_minimize_roundtrips",
+            "ignore_throttled",
+            "type",
+        ]);
+        options.finish()?;
+
+        Ok(Target {
+            names: names.or(default.names),
+            absent: absent.unwrap_or(default.absent),
+        })
+    }
+}
+
+async fn once(request: &Request<'_>, target: &Target, body: Value) -> Result<Object, Refusal> {
+    let progress = Progress::new(request, body);
+    let point = progress.body["pit"].clone();
+    if point.is_null() {
+        let names = target.names.as_deref().unwrap_or("*");
+        let views = request.reach.views(names, target.absent).await?;
+        return Ok(progress.go_on(request, views).await?.0);
+    }
+    if let Some(names) = target
+        .names
+        .as_deref()
+        .filter(|names| !matches!(*names, "*" | "_all"))
+    {
+        return Err(format!("[pit] has its own indexes, and cannot be used with [{names}]").into());
+    }
+
+    let (id, keep_alive) = read_point(&point)?;
+    let pin = pin_named(&id)?;
+    let (views, note) = pinned(request, pin).await?;
+    if let Some(time) = keep_alive {
+        request
+            .reach
+            .propose(Command::Renew(pin, keep(&time)?, note))
+            .await?;
+    }
+    Ok(progress.go_on(request, views).await?.0.with("pit_id", id))
+}
+
+/// Returns `id` and `keep_alive`.
+fn read_point(point: &Value) -> Result<(String, Option<String>), String> {
+    let options = Options::of("pit", point)?;
+    let members = (options.required("id")?, options.text("keep_alive")?);
+    options.finish().map(|()| members)
 }
 
 pub(super) async fn search(request: &Request<'_>) -> Answer {
     let mut body = request.search()?;
     let Some(keep) = request.parameter("scroll").map(keep).transpose()? else {
-        return Ok(once(request, request.names(), body).await?.into());
+        return Ok(once(request, &Target::of(request), body).await?.into());
     };
     if text_of(&body["from"]).is_some_and(|from| from != "0") {
         return Err("using [from] is not allowed in a scroll".to_owned().into());
     }
+    if !body["pit"].is_null() {
+        return Err("using [pit] is not allowed in a scroll".to_owned().into());
+    }
     body["track_total_hits"] = true.into();
+    let progress = Progress::new(request, body);
     let pin = pin(request, keep).await?;
-    let answer = turn_page(request, pin, keep, Some(Progress::new(request, body))).await;
+    let answer = turn_page(request, pin, keep, Some(progress)).await;
     if answer.is_err() {
         // It would expire anyway.
         let _ = request.reach.propose(Command::Unpin(Some(vec![pin]))).await;
@@ -209,9 +273,12 @@ pub(super) async fn search(request: &Request<'_>) -> Answer {
 
 async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Progress>) -> Answer {
     let (views, note) = pinned(request, pin).await?;
-    let progress = first
+    let mut progress = first
         .or_else(|| serde_json::from_str(&note).ok())
         .ok_or_else(|| "this is a point in time, not a scroll".to_owned())?;
+    let flag = |name, first| request.parameters.flag(name).unwrap_or(first);
+    progress.is_total_bare = flag("rest_total_hits_as_int", progress.is_total_bare);
+    progress.is_typed = flag("typed_keys", progress.is_typed);
     let (answer, progress) = progress.go_on(request, views).await?;
     request
         .reach
@@ -225,15 +292,21 @@ async fn turn_page(request: &Request<'_>, pin: u64, keep: i64, first: Option<Pro
 }
 
 pub(super) async fn scroll(request: &Request<'_>, id: Option<&str>) -> Answer {
-    let body = request.json_with(&["scroll", "scroll_id"])?;
-    let pin = pin_named(body["scroll_id"].as_str().or(id).unwrap_or_default())?;
-    turn_page(
-        request,
-        pin,
-        keep(body["scroll"].as_str().unwrap_or("0"))?,
-        None,
-    )
-    .await
+    let (pin, keep) = read_scroll(request, id)?;
+    turn_page(request, pin, keep, None).await
+}
+
+/// Returns the pin and the time to keep it. The body overrides the URL.
+fn read_scroll(request: &Request<'_>, id: Option<&str>) -> Result<(u64, i64), String> {
+    let body = request.json()?;
+    let options = Options::of("scroll", &body)?;
+    let text = |name| {
+        let parameter = request.parameter(name).map(str::to_owned);
+        options.text(name).map(|member| member.or(parameter))
+    };
+    let pin = pin_named(text("scroll_id")?.as_deref().or(id).unwrap_or_default())?;
+    let keep = keep(text("scroll")?.as_deref().unwrap_or("0"))?;
+    options.finish().map(|()| (pin, keep))
 }
 
 pub(super) async fn open_point(request: &Request<'_>) -> Answer {
@@ -254,10 +327,11 @@ pub(super) async fn open_point(request: &Request<'_>) -> Answer {
 
 pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
     let body = request.json_with(&["scroll_id"])?;
-    let named = listed(body.get("id").unwrap_or(&body["scroll_id"]))
-        .iter()
-        .filter_map(Value::as_str)
-        .chain(ids);
+    let named = Options::of("request", &body).and_then(|options| {
+        let named = [options.texts("id")?, options.texts("scroll_id")?].concat();
+        options.finish().map(|()| named)
+    })?;
+    let named = named.iter().map(String::as_str).chain(ids);
     let ids: Vec<&str> = named.flat_map(|ids| ids.split(',')).collect();
     let pins: Option<Vec<u64>> = (ids != ["_all"])
         .then(|| ids.iter().map(|id| pin_named(id)).collect())
@@ -284,7 +358,7 @@ pub(super) async fn close(request: &Request<'_>, ids: Option<&str>) -> Answer {
 
 pub(super) async fn many(request: &Request<'_>) -> Answer {
     let (lines, mut answers, budget) = (
-        request.body.trim_end().lines().collect::<Vec<_>>(),
+        request.body().trim_end().lines().collect::<Vec<_>>(),
         Vec::new(),
         Budget::default(),
     );
@@ -293,22 +367,12 @@ pub(super) async fn many(request: &Request<'_>) -> Answer {
             .to_owned()
             .into());
     };
+    if pairs.is_empty() {
+        return Err("the request has no searches".to_owned().into());
+    }
     for [header, body] in pairs {
-        let names = listed(&object(header)?["index"])
-            .iter()
-            .filter_map(text_of)
-            .collect::<Vec<_>>()
-            .join(",");
-        let answer = once(
-            request,
-            if names.is_empty() {
-                request.names()
-            } else {
-                &names
-            },
-            object(body)?,
-        )
-        .await;
+        let target = Target::of_header(request, header)?;
+        let answer = once(request, &target, object(body)?).await;
         answers.push(budget.spend(answer.map_or_else(
             |refusal| Object::default().refusing(&refusal),
             |answer| answer.with("status", 200),

@@ -157,25 +157,46 @@ impl Suggester<'_> {
         Ok(entries)
     }
 
-    /// Replaces each word that the field lacks. There is no language model, so its options have no effect.
+    /// Replaces each word that the field lacks.
     fn phrase(&self) -> Result<Vec<Value>, Error> {
+        // These tune a language model, and there is none.
         self.options.ignore(&[
             "gram_size",
-            "direct_generator",
             "confidence",
-            "max_errors",
             "real_word_error_likelihood",
             "smoothing",
         ]);
+        for generator in self.options.list("direct_generator") {
+            let generator = Options::of("direct_generator", generator)?;
+            // These choose candidates for that model.
+            generator.ignore(&[
+                "field",
+                "suggest_mode",
+                "size",
+                "min_word_length",
+                "prefix_length",
+                "max_edits",
+            ]);
+            generator.finish()?;
+        }
+        let max_errors = match self.options.number("max_errors")? {
+            Some(share @ ..1.0) => (share * self.text.split_whitespace().count() as f64)
+                .round()
+                .max(1.0) as usize,
+            count => count.map_or(usize::MAX, |count| count as usize),
+        };
+
         let tags = Options::of("highlight", self.options.value("highlight"))?;
         let (before, after) = (
             tags.text("pre_tag")?.unwrap_or_default(),
             tags.text("post_tag")?.unwrap_or_default(),
         );
+        tags.finish()?;
         let mut options = Vec::new();
         for (view, field) in &self.fields {
             let (mut text, mut marked) = (self.text.clone(), self.text.clone());
-            let corrections = view.corrections(&[field], &self.text, &|_| true)?;
+            let mut corrections = view.corrections(&[field], &self.text, &|_| true)?;
+            corrections.truncate(max_errors);
             for (bytes, word) in corrections.iter().rev() {
                 text.replace_range(bytes.clone(), word);
                 marked.replace_range(bytes.clone(), &format!("{before}{word}{after}"));
@@ -203,7 +224,9 @@ impl Suggester<'_> {
             allowed
         };
         let prefix = fuzzy.count("prefix_length")?.unwrap_or(1);
-        fuzzy.ignore(&["transpositions", "unicode_aware"]);
+        fuzzy.choice("transpositions", &[("true", ())])?;
+        // Edits are always counted in characters.
+        fuzzy.ignore(&["unicode_aware"]);
         fuzzy.finish().map(|()| Fuzzy {
             prefix,
             ..allowed.of(self.text.clone())

@@ -11,6 +11,8 @@ mod commands;
 mod files;
 mod lucene;
 mod odd_input;
+mod options;
+mod round_trip;
 
 use holdfast_fixtures::Engine;
 use proptest::{

@@ -17,6 +17,7 @@ impl Aggregation<'_> {
     pub(super) fn metric(&self) -> Result<Value, Error> {
         let source = self.source()?;
         if self.kind == "cardinality" {
+            // The count is exact.
             self.options.ignore(&["precision_threshold"]);
             return Ok(json!({"value": self.groups(&source)?.len()}));
         }
@@ -98,6 +99,7 @@ impl Aggregation<'_> {
             source.tell(&mut keyed, &format!("{percent:?}"), value);
             listed.push(json!({"key": percent, "value": value}));
         }
+        // These tune an approximation, and percentiles are exact.
         self.options.ignore(&["tdigest", "hdr"]);
         Ok(
             json!({"values": if self.options.flag("keyed")? == Some(false) { listed.into() } else { keyed }}),

@@ -69,10 +69,7 @@ pub(super) fn of(scope: &Scope<'_>, all: &Value, documents: &[Address]) -> Resul
     let mut answers = Map::new();
     for (name, one) in Options::of("aggs", all)?.others() {
         let one = Options::of(name, one)?;
-        let (inner, meta) = (
-            one.get("aggs").unwrap_or(one.value("aggregations")),
-            one.get("meta"),
-        );
+        let (inner, meta) = (one.either("aggs", "aggregations")?, one.get("meta"));
         let (kind, body) = one.other("one kind of aggregation")?;
         let aggregation = Aggregation {
             scope,
@@ -110,6 +107,10 @@ impl<'a> Aggregation<'a> {
             _ => self.metric()?,
         };
         self.options.finish()?;
+        if answer["buckets"] == json!([]) || answer["buckets"] == json!({}) {
+            // No bucket has read the inner aggregations, and they must be valid whatever the documents.
+            of(self.scope, self.inner, &[])?;
+        }
         Ok(answer)
     }
 
@@ -207,6 +208,15 @@ impl<'a> Aggregation<'a> {
             self.scope.search.valued(&name)?,
             query::read_context(&self.options, self.scope.now)?,
         );
+        if context.format.is_some()
+            && field.is_some_and(|field| matches!(field.kind, Kind::Whole(_) | Kind::Real))
+        {
+            return Err(format!(
+                "[{}] supports [format] only for dates, and [{name}] has numbers",
+                self.kind
+            )
+            .into());
+        }
         let source = Source {
             name,
             field,
@@ -229,7 +239,11 @@ impl<'a> Aggregation<'a> {
         source: &Source<'_>,
         mut visit: impl FnMut(Address, f64),
     ) -> Result<(), Error> {
-        let missing = source.missing.as_ref().and_then(Key::number);
+        let missing = match &source.missing {
+            // Without a field, its type was unknown.
+            Some(Key::Text(text)) if source.field.is_none() => Some(source.number(text)?),
+            missing => missing.as_ref().and_then(Key::number),
+        };
         self.scope
             .search
             .numbers(&source.name, self.documents, &mut |address, key| {

@@ -38,17 +38,23 @@ impl Aggregation<'_> {
         let groups = self.ordered(groups, &json!({"_count": "desc"}))?;
         let (shown, others) =
             groups.split_at(groups.len().min(self.options.count("size")?.unwrap_or(10)));
+        // These trade accuracy for memory, and counts are exact.
         self.options.ignore(&[
             "shard_size",
             "shard_min_doc_count",
             "execution_hint",
             "collect_mode",
-            "show_term_doc_count_error",
         ]);
+        let mut buckets = self.keyed_buckets(&source, shown)?;
+        if self.options.flag("show_term_doc_count_error")? == Some(true) {
+            for bucket in &mut buckets {
+                bucket["doc_count_error_upper_bound"] = 0.into();
+            }
+        }
         Ok(json!({
             "doc_count_error_upper_bound": 0,
             "sum_other_doc_count": others.iter().map(|(_, documents)| documents.len()).sum::<usize>(),
-            "buckets": self.keyed_buckets(&source, shown)?,
+            "buckets": buckets,
         }))
     }
 

@@ -6,7 +6,7 @@ use holdfast_fulltext::{
     Context, Definition, Error, Field, ID, Kind, View,
     date::{DateFormat, Zone},
     lucene::{Case, End, Leaf, Occur, Query, Test},
-    options::{Options, fits, instead, listed, text_of},
+    options::{Options, instead, listed, text_of},
 };
 use serde_json::{Value, json};
 use std::{cell::Cell, sync::Arc};
@@ -41,7 +41,6 @@ const MAX_TERMS: usize = 65_536;
 /// Reads a query for an index. `null` matches everything.
 pub(super) fn read(view: &View, query: &Value, now: i64) -> Result<Query, Error> {
     let reader = Reader {
-        index: &view.name,
         definition: &view.definition,
         now,
         clauses: Cell::new(0),
@@ -100,7 +99,6 @@ pub(super) fn read_context(options: &Options<'_>, now: i64) -> Result<Context, S
 }
 
 struct Reader<'a> {
-    index: &'a str,
     definition: &'a Definition,
     now: i64,
     /// The leaves that were read.
@@ -123,6 +121,7 @@ impl Reader<'_> {
             body = if body.is_object() { body } else { &long };
         }
         let (options, before) = (Options::of(kind, body)?, self.clauses.get());
+        // Read by `named`.
         options.ignore(&["_name"]);
         let boost = options.number("boost")?.unwrap_or(1.0) as f32;
         let query = self.of_kind(kind, field, &options)?;
@@ -193,25 +192,29 @@ impl Reader<'_> {
                 clauses.push((occur, self.query(clause)?));
             }
         }
-        options.ignore(&["adjust_pure_negative"]);
-        let mut query = text::Minimum::read(options)?.apply(if clauses.is_empty() {
-            Query::All
-        } else {
-            Query::of(clauses)
-        });
-        query.exclude_from_all();
-        Ok(query)
+        let minimum = text::Minimum::read(options)?;
+        let adjusts = options.flag("adjust_pure_negative")?.unwrap_or(true);
+        if clauses.is_empty() {
+            return Ok(Query::All);
+        }
+        if clauses.iter().any(|(occur, _)| *occur != Occur::MustNot) {
+            return Ok(minimum.apply(Query::of(clauses)));
+        }
+        if !adjusts {
+            return Ok(Query::Nothing);
+        }
+
+        // As in OpenSearch, a group that only excludes has no minimum.
+        clauses.push((Occur::Filter, Query::All));
+        Ok(Query::of(clauses))
     }
 
     fn any_of(&self, name: &str, values: &[String]) -> Result<Query, String> {
-        match self.definition.field(name) {
+        match self.definition.queried(name) {
             _ if values.len() > MAX_TERMS => Err(format!(
                 "the query has {} values, and the limit is {MAX_TERMS}",
                 values.len()
             )),
-            None if name == "_index" && values.iter().any(|pattern| fits(pattern, self.index)) => {
-                Ok(Query::All)
-            }
             None => Ok(Query::Nothing),
             Some(field) => field.any_of(values, &Context::at(self.now)),
         }
@@ -219,6 +222,9 @@ impl Reader<'_> {
 
     fn range(&self, name: &str, options: &Options<'_>) -> Result<Query, String> {
         let end = |[beyond, from, old, includes]: [&'static str; 4]| {
+            for (one, other) in [(beyond, from), (beyond, old), (from, old)] {
+                options.either(one, other)?;
+            }
             let (beyond, includes) = (
                 options.text(beyond)?,
                 options.flag(includes)?.unwrap_or(true),
@@ -235,7 +241,7 @@ impl Reader<'_> {
         let context = read_context(options, self.now)?;
         Ok(self
             .definition
-            .field(name)
+            .queried(name)
             .map(|field| field.query(&range, &context))
             .transpose()?
             .flatten()
@@ -244,22 +250,33 @@ impl Reader<'_> {
 
     /// Reads a query with one value, which is not analysed.
     fn single(&self, kind: &str, name: &str, options: &Options<'_>) -> Result<Query, String> {
-        let value = options
-            .text("wildcard")?
-            .map_or_else(|| options.required("value"), Ok)?;
-        let case = options
-            .choice(
-                "case_insensitive",
-                &[("true", Case::Ignored), ("false", Case::Exact)],
-            )?
-            .unwrap_or(Case::Exact);
-        let slips = text::Slips::read(
-            options,
-            ["prefix_length", "max_expansions", "transpositions"],
-        )?;
+        let key = if kind == "wildcard" && options.get("value").is_none() {
+            "wildcard"
+        } else {
+            "value"
+        };
+        let value = options.required(key)?;
+        let mut case = Case::Exact;
+        let mut slips = None;
+        if kind == "fuzzy" {
+            slips = Some(text::Slips::read(
+                options,
+                [
+                    "prefix_length",
+                    "max_expansions",
+                    "transpositions",
+                    "rewrite",
+                ],
+            )?);
+        } else {
+            if options.flag("case_insensitive")? == Some(true) {
+                case = Case::Ignored;
+            }
+            text::check_rewrite(options)?;
+        }
         options.choice("flags", &[("ALL", ())])?;
-        options.ignore(&["rewrite", "max_determinized_states"]);
-        let field: &Field = match self.definition.field(name) {
+
+        let field: &Field = match self.definition.queried(name) {
             Some(field) if !field.kind.is_numeric() => field,
             Some(field) if kind != "term" => {
                 return Err(format!(
@@ -275,14 +292,16 @@ impl Reader<'_> {
             value
         };
         let literal = || holdfast_fulltext::lucene::escape(&value);
+        if let Some(slips) = slips {
+            return Ok(slips.rewrite(field.test(Test::Fuzzy(slips.of(value)))));
+        }
         Ok(field.test(match (kind, case) {
             ("term", Case::Exact) => Test::Term(value),
             ("prefix", Case::Exact) => Test::Prefix(value),
             ("term", _) => Test::Wildcard(literal(), case),
             ("prefix", _) => Test::Wildcard(literal() + "*", case),
             ("wildcard", _) => Test::Wildcard(value, case),
-            ("regexp", _) => Test::Regexp(value, case),
-            _ => Test::Fuzzy(slips.of(value)),
+            _ => Test::Regexp(value, case),
         }))
     }
 }

@@ -2,12 +2,17 @@
 
 use super::{Reader, read_context};
 use holdfast_fulltext::{
-    Asking, Error, ErrorKind, Mismatch, Spread,
+    Asking, Error, ErrorKind, Kind, Mismatch, Spread,
     lucene::{Fuzziness, Fuzzy, Leaf, Occur, Operator, Query, Syntax, Test},
     options::{Options, excerpt},
 };
 
 const AUTO: Fuzziness = Fuzziness::ByLength(3, 6);
+const CONSTANT_REWRITES: [(&str, ()); 3] = [
+    ("constant_score", ()),
+    ("constant_score_blended", ()),
+    ("constant_score_boolean", ()),
+];
 
 /// Reads `fuzziness`.
 pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzziness>, String> {
@@ -29,24 +34,48 @@ pub(in crate::elastic) fn fuzziness(options: &Options<'_>) -> Result<Option<Fuzz
         .transpose()
 }
 
+/// Accepts the ways to match a pattern that give all matches one score.
+pub(super) fn check_rewrite(options: &Options<'_>) -> Result<(), String> {
+    options.choice("rewrite", &CONSTANT_REWRITES)?;
+    // A bound on memory. A fixed one applies here.
+    options.ignore(&["max_determinized_states"]);
+    Ok(())
+}
+
 /// The misspellings that a query allows.
 pub(super) struct Slips {
     fuzziness: Option<Fuzziness>,
     prefix: usize,
     closest: Option<usize>,
+    /// All similar terms get one score.
+    is_constant: bool,
 }
 
 impl Slips {
     pub fn read(
         options: &Options<'_>,
-        [prefix, closest, swaps]: [&'static str; 3],
+        [prefix, closest, swaps, rewrite]: [&'static str; 4],
     ) -> Result<Slips, String> {
         options.choice(swaps, &[("true", ())])?;
         Ok(Slips {
             fuzziness: fuzziness(options)?,
             prefix: options.count(prefix)?.unwrap_or(0),
             closest: options.count(closest)?,
+            is_constant: options.choice(rewrite, &CONSTANT_REWRITES)?.is_some(),
         })
+    }
+
+    /// Applies the rewrite method to the fuzzy terms of a query.
+    pub fn rewrite(&self, mut query: Query) -> Query {
+        query.change(&mut |part| {
+            if self.is_constant
+                && let Query::Field(_, Test::Fuzzy(fuzzy)) = part
+            {
+                fuzzy.closest = None;
+                *part = Query::Constant(Box::new(std::mem::replace(part, Query::Nothing)));
+            }
+        });
+        query
     }
 
     pub fn of(&self, term: String) -> Fuzzy {
@@ -104,21 +133,33 @@ impl Minimum {
                         if amount < 0 { optional + count } else { count }
                     },
                 );
-                *minimum = if optional > 0 {
-                    wanted.max(0) as usize
-                } else {
-                    0
-                };
+                // It may exceed the number of optional clauses, even if there is none. Then nothing matches.
+                *minimum = wanted.max(0) as usize;
             }
             Query::Best(queries, _) => {
-                *queries = queries.drain(..).map(|query| self.apply(query)).collect()
+                *queries = queries
+                    .drain(..)
+                    .map(|query| self.apply_within(query))
+                    .collect()
             }
             Query::Boost(inner, _) => {
-                **inner = self.apply(std::mem::replace(inner, Query::Nothing))
+                **inner = self.apply_within(std::mem::replace(inner, Query::Nothing))
             }
             _ => {}
         }
         query
+    }
+
+    /// Below a boost or a choice of fields, a group of required words has no minimum, as in OpenSearch.
+    fn apply_within(&self, query: Query) -> Query {
+        match &query {
+            Query::Bool { clauses, .. }
+                if clauses.iter().all(|(occur, _)| *occur != Occur::Should) =>
+            {
+                query
+            }
+            _ => self.apply(query),
+        }
     }
 }
 
@@ -160,6 +201,51 @@ fn open_end(query: &mut Query) {
     }
 }
 
+/// Applies `analyze_wildcard`: a prefix in a text field is cut into terms like other words.
+fn analyze_prefix(asking: &Asking<'_>, syntax: Syntax, query: &mut Query) -> Result<(), String> {
+    let Query::Field(name, Test::Prefix(prefix)) = query else {
+        return Ok(());
+    };
+    let Some(field) = asking
+        .definition
+        .field(name)
+        .filter(|field| field.kind == Kind::Text)
+    else {
+        return Ok(());
+    };
+
+    let mut context = asking.context.clone();
+    if syntax == Syntax::Simple {
+        context.operator = Operator::Or;
+    }
+    match (field.query(&Leaf::Words(prefix.clone()), &context)?, syntax) {
+        // The simple syntax opens all terms, and keeps a prefix that has none.
+        (None, Syntax::Simple) => {}
+        (None, _) => *query = Query::Nothing,
+        (Some(words), Syntax::Simple) => {
+            *query = words;
+            query.change(&mut open_end);
+        }
+        (Some(words), _) => {
+            *query = words;
+            open_last(query);
+        }
+    }
+    Ok(())
+}
+
+/// Lets the last of some words be a prefix.
+fn open_last(words: &mut Query) {
+    match words {
+        Query::Bool { clauses, .. } => {
+            if let Some((_, last)) = clauses.last_mut() {
+                last.change(&mut open_end);
+            }
+        }
+        word => word.change(&mut open_end),
+    }
+}
+
 impl Reader<'_> {
     /// `operator` is the name of that option.
     fn asking(
@@ -178,7 +264,6 @@ impl Reader<'_> {
             .map(|name| self.definition.analyzer(&name.into()))
             .transpose()?;
         options.choice("auto_generate_synonyms_phrase_query", &[("true", ())])?;
-        options.ignore(&["fuzzy_rewrite"]);
         Ok(Asking {
             definition: self.definition,
             context,
@@ -229,20 +314,21 @@ impl Reader<'_> {
             Minimum::read(options)?,
             Slips::read(
                 options,
-                ["prefix_length", "max_expansions", "fuzzy_transpositions"],
+                [
+                    "prefix_length",
+                    "max_expansions",
+                    "fuzzy_transpositions",
+                    "fuzzy_rewrite",
+                ],
             )?,
         );
         if is_phrase && slips.fuzziness.is_some() {
             return Err("[fuzziness] is not allowed for phrases".to_owned());
         }
         let adjust = |mut query: Query| {
-            match (way, &mut query) {
-                (Way::BoolPrefix, Query::Bool { clauses, .. }) => clauses
-                    .iter_mut()
-                    .rev()
-                    .take(1)
-                    .for_each(|(_, last)| last.change(&mut open_end)),
-                (Way::BoolPrefix | Way::PhrasePrefix, query) => query.change(&mut open_end),
+            match way {
+                Way::BoolPrefix => open_last(&mut query),
+                Way::PhrasePrefix => query.change(&mut open_end),
                 _ => {}
             }
             query.change(&mut |query| {
@@ -255,7 +341,7 @@ impl Reader<'_> {
             if is_phrase {
                 query
             } else {
-                minimum.apply(query)
+                minimum.apply(slips.rewrite(query))
             }
         };
         let leaf = if is_phrase {
@@ -296,6 +382,7 @@ impl Reader<'_> {
                 "fuzzy_prefix_length",
                 "fuzzy_max_expansions",
                 "fuzzy_transpositions",
+                "fuzzy_rewrite",
             ],
         )?;
         let (minimum, slop) = (
@@ -304,12 +391,9 @@ impl Reader<'_> {
         );
         options.choice("flags", &[("ALL", ()), ("-1", ())])?;
         options.choice("allow_leading_wildcard", &[("true", ())])?;
-        options.ignore(&[
-            "analyze_wildcard",
-            "rewrite",
-            "max_determinized_states",
-            "enable_position_increments",
-        ]);
+        options.choice("enable_position_increments", &[("true", ())])?;
+        check_rewrite(options)?;
+        let analyzes_wildcards = options.flag("analyze_wildcard")? == Some(true);
         if text.trim().is_empty() {
             return Ok(Query::Nothing);
         }
@@ -320,7 +404,11 @@ impl Reader<'_> {
             ))
         };
         let mut query = asking.parse(syntax, &text).map_err(refused)?.query;
+        let mut analyzed = Ok(());
         query.change(&mut |query| match query {
+            Query::Field(_, Test::Prefix(_)) if analyzes_wildcards && analyzed.is_ok() => {
+                analyzed = analyze_prefix(&asking, syntax, query)
+            }
             Query::Field(_, Test::Phrase(phrase)) if phrase.slop == 0 => phrase.slop = slop,
             Query::Field(_, Test::Fuzzy(fuzzy)) => {
                 let allowed = slips.of(std::mem::take(&mut fuzzy.text));
@@ -333,6 +421,7 @@ impl Reader<'_> {
             }
             _ => {}
         });
-        Ok(minimum.apply(query))
+        analyzed?;
+        Ok(minimum.apply(slips.rewrite(query)))
     }
 }
