@@ -20,7 +20,7 @@ use holdfast_ledger_service::{
 };
 use holdfast_links::LinksSettings;
 use holdfast_money::Currency;
-use holdfast_payouts::{Books, Movement, Outside, Phase, Worker};
+use holdfast_payouts::{Books, Movement, Outside, Phase, ReservationState, Worker};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The code of the service's accounts and transfers in the ledger: that of a payment order in UNTDID 1001.
@@ -188,6 +188,39 @@ impl Books for Ledger {
                 move |ledger| !ledger.lookup_transfers(&[id]).is_empty(),
             );
             found
+                .await
+                .map_err(unread)?
+                .map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))
+        })
+    }
+
+    fn reservations(
+        &self,
+        ids: Vec<u128>,
+    ) -> BoxFuture<'_, Result<Vec<ReservationState>, Problem>> {
+        Box::pin(async move {
+            self.check()?;
+            let states = self.handle.read(
+                &self.backend.host,
+                Consistency::Linearizable.into(),
+                move |ledger| {
+                    let state = |id: &u128| {
+                        if ledger
+                            .open_reservations(*id)
+                            .next()
+                            .is_some_and(|open| open.id == *id)
+                        {
+                            ReservationState::Open
+                        } else if ledger.lookup_transfers(&[*id]).is_empty() {
+                            ReservationState::Missing
+                        } else {
+                            ReservationState::Closed
+                        }
+                    };
+                    ids.iter().map(state).collect::<Vec<_>>()
+                },
+            );
+            states
                 .await
                 .map_err(unread)?
                 .map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use holdfast_money::{Currency, Date};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::DeserializeOwned, ser};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
 pub use holdfast_tables::refusal::Refusal;
 pub(crate) use holdfast_tables::refusal::{Applied, conflict, invalid, not_found, separated};
@@ -111,6 +112,8 @@ pub enum Order {
         rail: String,
         until: i64,
         leaving: Leaving,
+        #[serde(default)]
+        reservations: Reservations,
     },
     /// Fixes the bytes of a file. The first such command counts.
     Written {
@@ -122,6 +125,9 @@ pub enum Order {
         file: i64,
         round: u32,
         token: String,
+        /// Its attempts whose reservations were closed.
+        #[serde(default)]
+        unreserved: BTreeSet<i64>,
     },
     HandedOver {
         file: i64,
@@ -130,6 +136,8 @@ pub enum Order {
     /// A client takes a file to the bank.
     Take {
         file: String,
+        #[serde(default)]
+        unreserved: BTreeSet<i64>,
     },
     ResolveFile {
         file: String,
@@ -171,6 +179,16 @@ pub enum Order {
     /// Pauses as a restore does, after a recovery that may have lost commands.
     Recovered,
     Resume,
+    /// Makes later commands run the [check](crate::check). It is proposed only when every member knows it. Until then, all replicas
+    /// ignore the fields that the check has added to other commands.
+    EnableChecks,
+}
+
+/// The ids of attempts, by the state in which the proposer has found their reservations in the ledger.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Reservations {
+    pub open: BTreeSet<i64>,
+    pub closed: BTreeSet<i64>,
 }
 
 /// One payout, or a part of a list.

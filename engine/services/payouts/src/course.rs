@@ -34,6 +34,9 @@ pub(crate) struct Course {
     pub booked: i64,
     /// The number of ACH trace numbers that were given.
     pub traces: i64,
+    /// Every member can apply the [check](crate::check), so commands do.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_checks: bool,
 }
 
 impl Course {

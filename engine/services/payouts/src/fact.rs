@@ -63,6 +63,9 @@ pub struct About {
     /// The attempt's amount, if the bank repeats it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub amount: Option<i64>,
+    /// The amount that a return brings back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub returned: Option<(i64, Currency)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -15,6 +15,8 @@ use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 /// The seconds that the node's own work may take, and those for which a webhook may be behind.
 const SLOW: i64 = 60;
 const SLOW_HOOK: i64 = 300;
+/// The most held payouts that are named.
+const MAX_HOLDS: i64 = 10;
 
 /// The work that is not done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,6 +93,7 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
     troubles.extend(tables.first(sql, params![kind::UNFINISHED, now - SLOW], |row| <(String, i64)>::try_from(row))?.map(|(list, left)| {
         format!("the import of the list {list} was cut short, and {left} rows are not ordered. Import it again, or `dismiss all`")
     }));
+    troubles.extend(of_holds(tables)?);
     troubles.extend(of_files(tables, now)?);
     for terms in rails::read(tables)?.values() {
         troubles.extend(of_rail(tables, terms, now)?);
@@ -111,6 +114,44 @@ pub(crate) fn read(tables: Reader<'_>, now: i64, own: Vec<String>) -> Result<Bac
         }));
     }
     Ok(Backlog { waiting, troubles })
+}
+
+/// Says why an attempt is held, and which commands end that.
+pub(crate) fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<String, SqlError> {
+    let name = attempt.end_to_end();
+    let reason: String =
+        store::note(tables, kind::HELD, &attempt.id.to_string())?.unwrap_or_default();
+    let approve = format!("`engine payouts approve {name}` lets it leave unchanged");
+
+    Ok(match attempt.file {
+        None => format!(
+            "{name} is held and awaits an approval: {reason}. {approve}, and `engine payouts cancel {name}` stops it"
+        ),
+        Some(place) if attempt.status == Status::Batched => format!(
+            "{name} is held, and its file with it: {reason}. {approve}, and `engine payouts resolve-file {} withdrawn` fails all payouts \
+             of the file",
+            store::file(tables, place)?.id
+        ),
+        Some(_) => format!(
+            "{name} stays settled: {reason}. Unless the money comes back, ask the bank and run `engine payouts resolve {name} settled` \
+             or `failed`"
+        ),
+    })
+}
+
+fn of_holds(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
+    // An attempt whose file has reached the bank all the same keeps its note until the bank responds.
+    let sql = "SELECT a.id FROM payouts_records r CROSS JOIN payouts_attempts a ON a.id = CAST(r.id AS INTEGER) \
+               WHERE r.kind = ?1 AND a.status NOT IN (4, 5) LIMIT ?2";
+    let ids: Vec<i64> = tables.all(sql, params![kind::HELD, MAX_HOLDS], |row| row.get(0))?;
+
+    let mut troubles = Vec::new();
+    for id in ids {
+        if let Some(attempt) = store::attempt(tables, id)? {
+            troubles.push(describe_hold(tables, &attempt)?);
+        }
+    }
+    Ok(troubles)
 }
 
 fn of_files(tables: Reader<'_>, now: i64) -> Result<Vec<String>, SqlError> {

@@ -28,6 +28,13 @@ pub(crate) fn code(id: &str) -> String {
     }
 }
 
+/// Returns true if an id with the same code as a known one means the same payout. Generated ids, as in base 62, may differ only in letter
+/// case. One with a space was written by a person, and may come again in all capitals or all lower case.
+pub(crate) fn is_repetition(known: &str, id: &str) -> bool {
+    let is_folded = id == known.to_ascii_lowercase() || id == known.to_ascii_uppercase();
+    id == known || id.contains(' ') && is_folded
+}
+
 /// Returns the end-to-end id of an attempt.
 pub(crate) fn end_to_end(code: &str, attempt: i64) -> String {
     format!("{code}-A{}", attempt % SPAN)

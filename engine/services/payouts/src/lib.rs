@@ -7,6 +7,7 @@
 //! These hold after every command:
 //! - A payout gets another attempt only if the bank or an operator has said that all earlier ones have failed. Silence never says so.
 //! - An attempt is in at most one file, and only after the ledger has confirmed its reservation.
+//! - An attempt that fails the final check does not leave until an operator has approved it.
 //! - The bytes of a file never change.
 //! - Each line of a statement is booked once: against payouts, or into suspense.
 //!
@@ -15,6 +16,7 @@
 
 pub mod api;
 mod apply;
+mod check;
 mod command;
 mod course;
 mod fact;
@@ -34,6 +36,6 @@ mod worker;
 pub use apply::Payouts;
 pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
-pub use mutant::Mutant;
+pub use mutant::{CheckMutant, Mutant};
 pub use section::{DropSection, PayoutsSection};
-pub use worker::{Books, Movement, Outside, Phase, Troubles, Worker};
+pub use worker::{Books, Movement, Outside, Phase, ReservationState, Troubles, Worker};

@@ -1,3 +1,9 @@
+use crate::{
+    Payouts,
+    command::{Applied, Command, Done, Order, Refusal},
+};
+use holdfast_tables::{Change, Schema, Service, SqlError};
+
 /// A bug that is planted to measure the simulator. Has an effect only where debug assertions are on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
@@ -47,5 +53,36 @@ impl Mutant {
     /// Returns true if this bug is the planted one.
     pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
         cfg!(debug_assertions) && planted == Some(self)
+    }
+}
+
+/// A planted bug in the check before money leaves. Has an effect only where debug assertions are on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CheckMutant {
+    /// P13: the check is never enabled.
+    Disabled,
+}
+
+/// The service with [`CheckMutant::Disabled`].
+pub(crate) struct Unchecked(pub Payouts);
+
+impl Service for Unchecked {
+    type Command = Command;
+    type Outcome = Done;
+    type Refusal = Refusal;
+
+    const SCHEMA: Schema = Payouts::SCHEMA;
+    const SINCE: u32 = Payouts::SINCE;
+
+    fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Done> {
+        match command.order {
+            Order::EnableChecks => Ok(Done::default()),
+            _ => self.0.apply(change, command),
+        }
+    }
+
+    fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
+        self.0.restored(change)
     }
 }

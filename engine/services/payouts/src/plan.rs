@@ -2,6 +2,7 @@
 
 use crate::{
     command::{Applied, Wish, conflict, invalid, not_found},
+    course::Course,
     ids,
     rails::{self, MAX_RECORDS, Rails, Slot, Terms, Timetable},
     store,
@@ -32,6 +33,8 @@ pub(crate) struct Planner<'a> {
     pub timetable: Timetable,
     /// Any account may be blocked.
     pub has_notices: bool,
+    /// See [`Course::has_checks`].
+    pub has_checks: bool,
 }
 
 impl<'a> Planner<'a> {
@@ -40,6 +43,7 @@ impl<'a> Planner<'a> {
             rails: rails::read(tables)?,
             rules: store::records(tables, "", MAX_RECORDS)?,
             has_notices: !store::records::<Notice>(tables, "", 1)?.is_empty(),
+            has_checks: Course::read(tables)?.has_checks,
             tables,
             timetable,
         })
@@ -52,6 +56,13 @@ impl<'a> Planner<'a> {
             return Ok(None);
         };
         let known = store::ordered(self.tables, place)?.wish;
+        let known_id = known.id.as_deref().unwrap_or_default();
+        if self.has_checks && !ids::is_repetition(known_id, id) {
+            return Err(conflict(format!(
+                "the id `{id}` differs from that of the payout `{known_id}` only in letter case, which banks ignore: \
+                 use `{known_id}` to repeat that request, or another id for a new payout"
+            )));
+        }
         let differences = [
             (
                 "amount",

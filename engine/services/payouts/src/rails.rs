@@ -203,6 +203,11 @@ impl Terms {
         self.rail.enabled != Some(false)
     }
 
+    /// Returns the most payouts in one file.
+    pub fn file_size(&self) -> usize {
+        self.rail.file_size.map_or(1, usize::from)
+    }
+
     /// Says why it cannot carry a payout.
     pub fn obstacle(&self, payee: &Payee, amount: i64, currency: Currency) -> Option<String> {
         let (scheme, most) = (self.scheme, self.max_amount.min(self.daily_limit));

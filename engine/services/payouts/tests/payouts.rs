@@ -14,6 +14,11 @@ fn payouts_go_from_order_to_statement() {
 }
 
 #[test]
+fn money_leaves_only_after_the_check() {
+    SCRIPTS.run("checks.Checks", &[], &[], None);
+}
+
+#[test]
 fn files_pass_the_checkers_and_the_given_days_have_their_outcome() {
     if let Some(data) = public("nacha").and(public("iso20022")) {
         SCRIPTS.run(

@@ -1,15 +1,17 @@
 //! Operations on files, answers, lines of statements and findings.
 
 use super::{
-    AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, proposer,
+    AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, outside, proposer,
     read_back, show,
 };
 use crate::{
-    command::{Applied, Order},
+    command::{Applied, Order, conflict},
+    health,
     proposer::read,
     rails::MAX_RECORDS,
     store::{self, Book, FileRow, OpenLine, Statements, column, kind},
     types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
+    worker,
 };
 use holdfast_api::{
     Answer, Asked, Consistency, Problem, ProblemKind,
@@ -21,6 +23,7 @@ use holdfast_money::Currency;
 use holdfast_tables::{Reader, Row, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The most lines of a page, since each is compared with the open payouts.
 const LINES: usize = 50;
@@ -156,6 +159,27 @@ async fn change_file(asked: Asked<'_>, order: Order) -> Result<Answer<File>, Pro
     let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
     let file = read_back(asked.backend, move |tables| {
         Ok(store::file(tables, done.place)?.view())
+    })
+    .await?;
+    Ok(Answer::from(file).replayed(is_replayed))
+}
+
+async fn take(asked: Asked<'_>, FileName { file }: FileName) -> Result<Answer<File>, Problem> {
+    let unreserved = match &outside(asked.parts).books {
+        Some(books) => worker::unreserved_in_file(asked.backend, &**books, file.clone()).await?,
+        None => BTreeSet::new(),
+    };
+    let order = Order::Take { file, unreserved };
+    let (done, is_replayed) = proposer(&asked).carry(order, Vec::new()).await?;
+
+    let file = read_back(asked.backend, move |tables| {
+        if done.count > 0 {
+            return Ok(store::file(tables, done.place)?.view());
+        }
+        Err(conflict(match store::held_in_file(tables, done.place)? {
+            Some(attempt) => health::describe_hold(tables, &attempt)?,
+            None => "the file was held at the time of this request: send a new one".to_owned(),
+        }))
     })
     .await?;
     Ok(Answer::from(file).replayed(is_replayed))
@@ -298,7 +322,7 @@ operation!(ResolveFile, "/files/{file}/resolve", "Say what has become of a file,
 operation!(@declare Take, "/files/{file}/take", "Take a file to bring it to the bank yourself; only the first request succeeds", FileName => File,
     Operation::change::<Self>(http::Method::POST, "payoutsTake", TREASURY, "Take a file to bring it to the bank yourself; only the first request succeeds", FILE)
         .refusing(super::OF_CHANGES),
-    |asked, FileName { file }| change_file(asked, Order::Take { file }));
+    take);
 operation!(Answers, "/answers", "List the files from banks that were read", ListRequest => Page<types::Answer>, read "payoutsAnswers", "answers",
     "A page, the newest first.", answers, |page: &Page<types::Answer>| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect());
 operation!(Unmatched, "/lines", "List the lines of statements that match nothing, with the payouts that they may be for", ListRequest => Page<BankLine>,

@@ -103,7 +103,7 @@ async fn send(
     asked: Asked<'_>,
     SendRequest { rail }: SendRequest,
 ) -> Result<Answer<SendReply>, Problem> {
-    books(asked.parts)?;
+    let books = &**books(asked.parts)?;
     let (backend, proposer) = (asked.backend, proposer(&asked).in_parts());
     until_booked(backend).await?;
     let (rails, before) = read(backend, Consistency::Stale, move |tables| {
@@ -125,9 +125,16 @@ async fn send(
     let mut reply = SendReply::default();
     for terms in rails.values() {
         loop {
-            let done = worker::cut(&proposer, terms, i64::MAX, outside(asked.parts).mutant).await?;
+            let done = worker::cut(
+                &proposer,
+                books,
+                terms,
+                i64::MAX,
+                outside(asked.parts).mutant,
+            )
+            .await?;
             (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
-            if done.count == 0 {
+            if (done.count, done.left, done.place) == (0, 0, 0) {
                 break;
             }
         }

@@ -4,12 +4,13 @@ use super::payouts::{checked, currencies};
 use crate::{
     Books,
     apply::AT_ONCE,
+    check::{self, Candidate},
     command::{Applied, Order, Wish, separated},
     formats, ids,
-    plan::Planner,
+    plan::{Plan, Planner},
     proposer::{Proposer, now, read},
     rails::Timetable,
-    store::{self, json},
+    store::{self, Ordered, json},
     types::{Amount, Payee, Speed, time},
 };
 use bytes::Bytes;
@@ -170,9 +171,14 @@ fn item(row: Row, options: &Options, seen: &mut BTreeMap<String, usize>) -> Resu
             ])
         )
     });
-    if let Some(twin) = seen.insert(id.clone(), row.number) {
+    if let Some(twin) = seen.insert(id.to_ascii_uppercase(), row.number) {
+        let remedy = if is_derived {
+            "different references"
+        } else {
+            "ids that differ in more than letter case"
+        };
         return Err(format!(
-            "it is the same as row {twin}. If both are to be paid, give them different references"
+            "it is the same as row {twin}. If both are to be paid, give them {remedy}"
         ));
     }
     let wish = Wish {
@@ -259,6 +265,27 @@ fn known_row(tables: Reader<'_>, wish: &mut Wish) -> Result<Option<i64>, SqlErro
     }
 }
 
+/// Returns true if a new row would be held because another payout pays the same bill.
+fn is_duplicate(
+    tables: Reader<'_>,
+    wish: &Wish,
+    plan: &Plan,
+    list: &str,
+) -> Result<bool, SqlError> {
+    let ordered = Ordered {
+        wish: wish.clone(),
+        maker: String::new(),
+        list: Some(list.to_owned()),
+    };
+    let candidate = Candidate {
+        id: i64::MAX,
+        arrives: plan.slot.arrives.number(),
+        payee: &plan.payee,
+        ordered: &ordered,
+    };
+    Ok(check::duplicate(tables, &candidate)?.is_some())
+}
+
 impl Checked {
     fn add(
         mut self,
@@ -302,7 +329,8 @@ impl Checked {
                     }
                 }
                 Ok(Ok(plan)) => {
-                    self.awaiting_approval += u32::from(plan.needs > 0);
+                    self.awaiting_approval +=
+                        u32::from(plan.needs > 0 || is_duplicate(tables, &wish, &plan, list)?);
                     let (_, count, total, _) = self
                         .departures
                         .entry((plan.rail, plan.slot.departs))

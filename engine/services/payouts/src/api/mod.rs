@@ -68,7 +68,9 @@ pub use records::{
 };
 pub use transfer::{ANSWER_PATH, FILES_PATH, IMPORT_PATH};
 
-use crate::{Books, Outside, Payouts, command::Applied, proposer::Proposer};
+use crate::{
+    Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
+};
 use holdfast_api::{
     Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
@@ -88,9 +90,13 @@ const DEFINITION: Service = Service {
             currency's main unit, such as \"12.50\".",
     paths: &joined::<{ TYPED.len() + transfer::PATHS.len() }>(transfer::PATHS, TYPED),
     tables: Some(|services, planted| {
-        services.with(Payouts {
+        let payouts = Payouts {
             mutant: planted.get(),
-        })
+        };
+        if cfg!(debug_assertions) && planted.get() == Some(CheckMutant::Disabled) {
+            return services.with(Unchecked(payouts));
+        }
+        services.with(payouts)
     }),
     page: Some(include_str!("../console.js")),
     ..Service::BARE

@@ -55,6 +55,11 @@ async fn put<R: Record>(
     check_id(record.id())
         .and_then(|()| record.tidy())
         .map_err(Problem::bad_request)?;
+    // Setting up comes before the first payout, so a new cluster never runs without the checks.
+    if R::KIND != Recipient::KIND {
+        crate::worker::enable_checks(asked.backend).await?;
+    }
+
     let id = record.id().to_owned();
     let order = Order::Put {
         kind: R::KIND.to_owned(),

@@ -222,7 +222,7 @@ impl ImportReply {
             ));
         }
         let notes = [
-            (self.awaiting_approval > 0).then(|| format!("{} need an approval: `engine payouts approve-list {}`", self.awaiting_approval, self.list)),
+            (self.awaiting_approval > 0).then(|| format!("{} need an approval: `engine payouts approve-list {}`, or `approve` for duplicates, which `check` names", self.awaiting_approval, self.list)),
             (self.known > 0).then(|| {
                 let remedy = if self.known_by_id > 0 { "the rows need other ids" } else { "give the run a --name that is new" };
                 format!("{} rows were imported before, and are NOT paid again. For that, {remedy}", self.known)

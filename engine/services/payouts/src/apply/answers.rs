@@ -1,6 +1,6 @@
 //! Facts from banks, and the attempts that they are about.
 
-use super::Desk;
+use super::{Desk, matching::max_charges};
 use crate::{
     Mutant,
     command::{Applied, Done},
@@ -9,6 +9,7 @@ use crate::{
     store::{self, Attempt, FileRow, Mark, json, select_attempts},
     types::{Answer, Notice, Payee, Reason, RecallState, Record, Status},
 };
+use holdfast_money::Currency;
 use holdfast_tables::{SqlError, params};
 
 /// The effect of a fact.
@@ -63,6 +64,13 @@ impl Desk<'_, '_> {
                     .map(|()| Effect::Unmatched);
             }
         };
+        if let Some((amount, currency)) = about.returned
+            && self.course.has_checks
+            && currency == self.terms(&attempt.rail)?.currency
+            && attempt.amount.saturating_sub(amount) > max_charges(attempt.amount, currency)
+        {
+            return self.take_partial_return(attempt, amount, currency);
+        }
         Ok(match fact {
             Fact::Attempt { news, .. } => self.hear(attempt, &news)?.into(),
             Fact::Corrected {
@@ -71,6 +79,25 @@ impl Desk<'_, '_> {
             Fact::Recall { state, reason, .. } => self.note_recall(attempt, state, &reason)?.into(),
             _ => unreachable!("the others name no attempt"),
         })
+    }
+
+    /// Keeps an attempt settled of which only a part comes back, so that its source cannot draw the whole amount again.
+    fn take_partial_return(
+        &mut self,
+        attempt: Attempt,
+        amount: i64,
+        currency: Currency,
+    ) -> Result<Effect, SqlError> {
+        self.find(format!(
+            "only {} of the {} of {} comes back, so it counts as paid. When a statement shows the credit, \
+             `engine payouts assign LINE --ledger-account {}` books it to the source",
+            currency.show(amount),
+            currency.show(attempt.amount),
+            attempt.end_to_end(),
+            attempt.source
+        ))?;
+        self.hear(attempt, &News::Settled)?;
+        Ok(Effect::Unmatched)
     }
 
     /// Finds the attempt that a bank names, or describes the references that fit none.
@@ -172,6 +199,20 @@ impl Desk<'_, '_> {
                 self.hear_of_file(&file, &News::Received)?;
                 format!(
                     "the bank has had the file {id} twice ({}). Make sure that it pays the first one",
+                    refused.reason
+                )
+            }
+            // The rejection may concern a second copy, while the bank pays the rest of the first.
+            (Some(file), News::Rejected(refused))
+                if self.course.has_checks
+                    && self
+                        .attempts_in(&file)?
+                        .iter()
+                        .any(|it| it.is(Mark::Posted)) =>
+            {
+                format!(
+                    "the bank rejects the file {id} ({}), and has reported payouts of it as paid. Ask the bank, and \
+                     `engine payouts resolve` those that it does not pay",
                     refused.reason
                 )
             }

@@ -1,17 +1,18 @@
 //! The life of a file: cut, written, staged, handed over.
 
-use super::{AT_ONCE, Desk};
+use super::{AT_ONCE, Desk, holds::Admission};
 use crate::{
-    command::{Applied, Done, conflict, not_found},
+    command::{Applied, Done, Reservations, conflict, not_found},
     course::DAY,
     fact::{News, Refused},
     ids,
     rails::{Leaving, Terms},
-    store::{self, Attempt, FileRow, Mark, Step, kind, select_attempts},
+    store::{self, Attempt, FileRow, Mark, Step, Waiting, kind, select_attempts},
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
 };
 use holdfast_money::Date;
 use holdfast_tables::{SqlError, params};
+use std::collections::BTreeSet;
 
 /// The most files that one command cuts.
 const FILES_AT_ONCE: usize = 100;
@@ -32,36 +33,29 @@ impl Desk<'_, '_> {
             .map_or(0, |(_, number)| number))
     }
 
-    /// Cuts files. `left` tells the payouts that a limit has put off until the next banking day.
-    pub(super) fn cut(&mut self, rail: &str, until: i64, leaving: Leaving) -> Applied<Done> {
+    /// Cuts files. `left` tells the payouts that a limit has put off until the next banking day, and `place` the last that the check has stopped.
+    pub(super) fn cut(
+        &mut self,
+        rail: &str,
+        until: i64,
+        leaving: Leaving,
+        reservations: &Reservations,
+    ) -> Applied<Done> {
         self.check_brake()?;
-        let terms = self
-            .planner
-            .rails
-            .get(rail)
-            .cloned()
-            .ok_or_else(|| not_found(format!("there is no rail `{rail}`")))?;
-        if !terms.is_enabled() {
-            return Err(conflict(format!("the rail `{rail}` is disabled")));
-        }
+        let terms = self.enabled_terms(rail)?;
         let (mut done, sent_before) =
             (Done::default(), self.of_day(kind::SENT, rail, leaving.day)?);
         let (mut sent, mut after) = (sent_before, (i64::MIN, 0));
+        let which = Waiting {
+            rail,
+            until,
+            day: leaving.day.number(),
+            now: self.now,
+        };
+        let mut has_unverified = false;
         for _ in 0..FILES_AT_ONCE {
-            let sql = "SELECT id, amount, due, earliest FROM payouts_attempts \
-                       WHERE status = 2 AND rail = ?1 AND due <= ?2 AND (due, id) > (?3, ?4) AND (earliest <= ?5 OR due <= ?6) ORDER BY due, id LIMIT ?7";
-            let values = params![
-                rail,
-                until,
-                after.0,
-                after.1,
-                leaving.day.number(),
-                self.now,
-                terms.rail.file_size
-            ];
-            let waiting: Vec<(i64, i64, i64, i64)> =
-                self.tables().all(sql, values, |row| row.try_into())?;
-            if waiting.is_empty() || done.count as usize >= AT_ONCE {
+            let waiting = store::waiting(self.tables(), &which, after, terms.file_size())?;
+            if waiting.is_empty() || has_unverified || done.count as usize >= AT_ONCE {
                 break;
             }
             let is_ach = terms.scheme.is_ach();
@@ -69,24 +63,27 @@ impl Desk<'_, '_> {
                 && self.of_day(kind::ACH_FILES, &terms.account.id, leaving.local.0)?
                     >= ACH_FILES_A_DAY;
             let (mut chosen, mut total) = (Vec::new(), 0);
-            for (id, amount, due, earliest) in waiting {
+            for attempt in waiting {
+                let Attempt { id, amount, .. } = attempt;
                 if is_ach && total + amount > MAX_ACH_TOTAL {
                     break;
                 }
-                after = (due, id);
+                after = (attempt.due.unwrap_or_default(), id);
                 if is_full
                     || sent.saturating_add(amount) > terms.daily_limit
-                    || earliest > leaving.day.number()
+                    || attempt.earliest > leaving.day.number()
                 {
-                    let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE id = ?1 AND due < ?2";
-                    done.left += self
-                        .change
-                        .execute(sql, [id, leaving.next_day.0, leaving.next_day.1.number()])?
-                        as u32;
+                    done.left += u32::from(self.put_off(id, leaving)?);
                     continue;
                 }
-                (total, sent) = (total + amount, sent.saturating_add(amount));
-                chosen.push(id);
+                match self.admit(attempt, reservations)? {
+                    Admission::Passed => {
+                        (total, sent) = (total + amount, sent.saturating_add(amount));
+                        chosen.push(id);
+                    }
+                    Admission::Stopped => done.place = id / ids::SPAN,
+                    Admission::Unverified => has_unverified = true,
+                }
             }
             done.count += chosen.len() as u32;
             match terms.scheme {
@@ -99,6 +96,21 @@ impl Desk<'_, '_> {
             store::write_note(self.change, kind::SENT, rail, &(leaving.day, sent))?;
         }
         Ok(done)
+    }
+
+    fn enabled_terms(&self, rail: &str) -> Applied<Terms> {
+        match self.planner.rails.get(rail) {
+            None => Err(not_found(format!("there is no rail `{rail}`"))),
+            Some(terms) if terms.is_enabled() => Ok(terms.clone()),
+            Some(_) => Err(conflict(format!("the rail `{rail}` is disabled"))),
+        }
+    }
+
+    /// Moves an attempt to the next banking day. Returns false if it was not due before that.
+    fn put_off(&self, id: i64, leaving: Leaving) -> Result<bool, SqlError> {
+        let (departs, arrives) = leaving.next_day;
+        let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE id = ?1 AND due < ?2";
+        Ok(self.change.execute(sql, [id, departs, arrives.number()])? > 0)
     }
 
     fn new_file(&mut self, terms: &Terms, leaving: Leaving, payouts: usize, total: i64) -> FileRow {
@@ -216,10 +228,18 @@ impl Desk<'_, '_> {
         }
     }
 
-    pub(super) fn staged(&mut self, place: i64, round: u32, token: String) -> Applied<Done> {
+    pub(super) fn staged(
+        &mut self,
+        place: i64,
+        round: u32,
+        token: String,
+        unreserved: &BTreeSet<i64>,
+    ) -> Applied<Done> {
         let mut file = store::file(self.tables(), place)?;
         self.check_brake_for(&file)?;
-        if (file.state, file.round) != (FileState::Written, round) {
+        if (file.state, file.round) != (FileState::Written, round)
+            || !self.admit_file(&file, unreserved)?
+        {
             return Ok(Done::default());
         }
         file.token = Some(token);
@@ -255,11 +275,16 @@ impl Desk<'_, '_> {
         self.set_state(file, FileState::HandedOver)
     }
 
-    pub(super) fn take(&mut self, id: &str) -> Applied<Done> {
+    /// Hands a file to a client. `count` is 0 if it is held: an error would undo the hold.
+    pub(super) fn take(&mut self, id: &str, unreserved: &BTreeSet<i64>) -> Applied<Done> {
         let mut file = store::find_file(self.tables(), id)?;
         self.check_brake_for(&file)?;
         self.change.concerns(id);
         match file.state {
+            FileState::Written if !self.admit_file(&file, unreserved)? => Ok(Done {
+                place: file.place,
+                ..Done::default()
+            }),
             FileState::Written => Ok(self.hand_over(&mut file)?),
             FileState::Cut => Err(conflict("the file is not written yet: ask again")),
             FileState::Withdrawn => Err(conflict("the file is withdrawn")),

@@ -6,6 +6,7 @@ use crate::{
     store::{self, Attempt, FileRow, Mark, Statements, select_attempts},
     types::{Account, FileState, Status},
 };
+use holdfast_money::Currency;
 use holdfast_tables::SqlError;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -210,6 +211,11 @@ impl Desk<'_, '_> {
     }
 }
 
+/// Returns the most that a bank is believed to keep of a payment as its charges.
+pub(super) fn max_charges(amount: i64, currency: Currency) -> i64 {
+    (MAX_CHARGES * 10_i64.pow(currency.exponent())).min(amount / 2)
+}
+
 /// Checks that a line can be for these attempts.
 pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
     attempts.sort_by_key(|it| it.id);
@@ -227,7 +233,7 @@ pub(super) fn fit(mut attempts: Vec<Attempt>, line: &Line) -> Match {
     }
     let total = sum(&attempts);
     let kept = total * line.amount.signum() - line.amount;
-    let most = (MAX_CHARGES * 10_i64.pow(line.currency.exponent())).min(total / 2);
+    let most = max_charges(total, line.currency);
     let may_keep = attempts.len() == 1 && (line.amount < 0 || line.returned.is_some());
     match kept == 0 || may_keep && (0..=most).contains(&kept) {
         true => Match::Attempts(attempts, kept),

@@ -3,6 +3,7 @@
 mod answers;
 mod booking;
 mod files;
+mod holds;
 mod lines;
 mod matching;
 mod news;
@@ -12,7 +13,7 @@ mod restore;
 
 use crate::{
     Mutant,
-    command::{Applied, Command, Done, Order, Refusal, conflict, not_found},
+    command::{Applied, Command, Done, Order, Refusal, Targets, conflict, not_found},
     course::Course,
     ids,
     plan::Planner,
@@ -181,6 +182,9 @@ impl<'a, 'b> Desk<'a, 'b> {
             } => self.put(&kind, &id, members, defaults).map(one),
             Order::Remove { kind, id } => self.remove(&kind, &id).map(one),
             Order::Create { wishes, list } => self.create(wishes, list),
+            Order::Approve(targets @ Targets::List { .. }) => {
+                self.each(targets, Self::approve_in_list)
+            }
             Order::Approve(targets) => self.each(targets, Self::approve),
             Order::Cancel(targets) => self.each(targets, Self::cancel),
             Order::Retry { payout, rail } => {
@@ -196,7 +200,7 @@ impl<'a, 'b> Desk<'a, 'b> {
             } => {
                 // An end-to-end id names an attempt that need not be the one that counts.
                 let named = store::attempt_by_end_to_end(self.tables(), &payout)?
-                    .filter(store::Attempt::is_in_doubt);
+                    .filter(|it| it.is_in_doubt() || it.more.rejection.is_some());
                 self.with(&payout, |desk, it| {
                     desk.resolve(named.unwrap_or(it), outcome, note)
                 })
@@ -205,11 +209,17 @@ impl<'a, 'b> Desk<'a, 'b> {
                 rail,
                 until,
                 leaving,
-            } => self.cut(&rail, until, leaving),
+                reservations,
+            } => self.cut(&rail, until, leaving, &reservations),
             Order::Written { file, name } => self.written(file, name, bytes),
-            Order::Staged { file, round, token } => self.staged(file, round, token),
+            Order::Staged {
+                file,
+                round,
+                token,
+                unreserved,
+            } => self.staged(file, round, token, &unreserved),
             Order::HandedOver { file, token } => self.handed_over(file, &token),
-            Order::Take { file } => self.take(&file),
+            Order::Take { file, unreserved } => self.take(&file, &unreserved),
             Order::ResolveFile { file, verdict } => self.resolve_file(&file, verdict),
             Order::Booked {
                 after,
@@ -236,6 +246,7 @@ impl<'a, 'b> Desk<'a, 'b> {
             }
             Order::Recovered => Ok(self.restored().map(one)?),
             Order::Resume => Ok(self.resume().map(one)?),
+            Order::EnableChecks => self.enable_checks(),
         }
     }
 

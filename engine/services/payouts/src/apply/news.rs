@@ -3,6 +3,7 @@
 use super::{AT_ONCE, Desk};
 use crate::{
     Mutant,
+    check::Hold,
     command::{Applied, Done, Wish, separated},
     course::DAY,
     fact::{Cause, News, Refused},
@@ -33,6 +34,12 @@ impl Desk<'_, '_> {
         if attempt.status >= Status::Settled {
             attempt.due = (is_owed && self.terms(&attempt.rail)?.scheme != Scheme::Test)
                 .then_some(attempt.since + PATIENCE);
+        }
+        if attempt.status != Status::Settled {
+            attempt.more.rejection = None;
+        }
+        if attempt.status > Status::Batched && attempt.more.rejection.is_none() {
+            self.release(attempt)?;
         }
         attempt.update(self.change)
     }
@@ -108,15 +115,15 @@ impl Desk<'_, '_> {
                     refused.reason
                 ))?;
             }
+            (Status::Settled, News::Rejected(refused)) if self.course.has_checks => {
+                self.dispute(it, refused)?
+            }
             (Status::Settled, News::Rejected(refused)) => {
                 self.book(it, Step::Return)?;
                 self.book(it, Step::FeeBack)?;
                 self.end(it, Status::Failed, refused)?;
             }
-            (Status::Settled, News::Returned(refused)) => {
-                self.book(it, Step::Return)?;
-                self.end(it, Status::Returned, refused)?;
-            }
+            (Status::Settled, News::Returned(refused)) => self.take_return(it, refused)?,
             (Status::Settled, _) => {}
             (_, News::Rejected(_) | News::Returned(_)) if it.is(Mark::EndedHere) => {
                 it.unmark(Mark::EndedHere)
@@ -141,6 +148,20 @@ impl Desk<'_, '_> {
         Ok(())
     }
 
+    /// Books the return of a settled attempt. One that gives no other reason confirms an earlier rejection.
+    fn take_return(&mut self, it: &mut Attempt, refused: &Refused) -> Result<(), SqlError> {
+        self.book(it, Step::Return)?;
+
+        let code = &refused.reason.code;
+        let rejection = it.more.rejection.take();
+        let Some(reason) = rejection.filter(|reason| code.is_none() || *code == reason.code) else {
+            return self.end(it, Status::Returned, refused);
+        };
+        self.book(it, Step::FeeBack)?;
+        let cause = Cause::Other;
+        self.end(it, Status::Failed, &Refused { reason, cause })
+    }
+
     /// Holds the later attempt of a payout if an earlier one may be paid, and tells a person.
     pub(super) fn doubt(&mut self, it: &Attempt) -> Result<(), SqlError> {
         if !it.is_in_doubt() || !it.status.is_unpaid() {
@@ -157,6 +178,10 @@ impl Desk<'_, '_> {
             if other.status < Status::Batched {
                 other.needs = other.needs.max(1);
                 other.more.approvals.clear();
+                // The approval that this asks for also answers the check.
+                if self.course.has_checks {
+                    other.more.holds.push(Hold::OutstandingDebit);
+                }
                 let status = other.status.min(Status::AwaitingApproval);
                 self.set_status(&mut other, status);
                 other.update(self.change)?;
@@ -203,21 +228,25 @@ impl Desk<'_, '_> {
         if refused.reason.code.is_some() {
             it.mark(Mark::Explained);
         }
-        let ordered = store::ordered(self.tables(), it.place())?;
         match refused.cause {
-            Cause::Account => {
-                let id = it.payee(&ordered).key();
-                let notice = store::record(self.tables(), &id)?.unwrap_or_default();
-                let notice = Notice {
-                    id,
-                    blocked: Some(refused.reason.to_string()),
-                    ..notice
-                };
-                store::write_note(self.change, Notice::KIND, &notice.id, &notice)
+            Cause::Account => self.block_account(it, &refused.reason),
+            Cause::Rail | Cause::Timing if may_go_on => {
+                let ordered = store::ordered(self.tables(), it.place())?;
+                self.reroute(it, &ordered, refused.cause)
             }
-            Cause::Rail | Cause::Timing if may_go_on => self.reroute(it, &ordered, refused.cause),
             _ => Ok(()),
         }
+    }
+
+    pub(super) fn block_account(&self, it: &Attempt, reason: &Reason) -> Result<(), SqlError> {
+        let id = it.payee(&store::ordered(self.tables(), it.place())?).key();
+        let notice = store::record(self.tables(), &id)?.unwrap_or_default();
+        let notice = Notice {
+            id,
+            blocked: Some(reason.to_string()),
+            ..notice
+        };
+        store::write_note(self.change, Notice::KIND, &notice.id, &notice)
     }
 
     /// Begins another attempt if a rail can carry it. It needs no new approval, since payee and amount stay.

@@ -5,6 +5,7 @@ use crate::{
     Mutant,
     command::{Applied, Done, Targets, Wish, conflict, not_found, separated},
     fact::{News, Refused},
+    health,
     ids::{self, SPAN},
     plan::Plan,
     store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind, select_attempts},
@@ -117,6 +118,7 @@ impl Desk<'_, '_> {
         self.note_use(Rail::KIND, &attempt.rail)?;
         self.note_use(Account::KIND, &account)?;
         attempt.insert(self.change)?;
+        self.check_new(&mut attempt)?;
         self.book(&attempt, Step::Reserve)
     }
 
@@ -173,6 +175,14 @@ impl Desk<'_, '_> {
         }
     }
 
+    /// Approves a payout of a list. A hold needs a decision of its own.
+    pub(super) fn approve_in_list(&mut self, attempt: Attempt) -> Applied<bool> {
+        if attempt.is(Mark::Held) && attempt.needs > 0 {
+            return Err(conflict(health::describe_hold(self.tables(), &attempt)?));
+        }
+        self.approve(attempt)
+    }
+
     pub(super) fn approve(&mut self, mut attempt: Attempt) -> Applied<bool> {
         self.check_clock()?;
         let (actor, name) = (&self.actor, &attempt.code);
@@ -182,7 +192,8 @@ impl Desk<'_, '_> {
         if attempt.status.is_unpaid() {
             return Err(conflict(format!("{name} is {}", attempt.status)));
         }
-        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval {
+        let is_held_in_file = attempt.status == Status::Batched && attempt.is(Mark::Held);
+        if attempt.needs == 0 || attempt.status > Status::AwaitingApproval && !is_held_in_file {
             return Ok(false);
         }
         let mut rules = self
@@ -216,10 +227,13 @@ impl Desk<'_, '_> {
         }
         attempt.more.approvals.push(actor.clone());
         attempt.needs -= 1;
+        if attempt.needs == 0 {
+            self.release(&mut attempt)?;
+        }
         let slot = self.planner.timetable.slot(&attempt.rail, 0);
-        if let Some(slot) =
-            slot.filter(|slot| attempt.needs == 0 && Some(slot.departs) > attempt.due)
-        {
+        if let Some(slot) = slot.filter(|slot| {
+            attempt.needs == 0 && !is_held_in_file && Some(slot.departs) > attempt.due
+        }) {
             (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
         }
         if attempt.needs == 0 && attempt.status == Status::AwaitingApproval {
@@ -306,6 +320,9 @@ impl Desk<'_, '_> {
         let reason = Reason::words(format!("resolved by {}: {note}", self.actor));
         if attempt.status.is_unpaid() && attempt.is_in_doubt() {
             return self.end_doubt(attempt, outcome);
+        }
+        if attempt.more.rejection.is_some() {
+            return Ok(self.end_dispute(attempt, outcome, reason)?);
         }
         let (name, status) = (&attempt.code, attempt.status);
         let is_at_bank = matches!(status, Status::Sent | Status::Accepted);

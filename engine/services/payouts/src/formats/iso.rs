@@ -141,8 +141,8 @@ fn about(refs: Refs, amount: Option<i64>) -> About {
     About {
         end_to_end: refs.end_to_end,
         file: refs.batch.or(refs.message),
-        ach: None,
         amount,
+        ..About::default()
     }
 }
 
@@ -224,7 +224,10 @@ fn status(it: iso::Status) -> Option<Fact> {
 
 fn returned(it: iso::Return) -> Fact {
     let (back, original) = (it.returned, it.original);
-    let about = about(it.refs, original.as_ref().map(|money| money.amount));
+    let about = About {
+        returned: Some((back.amount, back.currency)),
+        ..about(it.refs, original.as_ref().map(|money| money.amount))
+    };
     match original {
         Some(original)
             if original.currency == back.currency && back.amount < original.amount / 2 =>

@@ -5,6 +5,7 @@
 
 use super::{column, json};
 use crate::{
+    check::Hold,
     command::{Applied, Wish, not_found},
     ids::{self, SPAN},
     types::{Payee, Reason, RecallState, Status},
@@ -19,6 +20,13 @@ pub(crate) struct Ordered {
     pub maker: String,
     #[serde(skip)]
     pub list: Option<String>,
+}
+
+impl Ordered {
+    /// Returns true for a row of a list that had no id, and has got a hash of its content.
+    pub fn has_derived_id(&self) -> bool {
+        self.list.is_some() && self.wish.id.as_ref().is_some_and(|id| id.starts_with("L-"))
+    }
 }
 
 /// A bit of an attempt's `marks`. Statements of SQL have these numbers, too.
@@ -46,6 +54,8 @@ pub(crate) enum Mark {
     CameBack = 512,
     /// A statement has a debit that names it and does not fit.
     Suspect = 1024,
+    /// It waits for an operator: it has failed the check, or has a `rejection`.
+    Held = 2048,
 }
 
 /// The members that few attempts have.
@@ -67,6 +77,12 @@ pub(crate) struct More {
     pub reason: Option<Reason>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recall: Option<RecallState>,
+    /// The reasons for which it is or was held.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
+    /// A rejection that came after it had settled, and is not resolved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<Reason>,
 }
 
 /// An attempt, with the code and the source of its order.
@@ -163,6 +179,12 @@ impl Attempt {
         self.is(Mark::Suspect) || self.is(Mark::Contradicted) && !self.is(Mark::CameBack)
     }
 
+    /// Returns true unless it has ended, and all money that it moved is known to be back.
+    pub fn may_be_paid(&self) -> bool {
+        let has_left = self.is(Mark::Posted) || self.is(Mark::Debited);
+        !self.status.is_unpaid() || self.is_in_doubt() || has_left && !self.is(Mark::CameBack)
+    }
+
     pub fn payee<'a>(&'a self, ordered: &'a Ordered) -> &'a Payee {
         self.more.payee.as_ref().unwrap_or(&ordered.wish.payee)
     }
@@ -247,6 +269,45 @@ pub(crate) fn attempts_of(tables: Reader<'_>, place: i64) -> Result<Vec<Attempt>
         [place],
         Attempt::from_row,
     )
+}
+
+/// Selects the approved attempts of a rail that a cut looks at.
+pub(crate) struct Waiting<'a> {
+    pub rail: &'a str,
+    /// The latest time of departure.
+    pub until: i64,
+    /// The banking day of the file.
+    pub day: i64,
+    pub now: i64,
+}
+
+/// Reads a page of them in the order of `(due, id)`, behind such a pair.
+pub(crate) fn waiting(
+    tables: Reader<'_>,
+    which: &Waiting<'_>,
+    after: (i64, i64),
+    limit: usize,
+) -> Result<Vec<Attempt>, SqlError> {
+    let sql = select_attempts!(
+        "WHERE a.status = 2 AND a.rail = ?1 AND a.due <= ?2 AND (a.due, a.id) > (?3, ?4) AND (a.earliest <= ?5 OR a.due <= ?6) \
+         ORDER BY a.due, a.id LIMIT ?7"
+    );
+    let values = params![
+        which.rail,
+        which.until,
+        after.0,
+        after.1,
+        which.day,
+        which.now,
+        limit as i64
+    ];
+    tables.all(sql, values, Attempt::from_row)
+}
+
+/// Reads an attempt that keeps a file from leaving.
+pub(crate) fn held_in_file(tables: Reader<'_>, file: i64) -> Result<Option<Attempt>, SqlError> {
+    let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3 AND a.marks & 2048 LIMIT 1");
+    tables.first(sql, [file], Attempt::from_row)
 }
 
 pub(crate) fn place_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError> {

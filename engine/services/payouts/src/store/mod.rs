@@ -5,8 +5,8 @@ mod entries;
 mod files;
 
 pub(crate) use attempts::{
-    Attempt, Mark, More, Ordered, attempt, attempt_by_end_to_end, attempts_of, find, ordered,
-    place_of, select_attempts,
+    Attempt, Mark, More, Ordered, Waiting, attempt, attempt_by_end_to_end, attempts_of, find,
+    held_in_file, ordered, place_of, select_attempts, waiting,
 };
 pub(crate) use entries::{Book, Entry, Step, entries};
 pub(crate) use files::{FileRow, content, file, file_by_id, files_in, find_file};
@@ -33,6 +33,10 @@ pub(crate) mod kind {
     pub const UNFINISHED: &str = "unfinished";
     /// The ids and names of the latest files that were withdrawn after they may have reached an outbox.
     pub const WITHDRAWN: &str = "withdrawn";
+    /// The places of the latest payouts with one [`bill_key`](crate::check::bill_key).
+    pub const BILL: &str = "bill";
+    /// The reason why an attempt is held, by its id.
+    pub const HELD: &str = "held";
 }
 
 /// The state of a line that names a payout or a file and does not fit it, of another unmatched one, and of a matched one.

@@ -83,7 +83,7 @@ with_payee! {
     #[serde(deny_unknown_fields)]
     #[schemars(rename = "PayoutRequest")]
     pub struct CreateRequest {
-        /// An id of your own. A request that comes again with it has no second effect, however late. Letter case does not count.
+        /// An id of your own. A request that comes again with it has no second effect, however late. Two ids must differ in more than letter case.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub id: Option<String>,
         /// The amount in the main unit, such as 1250.00.

@@ -8,16 +8,16 @@ use crate::{
     store::{self, Book, Entry, Step},
 };
 use holdfast_api::{Consistency, Problem};
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 const SUBJECT: &str = "booking in the ledger";
 /// The most entries in one request to the ledger.
 const AT_ONCE: i64 = 4_000;
 
-pub(super) async fn run(hands: Hands, books: Arc<dyn Books>) {
+pub(super) async fn run(hands: Hands) {
     let mut booking = Booking {
         hands: &hands,
-        books: &*books,
+        books: &*hands.books,
         opened: BTreeSet::new(),
         is_reviewed: false,
     };

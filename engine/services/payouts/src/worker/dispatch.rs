@@ -1,17 +1,18 @@
 //! Cuts the files whose time has come, and writes them.
 
-use super::{Hands, words};
+use super::{Books, Hands, checks, words};
 use crate::{
     Mutant,
+    apply::AT_ONCE,
     command::{Done, Order},
     course::Course,
     formats::Draft,
     proposer::{Proposer, now, read},
     rails::{self, Terms},
-    store,
+    store::{self, Waiting},
     types::{FileState, Status},
 };
-use holdfast_api::{Consistency, Problem};
+use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_tables::{Reader, SqlError, params};
 
 const SUBJECT: &str = "writing files";
@@ -35,16 +36,45 @@ pub(super) async fn run(hands: Hands) {
 /// Puts some of a rail's payouts that are due by `until` into files.
 pub(crate) async fn cut(
     proposer: &Proposer<'_>,
+    books: &dyn Books,
     terms: &Terms,
     until: i64,
     mutant: Option<Mutant>,
 ) -> Result<Done, Problem> {
-    let leaving = terms.leaving(now(&proposer.backend.host), mutant);
+    let now = now(&proposer.backend.host);
+    let leaving = terms.leaving(now, mutant);
+
+    // One command stops with the file that reaches `AT_ONCE` payouts.
+    let limit = AT_ONCE.next_multiple_of(terms.file_size());
+    let rail = terms.rail.id.clone();
+    let waiting = read(proposer.backend, Consistency::Stale, move |tables| {
+        let which = Waiting {
+            rail: &rail,
+            until,
+            day: leaving.day.number(),
+            now,
+        };
+        Ok(store::waiting(tables, &which, (i64::MIN, 0), limit)?)
+    })
+    .await?;
+    let reservations = checks::reservations(books, &waiting).await?;
+    if let Some(first) = waiting.first()
+        && reservations.open.is_empty()
+        && reservations.closed.is_empty()
+    {
+        let detail = format!(
+            "the ledger lacks the reservation of {}. Lost entries are booked again when a node becomes leader",
+            first.end_to_end()
+        );
+        return Err(Problem::new(ProblemKind::Unavailable, detail));
+    }
+
     proposer
         .propose(Order::Cut {
             rail: terms.rail.id.clone(),
             until,
             leaving,
+            reservations,
         })
         .await
 }
@@ -83,7 +113,7 @@ async fn start_due(hands: &Hands) -> Result<bool, Problem> {
     .await?;
     let mut count = 0;
     for terms in &departing {
-        count += cut(&hands.proposer(), terms, now, hands.mutant)
+        count += cut(&hands.proposer(), &*hands.books, terms, now, hands.mutant)
             .await?
             .count;
     }

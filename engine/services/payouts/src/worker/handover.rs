@@ -5,7 +5,7 @@
 //! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
 //! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
 
-use super::{Hands, drop::Place, words};
+use super::{Hands, drop::Place, unreserved_in_file, words};
 use crate::{
     Mutant,
     command::Order,
@@ -151,6 +151,16 @@ impl Handover<'_> {
     /// Writes a copy, and claims the file for it. Returns true if the claim counts.
     async fn stage(&mut self, file: &FileRow) -> Result<bool, String> {
         let place = file.place;
+        let backend = &self.hands.backend;
+        let held = backend.read_tables(Consistency::Stale, move |tables| {
+            store::held_in_file(tables, place)
+        });
+        if held.await.map_err(words)?.is_some() {
+            return Ok(false);
+        }
+        let unreserved = unreserved_in_file(backend, &*self.hands.books, file.id.clone());
+        let unreserved = unreserved.await.map_err(words)?;
+
         let deflated = read(&self.hands.backend, Consistency::Stale, move |tables| {
             Ok(store::content(tables, place)?)
         })
@@ -182,6 +192,7 @@ impl Handover<'_> {
             file: place,
             round: file.round,
             token,
+            unreserved,
         };
         let is_claimed = self
             .hands

@@ -4,12 +4,14 @@
 //! do no harm.
 
 mod booking;
+mod checks;
 mod dispatch;
 mod drop;
 mod handover;
 mod hooks;
 mod inbox;
 
+pub(crate) use checks::{enable_checks, unreserved_in_file};
 pub(crate) use dispatch::cut;
 
 use crate::{
@@ -51,11 +53,31 @@ pub trait Books: Send + Sync + 'static {
     /// Returns true if there is a transfer with this id.
     fn has(&self, id: u128) -> BoxFuture<'_, Result<bool, Problem>>;
 
+    /// Returns the state of each of these reservations. The default suits a ledger in which only this service closes them.
+    fn reservations(
+        &self,
+        ids: Vec<u128>,
+    ) -> BoxFuture<'_, Result<Vec<ReservationState>, Problem>> {
+        Box::pin(async move { Ok(vec![ReservationState::Open; ids.len()]) })
+    }
+
     /// Returns the posted debits less the posted credits of an account, or 0 if there is none.
     fn balance<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<i128, Problem>>;
 
     /// Says why a text cannot name an account.
     fn fault_of(&self, name: &str) -> Option<&'static str>;
+}
+
+/// The state of a reservation in the ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReservationState {
+    /// The amount is reserved.
+    Open,
+    /// It was posted or voided.
+    Closed,
+    /// The ledger has no transfer with its id.
+    Missing,
 }
 
 /// A transfer between two accounts of the ledger.
@@ -162,6 +184,7 @@ pub struct Worker {
 #[derive(Clone)]
 struct Hands {
     backend: Arc<Backend>,
+    books: Arc<dyn Books>,
     troubles: Troubles,
     mutant: Option<Mutant>,
 }
@@ -191,6 +214,7 @@ impl Worker {
         );
         let hands = Hands {
             backend: backend.clone(),
+            books,
             troubles: outside.troubles.clone(),
             mutant: outside.mutant,
         };
@@ -206,7 +230,8 @@ impl Worker {
                 host.sleep(LOOK).await;
             }
             let mut tasks = vec![
-                Owned(host.spawn("payouts-booking", booking::run(hands.clone(), books))),
+                Owned(host.spawn("payouts-booking", booking::run(hands.clone()))),
+                Owned(host.spawn("payouts-checks", checks::run(hands.clone()))),
                 Owned(host.spawn("payouts-dispatch", dispatch::run(hands.clone()))),
             ];
             for (account, place) in section.drops() {

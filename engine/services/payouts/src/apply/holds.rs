@@ -1,0 +1,214 @@
+//! Holds the attempts that fail the [check](crate::check), and those of which the bank has said two things.
+//!
+//! Nothing here has an effect before [`Order::EnableChecks`](crate::command::Order::EnableChecks), so that older replicas and older logs
+//! reach the same state.
+
+use super::Desk;
+use crate::{
+    check::{self, Hold},
+    command::{Applied, Done, Reservations},
+    fact::{Cause, News, Refused},
+    store::{self, Attempt, FileRow, Mark, Ordered, kind, select_attempts},
+    types::{Outcome, Reason, Status},
+};
+use holdfast_tables::SqlError;
+use std::collections::BTreeSet;
+
+/// The most payouts that are indexed for one bill. The oldest is dropped first.
+const MAX_PER_BILL: usize = 16;
+/// The number of existing attempts that are indexed when the checks are enabled.
+const INDEXED_AT_UPGRADE: i64 = 20_000;
+const CLOSED: &str = "its reservation was voided or posted directly in the ledger";
+
+/// The result of the check before an attempt is put into a file.
+pub(super) enum Admission {
+    Passed,
+    /// It is held, or has failed.
+    Stopped,
+    /// The proposer has not looked up its reservation, so it waits for the next command.
+    Unverified,
+}
+
+impl Desk<'_, '_> {
+    pub(super) fn enable_checks(&mut self) -> Applied<Done> {
+        if std::mem::replace(&mut self.course.has_checks, true) {
+            return Ok(Done::default());
+        }
+
+        let sql = select_attempts!("ORDER BY a.id DESC LIMIT ?1");
+        let latest = self
+            .tables()
+            .all(sql, [INDEXED_AT_UPGRADE], Attempt::from_row)?;
+        for attempt in latest.iter().rev() {
+            self.index_bill(attempt, &store::ordered(self.tables(), attempt.place())?)?;
+        }
+        Ok(Done::counted(1))
+    }
+
+    fn index_bill(&self, attempt: &Attempt, ordered: &Ordered) -> Result<(), SqlError> {
+        let Some(key) = check::bill_key(&ordered.wish, attempt.payee(ordered)) else {
+            return Ok(());
+        };
+
+        let mut places: Vec<i64> =
+            store::note(self.tables(), kind::BILL, &key)?.unwrap_or_default();
+        places.retain(|place| *place != attempt.place());
+        places.push(attempt.place());
+        if places.len() > MAX_PER_BILL {
+            places.remove(0);
+        }
+        store::write_note(self.change, kind::BILL, &key, &places)
+    }
+
+    /// Checks an attempt that has just begun, so that its client learns of a hold at once.
+    pub(super) fn check_new(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
+        if !self.course.has_checks {
+            return Ok(());
+        }
+
+        let ordered = store::ordered(self.tables(), attempt.place())?;
+        let failures = check::failures(self.tables(), attempt, &ordered)?;
+        self.hold(attempt, failures)?;
+        self.index_bill(attempt, &ordered)
+    }
+
+    /// Checks an approved attempt before it is put into a file.
+    pub(super) fn admit(
+        &mut self,
+        mut attempt: Attempt,
+        reservations: &Reservations,
+    ) -> Result<Admission, SqlError> {
+        if !self.course.has_checks {
+            return Ok(Admission::Passed);
+        }
+        let is_closed = reservations.closed.contains(&attempt.id);
+        if !is_closed && !reservations.open.contains(&attempt.id) {
+            return Ok(Admission::Unverified);
+        }
+
+        if is_closed {
+            // A reservation cannot be reopened. Another attempt makes a new one.
+            let name = attempt.end_to_end();
+            self.give_up(&mut attempt, Status::Failed, Some(Reason::words(CLOSED)))?;
+            self.find(format!(
+                "{name} was not sent: {CLOSED}. If it is still owed, `engine payouts retry {name}` reserves it again"
+            ))?;
+            return Ok(Admission::Stopped);
+        }
+
+        let ordered = store::ordered(self.tables(), attempt.place())?;
+        let failures = check::failures(self.tables(), &attempt, &ordered)?;
+        Ok(if self.hold(&mut attempt, failures)? {
+            Admission::Stopped
+        } else {
+            Admission::Passed
+        })
+    }
+
+    /// Checks the attempts of a file before it is handed over. Returns true if none is held.
+    pub(super) fn admit_file(
+        &self,
+        file: &FileRow,
+        unreserved: &BTreeSet<i64>,
+    ) -> Result<bool, SqlError> {
+        if !self.course.has_checks {
+            return Ok(true);
+        }
+
+        let mut is_held = false;
+        for mut attempt in self.attempts_in(file)? {
+            if attempt.status != Status::Batched {
+                continue;
+            }
+            let ordered = store::ordered(self.tables(), attempt.place())?;
+            let mut failures = check::failures(self.tables(), &attempt, &ordered)?;
+            if unreserved.contains(&attempt.id) {
+                failures.push((Hold::NotReserved, CLOSED.to_owned()));
+            }
+            is_held |= self.hold(&mut attempt, failures)?;
+        }
+        Ok(!is_held)
+    }
+
+    /// Holds an attempt for the failures that no operator has waived. Returns true if it is held.
+    fn hold(
+        &self,
+        attempt: &mut Attempt,
+        mut failures: Vec<(Hold, String)>,
+    ) -> Result<bool, SqlError> {
+        if !attempt.is(Mark::Held) {
+            failures.retain(|(hold, _)| !attempt.more.holds.contains(hold));
+        }
+        if failures
+            .iter()
+            .all(|(hold, _)| attempt.more.holds.contains(hold))
+        {
+            return Ok(attempt.is(Mark::Held));
+        }
+
+        let (holds, texts): (Vec<Hold>, Vec<String>) = failures.into_iter().unzip();
+        attempt.more.holds.retain(|hold| !holds.contains(hold));
+        attempt.more.holds.extend(holds);
+        attempt.needs = attempt.needs.max(1);
+        attempt.more.approvals.clear();
+        if attempt.status == Status::Approved {
+            self.set_status(attempt, Status::AwaitingApproval);
+        }
+        self.mark_held(attempt, texts.join("; "))?;
+        attempt.update(self.change)?;
+        Ok(true)
+    }
+
+    fn mark_held(&self, attempt: &mut Attempt, reason: String) -> Result<(), SqlError> {
+        store::write_note(self.change, kind::HELD, &attempt.id.to_string(), &reason)?;
+        attempt.mark(Mark::Held);
+        attempt.more.reason = Some(Reason::words(reason));
+        Ok(())
+    }
+
+    /// Ends the hold of an attempt, and its alarm. The caller writes the attempt.
+    pub(super) fn release(&self, attempt: &mut Attempt) -> Result<(), SqlError> {
+        if attempt.is(Mark::Held) {
+            store::delete_note(self.change, kind::HELD, &attempt.id.to_string())?;
+            attempt.unmark(Mark::Held);
+            attempt.needs = 0;
+            if !attempt.status.is_unpaid() {
+                attempt.more.reason = None;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the rejection of a settled attempt. It may concern a second copy of the file, so the attempt stays settled, and its
+    /// source is not credited, until the money is back or an operator resolves it.
+    pub(super) fn dispute(&self, attempt: &mut Attempt, refused: &Refused) -> Result<(), SqlError> {
+        if refused.cause == Cause::Account {
+            self.block_account(attempt, &refused.reason)?;
+        }
+        attempt.more.rejection = Some(refused.reason.clone());
+        let reason = format!(
+            "the bank has reported it as paid, and also rejects it ({})",
+            refused.reason
+        );
+        self.mark_held(attempt, reason)
+    }
+
+    /// Ends a dispute as an operator says.
+    pub(super) fn end_dispute(
+        &mut self,
+        mut attempt: Attempt,
+        outcome: Outcome,
+        reason: Reason,
+    ) -> Result<bool, SqlError> {
+        if outcome != Outcome::Failed {
+            attempt.more.rejection = None;
+        }
+        if outcome == Outcome::Settled {
+            attempt.mark(Mark::Confirmed);
+            return self.save(&mut attempt).map(|()| true);
+        }
+
+        let cause = Cause::Other;
+        self.hear(attempt, &News::Returned(Refused { reason, cause }))
+    }
+}

@@ -1,0 +1,91 @@
+//! The parts of the [check](crate::check) that happen outside the tables: enabling it, and looking up reservations.
+
+use super::{Books, Hands, ReservationState};
+use crate::{
+    command::{Order, Reservations},
+    course::Course,
+    proposer::{Proposer, read},
+    store::{self, Attempt, Step, select_attempts},
+};
+use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_replica::DATA_VERSION;
+use holdfast_tables::CallError;
+use std::{collections::BTreeSet, time::Duration};
+
+/// The data version that brought the checks.
+const SINCE: u32 = 17;
+/// The time between two attempts to enable them.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Enables the checks once every member can apply them. Returns true if they are enabled.
+pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
+    let course = backend.read_tables(Consistency::Stale, Course::read);
+    if course.await?.has_checks {
+        return Ok(true);
+    }
+
+    match backend.tables.require(SINCE.min(DATA_VERSION)).await {
+        Ok(()) => {}
+        Err(CallError::NotUpgraded) => return Ok(false),
+        Err(error) => return Err(backend.not_carried_out(error)),
+    }
+    let proposer = Proposer::new(backend, None);
+    proposer.propose(Order::EnableChecks).await?;
+    Ok(true)
+}
+
+/// Enables the checks in a cluster that has made payouts with an older version.
+pub(super) async fn run(hands: Hands) {
+    let mut has_warned = false;
+    loop {
+        hands.lead("enabling the checks").await;
+        match enable_checks(&hands.backend).await {
+            Ok(true) => return,
+            Ok(false) if !has_warned => {
+                tracing::warn!(
+                    "payouts leave without the final check until every member has been seen with this version: start or upgrade all"
+                );
+                has_warned = true;
+            }
+            // An error means that there is no leader or quorum, which has its own alarm.
+            Ok(false) | Err(_) => {}
+        }
+        hands.backend.host.sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// Looks up the reservations of attempts. Those that the ledger has lost are in neither set until they are booked again.
+pub(super) async fn reservations(
+    books: &dyn Books,
+    attempts: &[Attempt],
+) -> Result<Reservations, Problem> {
+    let mut found = Reservations::default();
+    if attempts.is_empty() {
+        return Ok(found);
+    }
+
+    let transfer = |attempt: &Attempt| Step::Reserve.transfer(&attempt.end_to_end());
+    let ids = attempts.iter().map(transfer).collect();
+    for (attempt, state) in attempts.iter().zip(books.reservations(ids).await?) {
+        match state {
+            ReservationState::Open => found.open.insert(attempt.id),
+            ReservationState::Closed => found.closed.insert(attempt.id),
+            ReservationState::Missing => continue,
+        };
+    }
+    Ok(found)
+}
+
+/// Returns the attempts of a file whose reservations were closed.
+pub(crate) async fn unreserved_in_file(
+    backend: &Backend,
+    books: &dyn Books,
+    file: String,
+) -> Result<BTreeSet<i64>, Problem> {
+    let attempts = read(backend, Consistency::Linearizable, move |tables| {
+        let place = store::find_file(tables, &file)?.place;
+        let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3");
+        Ok(tables.all(sql, [place], Attempt::from_row)?)
+    });
+    Ok(reservations(books, &attempts.await?).await?.closed)
+}
