@@ -51,10 +51,14 @@ pub(crate) fn start(
         warned_in: Default::default(),
         mutant: planted.get(),
     };
-    let worker = config
-        .invoices
-        .enabled
-        .then(|| Worker::start(&backend.host, backend.tables.clone(), &outside));
+    let worker = config.invoices.enabled.then(|| {
+        Worker::start_with(
+            &backend.host,
+            backend.tables.clone(),
+            &outside,
+            planted.get(),
+        )
+    });
     let worker = worker.transpose().map_err(NodeError::Links)?;
     Ok(api.with_part(outside).with_part(worker))
 }

@@ -25,7 +25,7 @@ mod worker;
 
 pub use apply::Invoices;
 pub use course::pause_after_recovery;
-pub use mutant::Mutant;
+pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, Secret};
 pub use worker::{Books, NotBooked, Outside, Worker, stripe_signature};

@@ -7,7 +7,7 @@ pub enum Mutant {
     FinalizedAgain,
     /// I3: each attempt at an entry has another id in the ledger.
     EntryIdByAttempt,
-    /// I4: an entry without an answer counts as booked.
+    /// I4: an entry without an answer counts as booked, and no later leader looks for it.
     SilenceIsBooked,
     /// I5: a payment that the provider reports again is recorded again.
     ProviderEventAgain,
@@ -54,4 +54,12 @@ impl Mutant {
     pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
         cfg!(debug_assertions) && planted == Some(self)
     }
+}
+
+/// A planted bug in the check before a card is charged. Has an effect only where debug assertions are on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CheckMutant {
+    /// I15: a prepared charge is confirmed without the check.
+    Disabled,
 }

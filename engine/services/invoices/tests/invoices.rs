@@ -41,6 +41,11 @@ fn mail_webhooks_and_stripe_work_with_the_programs_of_others() {
 }
 
 #[test]
+fn a_card_is_charged_only_after_the_check() {
+    SCRIPTS.run("charges.Charges", &[], &[], None);
+}
+
+#[test]
 fn the_page_is_used_in_a_browser() {
     SCRIPTS.run(
         "outside.Browser",

@@ -12,7 +12,7 @@ pub use stripe::signature as stripe_signature;
 pub(crate) use stripe::{check_signature, reported_payment};
 
 use crate::{
-    Invoices, InvoicesSection, Mutant,
+    CheckMutant, Invoices, InvoicesSection, Mutant,
     command::Report,
     course::Bearing,
     render::{Format, Printer},
@@ -26,7 +26,7 @@ use holdfast_replica::Consistency;
 use holdfast_tables::{
     CallError, Effect, End, Performer, Pool, PoolSettings, Reader, Service, SqlError, TablesHandle,
 };
-use provider::Provider;
+use provider::{Charging, Provider};
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::AtomicU64},
@@ -89,6 +89,19 @@ impl Worker {
     /// # Errors
     /// The reason why the certificates cannot be used.
     pub fn start(host: &Host, tables: TablesHandle, outside: &Outside) -> Result<Worker, String> {
+        Worker::start_with(host, tables, outside, None)
+    }
+
+    /// Starts it with a planted bug in the check before a charge.
+    ///
+    /// # Errors
+    /// As [`Worker::start`].
+    pub fn start_with(
+        host: &Host,
+        tables: TablesHandle,
+        outside: &Outside,
+        check_mutant: Option<CheckMutant>,
+    ) -> Result<Worker, String> {
         let client = |addresses| {
             let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
             let mut config = ClientConfig {
@@ -109,6 +122,7 @@ impl Worker {
             webhooks: client(outside.addresses)?,
             printer: outside.printer.clone(),
             attachment: outside.section.attachment,
+            check_mutant,
             mutant: outside.mutant,
         };
         let scheduler = scheduler::Scheduler {
@@ -118,7 +132,9 @@ impl Worker {
             has_ledger: outside.books.is_some(),
         };
         let mut tasks = vec![host.spawn("invoices-scheduler", scheduler.run())];
-        if let Some(books) = outside.books.clone() {
+        // The review at each change of leader would repair nearly every entry that this planted bug loses.
+        let has_review = !Mutant::SilenceIsBooked.is_in(outside.mutant);
+        if let Some(books) = outside.books.clone().filter(|_| has_review) {
             tasks.push(host.spawn(
                 "invoices-review",
                 review::run(host.clone(), tables.clone(), books),
@@ -153,6 +169,7 @@ struct Hands {
     webhooks: Client,
     printer: Printer,
     mutant: Option<Mutant>,
+    check_mutant: Option<CheckMutant>,
 }
 
 struct Performing(Arc<Hands>);
@@ -218,7 +235,15 @@ impl Hands {
                 self.read(move |tables| store::at(tables, place)).await?,
             ) {
                 (Some(provider), Some(it)) => {
-                    provider::charge(&**provider, &task.id, &it.summary, charge, self.mutant).await
+                    let charging = Charging {
+                        hands: self,
+                        provider: &**provider,
+                        key: &task.id,
+                        place,
+                        invoice: &it.summary,
+                        charge,
+                    };
+                    charging.run().await
                 }
                 _ => {
                     Report::Later("this node's configuration has no invoices.stripe_key".to_owned())

@@ -1,14 +1,19 @@
-//! The interface of payment providers.
+//! The interface of payment providers, and the check before a card is charged.
 //!
 //! A charge has two steps, and the log takes in the provider's id between them. So a repeated first step leaves an unused charge at
 //! worst, and a repeated second step asks about the same charge. Nothing depends on how long a provider remembers idempotency keys.
 
+use super::Hands;
 use crate::{
-    Mutant,
+    CheckMutant, Mutant,
     command::Report,
-    types::{Charge, Summary},
+    course::Bearing,
+    store,
+    types::{Charge, Customer, Summary},
 };
 use holdfast_host::BoxFuture;
+use holdfast_replica::Consistency;
+use holdfast_tables::{Reader, SqlError};
 
 /// The reason why a step has not succeeded.
 pub(super) enum Setback {
@@ -16,6 +21,18 @@ pub(super) enum Setback {
     Declined(String),
     /// Money may have moved, or may still move.
     Unknown(String),
+}
+
+/// The state of a prepared charge that is neither declined nor in progress.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Intent {
+    /// No money has moved.
+    Unconfirmed,
+    Succeeded,
+    /// It was cancelled, and has the charge's amount.
+    Cancelled,
+    /// It was cancelled, and the charge has another amount now.
+    Superseded,
 }
 
 /// A payment provider.
@@ -28,38 +45,137 @@ pub(super) trait Provider: Send + Sync {
         charge: &'a Charge,
     ) -> BoxFuture<'a, Result<String, Setback>>;
 
+    /// Reads the state of a prepared charge.
+    fn state<'a>(
+        &'a self,
+        intent: &'a str,
+        charge: &'a Charge,
+    ) -> BoxFuture<'a, Result<Intent, Setback>>;
+
     /// Moves the money of a prepared charge, unless that has happened.
     fn confirm<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
+
+    /// Makes sure that a prepared charge never moves money. Fails with [`Setback::Unknown`] if it is too late for that.
+    fn cancel<'a>(&'a self, intent: &'a str) -> BoxFuture<'a, Result<(), Setback>>;
 }
 
-/// Takes the next step of a charge.
-pub(super) async fn charge(
-    provider: &dyn Provider,
-    key: &str,
-    invoice: &Summary,
+/// The result of the check before a card is charged.
+enum Verdict {
+    Passed,
+    /// Billing is paused, for this reason.
+    Paused(String),
+    /// Less than the charge's amount is open.
+    NotOwed,
+    /// The customer has other payment details than the charge.
+    DetailsChanged,
+}
+
+fn check(
+    tables: Reader<'_>,
+    place: i64,
     charge: &Charge,
-    mutant: Option<Mutant>,
-) -> Report {
-    let step = async {
-        let intent = match &charge.intent {
-            Some(intent) => intent.clone(),
-            None if Mutant::ChargedInOneStep.is_in(mutant) => {
-                provider.prepare(key, invoice, charge).await?
-            }
-            None => {
-                return provider
-                    .prepare(key, invoice, charge)
-                    .await
-                    .map(Report::Prepared);
-            }
-        };
-        provider
-            .confirm(&intent)
-            .await
-            .map(|()| Report::Charged(intent))
-    };
-    step.await.unwrap_or_else(|setback| match setback {
-        Setback::Unknown(why) if !Mutant::SilenceIsDeclined.is_in(mutant) => Report::Later(why),
-        Setback::Unknown(why) | Setback::Declined(why) => Report::Failed(why),
+    bearing: Bearing,
+) -> Result<Verdict, SqlError> {
+    let invoice = store::at(tables, place)?.ok_or(SqlError::QueryReturnedNoRows)?;
+    let customer = store::record::<Customer>(tables, &invoice.summary.customer)?;
+    let has_same_details = customer.is_some_and(|customer| {
+        customer.stripe_customer.as_ref() == Some(&charge.customer)
+            && customer.stripe_payment_method == charge.method
+    });
+
+    Ok(if charge.amount > invoice.summary.open {
+        Verdict::NotOwed
+    } else if !has_same_details {
+        Verdict::DetailsChanged
+    } else {
+        bearing.brake.map_or(Verdict::Passed, Verdict::Paused)
     })
+}
+
+/// One attempt at a charge.
+pub(super) struct Charging<'a> {
+    pub hands: &'a Hands,
+    pub provider: &'a dyn Provider,
+    /// The task's id.
+    pub key: &'a str,
+    pub place: i64,
+    pub invoice: &'a Summary,
+    pub charge: &'a Charge,
+}
+
+impl Charging<'_> {
+    /// Takes the next step.
+    pub async fn run(self) -> Report {
+        let is_planted = Mutant::SilenceIsDeclined.is_in(self.hands.mutant);
+        self.step().await.unwrap_or_else(|setback| match setback {
+            Setback::Unknown(why) if !is_planted => Report::Later(why),
+            Setback::Unknown(why) | Setback::Declined(why) => Report::Failed(why),
+        })
+    }
+
+    async fn step(&self) -> Result<Report, Setback> {
+        let provider = self.provider;
+        let prepare = || provider.prepare(self.key, self.invoice, self.charge);
+        let intent = match &self.charge.intent {
+            Some(intent) => intent.clone(),
+            None if Mutant::ChargedInOneStep.is_in(self.hands.mutant) => prepare().await?,
+            None => return prepare().await.map(Report::Prepared),
+        };
+
+        match provider.state(&intent, self.charge).await? {
+            Intent::Succeeded => return Ok(Report::Charged(intent)),
+            Intent::Superseded => return prepare().await.map(Report::Prepared),
+            // An earlier attempt may have cancelled it, and its report was lost.
+            Intent::Cancelled if self.charge.amount > self.invoice.open => {
+                return Ok(Report::Prepared(intent));
+            }
+            Intent::Cancelled => {
+                return Err(Setback::Declined(format!(
+                    "the charge {intent} was cancelled. `engine invoices collect {}` makes a new one",
+                    self.invoice.id
+                )));
+            }
+            Intent::Unconfirmed => {}
+        }
+
+        match self.check().await? {
+            Verdict::Passed => {
+                provider.confirm(&intent).await?;
+                Ok(Report::Charged(intent))
+            }
+            Verdict::Paused(reason) => Ok(Report::Braked(reason)),
+            // The log ends the task if nothing is open, and otherwise lowers its amount, which supersedes the intent.
+            Verdict::NotOwed => {
+                provider.cancel(&intent).await?;
+                Ok(Report::Prepared(intent))
+            }
+            Verdict::DetailsChanged => {
+                provider.cancel(&intent).await?;
+                Ok(Report::Failed(format!(
+                    "nothing was charged, because the payment details of the customer `{}` have changed. \
+                     `engine invoices collect {}` charges the new ones",
+                    self.invoice.customer, self.invoice.id
+                )))
+            }
+        }
+    }
+
+    /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
+    async fn check(&self) -> Result<Verdict, Setback> {
+        let hands = self.hands;
+        if cfg!(debug_assertions) && hands.check_mutant == Some(CheckMutant::Disabled) {
+            return Ok(Verdict::Passed);
+        }
+
+        let now = hands.host.unix_time().as_nanos();
+        let mutant = hands.mutant;
+        let place = self.place;
+        let charge = self.charge.clone();
+        let verdict = hands.tables.read(Consistency::Linearizable, move |tables| {
+            check(tables, place, &charge, Bearing::read(tables, now, mutant)?)
+        });
+        verdict
+            .await
+            .map_err(|error| Setback::Unknown(error.to_string()))
+    }
 }

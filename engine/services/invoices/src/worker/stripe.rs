@@ -1,6 +1,6 @@
 //! Stripe: charges as payment intents, and the events by which it reports them.
 
-use super::provider::{Provider, Setback};
+use super::provider::{Intent, Provider, Setback};
 use crate::{
     InvoicesSection,
     command::Order,
@@ -188,36 +188,65 @@ impl Provider for Stripe {
         })
     }
 
-    fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+    fn state<'a>(
+        &'a self,
+        id: &'a str,
+        charge: &'a Charge,
+    ) -> BoxFuture<'a, Result<Intent, Setback>> {
         Box::pin(async move {
-            let (mut intent, mut refusal) = (self.intent(id).await?, None);
-            if intent["status"] == "requires_confirmation" {
-                match self.confirm_off_session(id).await {
-                    Ok(confirmed) => intent = confirmed,
-                    // Another attempt may have confirmed it meanwhile.
-                    Err(Setback::Declined(why)) => {
-                        (intent, refusal) = (self.intent(id).await?, Some(why))
-                    }
-                    Err(unknown) => return Err(unknown),
-                }
-            }
-            let why = intent["last_payment_error"]["message"]
-                .as_str()
-                .map(|why| format!("Stripe declines it: {why}"));
-            match (
-                intent["status"].as_str().unwrap_or_default(),
-                refusal.or(why),
-            ) {
-                ("succeeded", _) => Ok(()),
-                ("requires_confirmation", Some(why)) => Err(Setback::Declined(why)),
-                (status @ ("requires_payment_method" | "requires_action" | "canceled"), why) => {
-                    Err(Setback::Declined(why.unwrap_or_else(|| {
-                        format!("Stripe has not charged it: {status}")
-                    })))
-                }
-                (status, _) => Err(Setback::Unknown(format!("Stripe is still at it: {status}"))),
+            let intent = self.intent(id).await?;
+            let currency = charge.currency;
+            let amount = rescaled(charge.amount, currency.exponent(), exponent(currency));
+            match intent["status"].as_str().unwrap_or_default() {
+                "requires_confirmation" => Ok(Intent::Unconfirmed),
+                "canceled" if intent["amount"].as_i64() == amount => Ok(Intent::Cancelled),
+                "canceled" => Ok(Intent::Superseded),
+                _ => outcome(&intent, None).map(|()| Intent::Succeeded),
             }
         })
+    }
+
+    fn confirm<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+        Box::pin(async move {
+            match self.confirm_off_session(id).await {
+                Ok(confirmed) => outcome(&confirmed, None),
+                // Another attempt may have confirmed it meanwhile.
+                Err(Setback::Declined(why)) => outcome(&self.intent(id).await?, Some(why)),
+                Err(unknown) => Err(unknown),
+            }
+        })
+    }
+
+    fn cancel<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), Setback>> {
+        Box::pin(async move {
+            let key = format!("{id}-cancel");
+            let path = ["payment_intents", id, "cancel"];
+            let response = self.ask(&path, Some((&key, &[]))).await;
+            // An earlier confirmation may have arrived meanwhile. The next attempt reads the state.
+            response
+                .map(drop)
+                .map_err(|(Setback::Declined(why) | Setback::Unknown(why))| Setback::Unknown(why))
+        })
+    }
+}
+
+/// Returns whether a payment intent has moved its money. `rejection` is the error with which Stripe has answered its confirmation.
+fn outcome(intent: &Value, rejection: Option<String>) -> Result<(), Setback> {
+    let why = intent["last_payment_error"]["message"]
+        .as_str()
+        .map(|why| format!("Stripe declines it: {why}"));
+    match (
+        intent["status"].as_str().unwrap_or_default(),
+        rejection.or(why),
+    ) {
+        ("succeeded", _) => Ok(()),
+        ("requires_confirmation", Some(why)) => Err(Setback::Declined(why)),
+        (status @ ("requires_payment_method" | "requires_action" | "canceled"), why) => {
+            Err(Setback::Declined(why.unwrap_or_else(|| {
+                format!("Stripe has not charged it: {status}")
+            })))
+        }
+        (status, _) => Err(Setback::Unknown(format!("Stripe is still at it: {status}"))),
     }
 }
 
