@@ -1,6 +1,9 @@
 //! The people who use the service. Each has a customer of their own, and all share the series of numbers.
 
-use super::{CLERK, outside::WEB};
+use super::{
+    CLERK,
+    outside::{Outside, WEB, invoice_of},
+};
 use crate::cluster::endpoints;
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -15,7 +18,7 @@ use holdfast_sim::{
 };
 use http::Method;
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The things that a clerk was told, and that must stay true.
 #[derive(Default)]
@@ -33,6 +36,8 @@ pub(super) struct Notes {
 
 struct Clerk {
     world: World,
+    host: Host,
+    outside: Arc<Outside>,
     client: Client,
     draws: Draws,
     customer: String,
@@ -51,7 +56,7 @@ pub(super) fn client(world: &World, host: &Host, patience: Duration) -> Client {
 }
 
 /// Works until the last fault is over.
-pub(super) async fn work(world: World, host: Host, number: u32) -> Notes {
+pub(super) async fn work(world: World, host: Host, outside: Arc<Outside>, number: u32) -> Notes {
     let mut clerk = Clerk {
         client: client(&world, &host, Duration::from_secs(3)),
         draws: Draws::new(
@@ -60,6 +65,8 @@ pub(super) async fn work(world: World, host: Host, number: u32) -> Notes {
             CLERK + u64::from(number),
         ),
         world: world.clone(),
+        host: host.clone(),
+        outside,
         customer: format!("customer-{number}"),
         notes: Notes::default(),
         invoices: Vec::new(),
@@ -162,7 +169,13 @@ impl Clerk {
                 told
             }
             54..66 if !self.notes.collected.contains(&invoice) => {
-                self.notes.collected.push(invoice);
+                self.notes.collected.push(invoice.clone());
+                if choice < 58 {
+                    self.outside.seen().stalled.insert(invoice.clone());
+                    let result = self.pay_during_charge(&invoice, id).await;
+                    self.outside.seen().stalled.remove(&invoice);
+                    return result;
+                }
                 self.once::<Collect>(&named).await?
             }
             54..74 => return self.transfer(invoice).await,
@@ -211,6 +224,36 @@ impl Clerk {
         let told = self.ask::<Create>(draft).await?;
         self.note(told.summary);
         self.prove(&json!({"invoice": id})).await
+    }
+
+    /// Collects an invoice while the provider is stalled, and records a payment of all or a part of it before the card can be charged.
+    async fn pay_during_charge(&mut self, invoice: &str, id: String) -> Result<(), ClientError> {
+        let collected = self.once::<Collect>(&json!({"invoice": invoice})).await?;
+        let open = collected.summary.open.max(1);
+        self.note(collected.summary);
+
+        let is_prepared = |intent: &Value| invoice_of(intent) == invoice;
+        for _ in 0..10 {
+            let has_intent = self.outside.seen().intents.iter().any(is_prepared);
+            self.host.sleep(Duration::from_millis(100)).await;
+            if has_intent {
+                break;
+            }
+        }
+
+        let amount = if self.draws.chance(0.5) {
+            open
+        } else {
+            (open + 1) / 2
+        };
+        let payment = json!({"invoice": invoice, "id": id, "amount": amount, "method": "cash"});
+        let paid = self.ask::<Pay>(payment).await?;
+        self.notes.payments.push((invoice.to_owned(), id, amount));
+        self.outside
+            .seen()
+            .owed
+            .insert(invoice.to_owned(), paid.summary.open);
+        Ok(())
     }
 
     /// Checks that no proof shows a contradiction, at any moment.

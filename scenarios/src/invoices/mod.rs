@@ -17,7 +17,7 @@ use crate::{
     record::{full_plan, in_full_lane, own_bug},
     zoo::zoo,
 };
-use holdfast_invoices::{Mutant, Secret, render::Format};
+use holdfast_invoices::{CheckMutant, Mutant, Secret, render::Format};
 use holdfast_node::{Rig, config::NodeConfig};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
@@ -46,6 +46,7 @@ const CLERK: u64 = 1 << 51;
 const MARKS: &[&str] = &[
     "bank-line-matched",
     "charge-answer-lost",
+    "charge-cancelled",
     "charge-declined",
     "credit-refused",
     "entry-under-way",
@@ -59,6 +60,9 @@ const MARKS: &[&str] = &[
     "power-failed-in-a-disk-job",
     "wall-clock-went-back",
 ];
+
+/// The number of [`CheckMutant::Disabled`], behind those of [`Mutant`].
+const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 const BUGS: &[Planted] = zoo! {
     "invoices" Full {
@@ -104,6 +108,9 @@ const BUGS: &[Planted] = zoo! {
         "I14" "clock-believed" "holdfast-invoices" OfScenario(Mutant::ClockBelieved as u8),
             "a classic of billing by the wall clock: one machine's is a year ahead for some seconds",
             "subscriptions are billed a year ahead, and numbers of the next year are drawn";
+        "I15" "charged-unchecked" "holdfast-invoices" OfScenario(UNCHECKED),
+            "a classic of retries: the job runs again with the facts of its first attempt",
+            "a card is charged for an invoice that was paid meanwhile";
     }
 };
 
@@ -123,10 +130,11 @@ impl Scenario for Invoices {
 
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+        let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
         // Beside the clerks, the outside world and the judge.
         let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
+            simulate(world, mutant, check_mutant)
         })
     }
 }
@@ -161,9 +169,11 @@ fn plan(seed: u64) -> FaultPlan {
     plan
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
     let rig = Rig {
-        planted: holdfast_node::http::Planted::default().with(mutant),
+        planted: holdfast_node::http::Planted::default()
+            .with(mutant)
+            .with(check_mutant),
         ..Rig::default()
     };
     cluster::start(&world, &rig, Duration::from_millis(500), adapt);
@@ -188,8 +198,9 @@ pub(crate) async fn work(world: World) -> u64 {
     let outside = Outside::serve(&world);
     let clerks = (0..CLERKS).map(|number| {
         let own = world.clone();
+        let outside = outside.clone();
         world.client(&format!("clerk-{}", number + 1), move |host| {
-            clerk::work(own, host, number)
+            clerk::work(own, host, outside, number)
         })
     });
     let mut notes = Vec::new();

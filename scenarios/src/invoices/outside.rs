@@ -17,7 +17,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex, MutexGuard},
@@ -39,6 +39,16 @@ pub(super) struct Seen {
     pub hooks: Vec<(String, Value)>,
     /// The ids of the mail that was accepted.
     pub mail: Vec<String>,
+    /// The invoices for which the provider makes payment intents, and fails every other request.
+    pub stalled: BTreeSet<String>,
+    /// The amounts that were open when such an outage ended, by invoice.
+    pub owed: BTreeMap<String, i64>,
+}
+
+/// Returns the id of a payment intent's invoice.
+pub(super) fn invoice_of(intent: &Value) -> &str {
+    let name = intent["metadata"]["holdfast_invoice"].as_str();
+    name.expect("an invoice").trim_start_matches("id:")
 }
 
 /// The machine outside.
@@ -153,9 +163,32 @@ impl Outside {
         intent
     }
 
+    fn is_stalled(&self, place: usize) -> bool {
+        let seen = self.seen();
+        seen.stalled.contains(invoice_of(&seen.intents[place]))
+    }
+
+    fn cancel(&self, place: usize) -> (StatusCode, Value) {
+        let intent = &mut self.seen().intents[place];
+        if intent["status"] != "requires_confirmation" {
+            let error = json!({"error": {"message": "it cannot be cancelled"}});
+            return (StatusCode::BAD_REQUEST, error);
+        }
+        self.world.mark("charge-cancelled");
+        intent["status"] = "canceled".into();
+        (StatusCode::OK, intent.clone())
+    }
+
     fn confirm(self: &Arc<Self>, host: &Host, place: usize) -> (StatusCode, Value) {
         let is_declined = self.chance(0.15);
-        let intent = &mut self.seen().intents[place];
+        let Seen { intents, owed, .. } = &mut *self.seen();
+        let intent = &mut intents[place];
+        if let Some(&owed) = owed.get(invoice_of(intent))
+            && intent["amount"].as_i64() > Some(owed)
+        {
+            let message = format!("{owed} is open, and this is confirmed: {intent}");
+            self.world.fail("still-owed", message, None);
+        }
         if intent["status"] != "requires_confirmation" {
             return (
                 StatusCode::BAD_REQUEST,
@@ -244,6 +277,10 @@ impl Handler for Web {
                     (Ok(form), ["v1", "payment_intents"]) => {
                         (StatusCode::OK, outside.prepare(&form))
                     }
+                    (_, ["v1", "payment_intents", id, ..]) if outside.is_stalled(place(id)) => {
+                        down.clone()
+                    }
+                    (_, ["v1", "payment_intents", id, "cancel"]) => outside.cancel(place(id)),
                     (_, ["v1", "payment_intents", id]) => {
                         (StatusCode::OK, outside.seen().intents[place(id)].clone())
                     }

@@ -19,6 +19,8 @@ pub(super) const IBAN: &str = "DE89370400440532013000";
 pub(super) const NUMBER: &str = "4400112233";
 /// The recipients' accounts that are closed.
 pub(super) const CLOSED: [&str; 2] = ["NL91ABNA0417164300", "1000"];
+/// The text of a statement's line for a part of a transfer that comes back.
+pub(super) const PARTIAL_RETURN: &str = "PARTIAL RETURN";
 const DAY: i64 = 86_400;
 /// The turns in which half a day passes.
 const HALF_DAY: u64 = 5;
@@ -77,6 +79,8 @@ pub(super) struct Transfer {
     /// The file's header, the batch's header and the entry, if it came by ACH.
     pub ach: Option<[String; 3]>,
     pub state: State,
+    /// The amount that has come back of one that stays paid.
+    pub returned_part: i64,
 }
 
 pub(super) struct Account {
@@ -115,6 +119,15 @@ fn is_open(account: usize, day: Date) -> bool {
 }
 
 impl Transfer {
+    /// Returns the end-to-end id as the bank writes it: for some amounts, in lower case.
+    pub fn echoed_reference(&self) -> String {
+        if self.amount % 2 == 1 {
+            self.reference.to_lowercase()
+        } else {
+            self.reference.clone()
+        }
+    }
+
     fn account(&self) -> usize {
         self.ach.is_some().into()
     }
@@ -235,6 +248,9 @@ impl Bank {
                     String::from_utf8_lossy(&bytes)
                 )
             });
+            if path.starts_with("/in/read/") {
+                self.contradict(&String::from_utf8_lossy(&bytes));
+            }
             self.files.insert(path.to_owned(), bytes);
             return;
         };
@@ -248,6 +264,24 @@ impl Bank {
                 self.recall(&recalls.remove(0).refs.end_to_end.expect("an id"))
             }
             _ => self.take_ach(name, std::str::from_utf8(&bytes).expect("ASCII")),
+        }
+    }
+
+    /// Sometimes rejects a second copy of a paid transfer, once the cluster has read a report that it is paid. A rejection that came
+    /// first could not be told from a true one.
+    fn contradict(&mut self, report: &str) {
+        let is_reported = |it: &&Transfer| {
+            let id = format!(">{}<", it.echoed_reference());
+            it.state == State::Paid(None) && report.contains(&id)
+        };
+        let is_payment = report.contains(">ACSC<") || report.contains("<Stmt>");
+        if is_payment
+            && let Some(it) = self.transfers.iter().find(is_reported)
+            && self.draws.chance(0.3)
+        {
+            let rejection = messages::status(it, "RJCT", Some("TM01"));
+            self.say(rejection);
+            self.world.mark("paid-then-rejected");
         }
     }
 
@@ -275,6 +309,7 @@ impl Bank {
                 to,
                 is_instant,
                 state,
+                returned_part: 0,
             });
         }
     }
@@ -299,6 +334,7 @@ impl Bank {
                     is_instant: false,
                     ach: Some([lines[0], batch, entry].map(str::to_owned)),
                     state: State::Waiting(day.parse().expect("a day")),
+                    returned_part: 0,
                 });
             }
         }
@@ -356,6 +392,18 @@ impl Bank {
             .iter_mut()
             .find(|it| it.reference == end_to_end && it.state == State::Paid(None) && is_granted)
         {
+            // The recipient has spent the rest.
+            Some(it) if it.amount > 100_000 => {
+                it.returned_part = it.amount * 6 / 10;
+                let part = Transfer {
+                    amount: it.returned_part,
+                    ..it.clone()
+                };
+                self.say(messages::returned(&part, "FOCR"));
+                let details = messages::detail(&part, part.amount, Some("FOCR"));
+                self.book(0, part.amount, &details, PARTIAL_RETURN);
+                self.world.mark("partly-returned");
+            }
             Some(it) => {
                 it.state = State::Paid(Some((day, "FOCR")));
                 self.world.mark("recall-granted");

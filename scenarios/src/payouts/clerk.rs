@@ -266,8 +266,16 @@ impl Clerk {
             };
             (request["routing"], request["account_number"]) = ("231380104".into(), number.into());
         }
-        self.ask::<Create>(request).await?;
+        self.ask::<Create>(request.clone()).await?;
         self.note(&id, |it| it.is_acknowledged = true);
+
+        if self.draws.chance(0.05) {
+            request["id"] = id.to_lowercase().into();
+            if self.ask::<Create>(request).await.is_ok() {
+                let message = format!("{id} is acknowledged again in lower case, and paid once");
+                self.bank.lock().world.fail("durability", message, None);
+            }
+        }
         Ok(())
     }
 

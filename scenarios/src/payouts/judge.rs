@@ -2,7 +2,7 @@
 
 use super::{
     CLERKS, Shared,
-    bank::{Bank, State},
+    bank::{Bank, PARTIAL_RETURN, State},
     clerk::{self, FEE, ask},
 };
 use holdfast_host::Host;
@@ -71,9 +71,14 @@ pub(super) async fn judge(world: &World, host: &Host, bank: &Shared) -> Result<(
         calm = if waiting.is_empty() { calm + 1 } else { 0 };
         for finding in all::<Findings, _>(&client).await.map_err(unanswered)? {
             holds(
-                ["twice (DU01", "leaves late"]
-                    .iter()
-                    .any(|words| finding.text.contains(words)),
+                [
+                    "twice (DU01",
+                    "leaves late",
+                    "also rejects it (TM01",
+                    "comes back, so it counts as paid",
+                ]
+                .iter()
+                .any(|words| finding.text.contains(words)),
                 "no-surprise",
                 || finding.text.clone(),
             )?;
@@ -110,6 +115,14 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
         ask::<Resume>(client, json!({})).await?;
     }
     let mut open = all::<List, _>(client).await?;
+    for it in &open {
+        let name = &it.attempts[0].end_to_end;
+        if troubles.contains(&format!("resolve {name} settled")) {
+            ask::<Resolve>(client, json!({"payout": name, "outcome": "settled"})).await?;
+        } else if troubles.contains(&format!("{name} is held, and its file")) {
+            ask::<Approve>(client, json!({"payout": name})).await?;
+        }
+    }
     open.retain(|it| it.status < Status::Settled);
     for it in &open {
         let is_lost = bank
@@ -147,7 +160,7 @@ async fn operate(world: &World, client: &Client, bank: &Shared) -> Result<String
         .map_or(troubles, |line| format!("{line:?} is unmatched")))
 }
 
-/// Assigns the lines that nothing can match for sure: interest, and ACH files that were late or have equal sums.
+/// Assigns the lines that nothing can match for sure: interest, partial returns, and ACH files that were late or have equal sums.
 async fn assign(
     world: &World,
     client: &Client,
@@ -157,7 +170,9 @@ async fn assign(
 ) -> Result<(), ClientError> {
     let mut requests =
         vec![json!({"line": line, "ledger_account": format!("income:interest:{currency}")})];
-    if text != "INTEREST" {
+    if text.ends_with(PARTIAL_RETURN) {
+        requests[0]["ledger_account"] = format!("liabilities:payouts:{currency}").into();
+    } else if text != "INTEREST" {
         let files = all::<Files, _>(client)
             .await?
             .into_iter()
@@ -265,7 +280,7 @@ async fn books(client: &Client, bank: &Shared, payouts: &[Payout]) -> Result<(),
         };
         let paid: i64 = own()
             .filter(|it| matches!(it.state, State::Paid(_)))
-            .map(|it| it.amount)
+            .map(|it| it.amount - it.returned_part)
             .sum();
         let fees = FEE
             * own()

@@ -47,7 +47,7 @@ pub(super) fn file_status(file: &str, status: &str, code: Option<&str>) -> Strin
 pub(super) fn status(it: &Transfer, status: &str, code: Option<&str>) -> String {
     let own = format!(
         "<TxInfAndSts><OrgnlEndToEndId>{}</OrgnlEndToEndId><TxSts>{status}</TxSts>{}</TxInfAndSts>",
-        it.reference,
+        it.echoed_reference(),
         reason("StsRsnInf", code)
     );
     document("pacs.002.001.10", "FIToFIPmtStsRpt", &own)
@@ -67,7 +67,7 @@ pub(super) fn returned(it: &Transfer, code: &str) -> String {
         "PmtRtr",
         &format!(
             "<TxInf><OrgnlEndToEndId>{}</OrgnlEndToEndId>{back}{why}</TxInf>",
-            it.reference
+            it.echoed_reference()
         ),
     )
 }
@@ -126,7 +126,7 @@ fn ach(it: &Transfer, amount: i64, kind: &str, data: &str) -> String {
 pub(super) fn detail(it: &Transfer, minor: i64, code: Option<&str>) -> String {
     format!(
         "<TxDtls><Refs><EndToEndId>{}</EndToEndId></Refs>{}{}</TxDtls>",
-        it.reference,
+        it.echoed_reference(),
         signed(minor, Currency::EUR),
         reason("RtrInf", code)
     )

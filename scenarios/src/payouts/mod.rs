@@ -1,7 +1,8 @@
 //! `payouts`: clerks order, approve, cancel, retry and recall payouts while nodes fail, and a bank pays them.
 //!
 //! Half a day passes every second or so, in weeks that have holidays. The bank is slow, repeats itself, answers out of order, returns
-//! money on the third day, and now and then loses a payment without a word. Its WebDAV server fails before and after it acts.
+//! money on the third day, and now and then loses a payment without a word. It also contradicts itself: it rejects what it has
+//! paid, returns only a part, and changes the letter case of ids. Its WebDAV server fails before and after it acts.
 
 mod bank;
 mod clerk;
@@ -23,7 +24,7 @@ use holdfast_node::{
     config::{AuthKey, AuthMode},
     http::ApiKey,
 };
-use holdfast_payouts::Mutant;
+use holdfast_payouts::{CheckMutant, Mutant};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::{
     full::{Settings, World},
@@ -54,6 +55,8 @@ const MARKS: &[&str] = &[
     "line-assigned",
     "lost-payout-alarmed",
     "paid-at-second-attempt",
+    "paid-then-rejected",
+    "partly-returned",
     "recall-granted",
     "rerouted",
     "returned",
@@ -62,6 +65,9 @@ const MARKS: &[&str] = &[
     "power-failed-in-a-disk-job",
     "wall-clock-went-back",
 ];
+
+/// The number of [`CheckMutant::Disabled`], behind those of [`Mutant`].
+const UNCHECKED: u8 = Mutant::ALL.len() as u8;
 
 const BUGS: &[Planted] = zoo! {
     "payouts" Full {
@@ -101,6 +107,9 @@ const BUGS: &[Planted] = zoo! {
         "P12" "maker-approves" "holdfast-payouts" OfScenario(Mutant::MakerApproves as u8),
             "a classic of approvals: they are counted, and nobody asks whose they are",
             "one person sends a large payout alone";
+        "P13" "sent-unchecked" "holdfast-payouts" OfScenario(UNCHECKED),
+            "a classic of bank portals: a file is uploaded twice, and the second copy is rejected",
+            "a payout that the bank has paid and then rejected is paid again";
     }
 };
 
@@ -120,10 +129,11 @@ impl Scenario for Payouts {
 
     fn run(&self, run: &Run) -> Outcome {
         let mutant = own_bug(run, &Mutant::ALL, |bug| bug as u8);
+        let check_mutant = own_bug(run, &[CheckMutant::Disabled], |_| UNCHECKED);
         // Beside the clerks, the bank and the judge.
         let settings = Settings::new(full_plan(run, plan), CLERKS + 2);
         in_full_lane(NAME, run, settings, MARKS, move |world| {
-            simulate(world, mutant)
+            simulate(world, mutant, check_mutant)
         })
     }
 }
@@ -149,9 +159,11 @@ fn key(number: u32) -> ApiKey {
     ApiKey::generate(&mut ChaCha8Rng::seed_from_u64(number.into()))
 }
 
-async fn simulate(world: World, mutant: Option<Mutant>) -> u64 {
+async fn simulate(world: World, mutant: Option<Mutant>, check_mutant: Option<CheckMutant>) -> u64 {
     let rig = Rig {
-        planted: holdfast_node::http::Planted::default().with(mutant),
+        planted: holdfast_node::http::Planted::default()
+            .with(mutant)
+            .with(check_mutant),
         ..Rig::default()
     };
     cluster::start(&world, &rig, Duration::from_millis(500), |_, config| {
