@@ -5,6 +5,7 @@
 
 use super::Desk;
 use crate::{
+    Mutant,
     check::{self, Hold},
     command::{Applied, Done, Reservations},
     fact::{Cause, News, Refused},
@@ -82,7 +83,8 @@ impl Desk<'_, '_> {
             return Ok(Admission::Passed);
         }
         let is_closed = reservations.closed.contains(&attempt.id);
-        if !is_closed && !reservations.open.contains(&attempt.id) {
+        let is_open = reservations.open.contains(&attempt.id) || self.has(Mutant::SentUnreserved);
+        if !is_closed && !is_open {
             return Ok(Admission::Unverified);
         }
 

@@ -61,6 +61,7 @@ pub(crate) async fn cut(
     if let Some(first) = waiting.first()
         && reservations.open.is_empty()
         && reservations.closed.is_empty()
+        && !Mutant::SentUnreserved.is_in(mutant)
     {
         let detail = format!(
             "the ledger lacks the reservation of {}. Lost entries are booked again when a node becomes leader",
