@@ -8,7 +8,6 @@ use crate::{
     store::{self, Attempt, Step, select_attempts},
 };
 use holdfast_api::{Backend, Consistency, Problem};
-use holdfast_replica::DATA_VERSION;
 use holdfast_tables::CallError;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -24,7 +23,7 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
         return Ok(true);
     }
 
-    match backend.tables.require(SINCE.min(DATA_VERSION)).await {
+    match backend.tables.require(SINCE).await {
         Ok(()) => {}
         Err(CallError::NotUpgraded) => return Ok(false),
         Err(error) => return Err(backend.not_carried_out(error)),
