@@ -108,6 +108,34 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// Requests the missing folder ids of caught-up learners, at most once in an election timeout. A peer sends its id only when it
+    /// connects, and the leader can have dropped it since then: on an election, a removal or an admission.
+    fn request_learner_folders(&mut self, now: Nanos) {
+        let is_planted =
+            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FolderNotAsked);
+        if now < self.next_folder_request || is_planted {
+            return;
+        }
+
+        let is_missing = |node: &NodeId| !self.is_known(*node) && !self.folders.contains_key(node);
+        let learners = self.state.group().learners.iter().copied();
+        let blocked = learners.filter(|node| is_missing(node) && self.is_caught_up(*node));
+        let blocked: Vec<NodeId> = blocked.collect();
+        if !blocked.is_empty() {
+            self.next_folder_request = now.saturating_add(self.settings.raft.election_timeout);
+            self.unasked_folders.extend(blocked);
+        }
+    }
+
+    /// Returns true if a member replicates the log closely enough to become a voter.
+    fn is_caught_up(&self, node: NodeId) -> bool {
+        let mut progress = self.raft.progress().iter().filter(|p| p.id() == node);
+        progress.any(|p| {
+            let behind = self.raft.commit().saturating_sub(p.matched());
+            p.is_active() && p.mode() == Mode::Replicate && behind <= MAX_BEHIND
+        })
+    }
+
     /// Returns true if the replicated state has the id of a member's folder, or if ids are not used here.
     fn is_known(&self, node: NodeId) -> bool {
         self.folders.is_empty() || self.state.members().folders().contains_key(&node)
@@ -189,18 +217,12 @@ impl<S: StateMachine> Replica<S> {
         }
         self.mark_data(now);
         self.keep_folders(now);
+        self.request_learner_folders(now);
         if self.state.members().has_work(&group) {
             self.raft.wake(now);
         }
-        let (members, raft) = (self.state.members(), &self.raft);
-        let is_ready = |node| {
-            let mut progress = raft.progress().iter().filter(|p| p.id() == node);
-            self.is_known(node)
-                && progress.any(|p| {
-                    let behind = raft.commit().saturating_sub(p.matched());
-                    p.is_active() && p.mode() == Mode::Replicate && behind <= MAX_BEHIND
-                })
-        };
+        let members = self.state.members();
+        let is_ready = |node| self.is_known(node) && self.is_caught_up(node);
         match members.next_step(&group, own, is_ready) {
             None => {}
             // With too few of those that stay nothing could be decided afterwards.

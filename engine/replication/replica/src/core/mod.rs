@@ -168,6 +168,7 @@ pub struct Replica<S> {
     /// No entry after this one has the id of a folder, as far as a leader knows.
     folders_until: Index,
     unasked_folders: Vec<NodeId>,
+    next_folder_request: Nanos,
     /// The time of the last proposal of each id.
     told_folders: BTreeMap<(NodeId, u64), Nanos>,
     /// The term in which it proposed a birth mark.
@@ -236,6 +237,7 @@ impl<S: StateMachine> Replica<S> {
             asked_folders: 0,
             folders_until: 0,
             unasked_folders: Vec::new(),
+            next_folder_request: 0,
             told_folders: BTreeMap::new(),
             removal: None,
             bytes_since_snapshot: 0,
