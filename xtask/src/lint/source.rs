@@ -65,7 +65,7 @@ const LIFTED: &[(&str, &str)] = &[
     ("engine/node/src/production/", "*"),
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.
-    ("engine/node/predict/src/files.rs", "*"),
+    ("engine/services/models/predict/src/files.rs", "*"),
     // Hyper's timer trait speaks of `Instant`: the anchor between its time and the host's.
     ("engine/http/src/rt.rs", "Instant::now"),
     // Checks a shared library before the system's loader reads it; no simulation runs it.

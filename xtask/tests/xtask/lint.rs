@@ -263,7 +263,7 @@ fn an_arrow_that_points_up_is_found() {
     assert_eq!(
         house.finding(),
         "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not below it; \
-         it may build on engine/protocols/money, engine/protocols/tensor"
+         it may build on engine/common/money, engine/services/models/tensor"
     );
     let house = House::build();
     house.append("engine/storage/log/Cargo.toml", "[dev-dependencies]\n");

@@ -6,7 +6,7 @@ use std::{fs, panic::catch_unwind, path::Path};
 
 #[test]
 fn no_input_panics_and_every_target_accepts_one() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/fuzz/parsers");
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/fuzz/parsers");
     assert_eq!(fs::read_dir(&fixtures).unwrap().count(), TARGETS.len());
 
     let mut failures = Vec::new();

@@ -88,7 +88,7 @@ pub fn read(folder: &Path) -> Vec<Case> {
 
 /// The converted models of `fixtures/models`.
 pub fn own() -> Vec<Case> {
-    read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/models"))
+    read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../fixtures/models"))
 }
 
 /// The models of the public data; none where it is absent.
