@@ -1,26 +1,31 @@
-//! Which room may build on which, from `cargo metadata`; ARCHITECTURE.md, "Floors", draws it.
+//! Checks the dependencies between layers; see ARCHITECTURE.md, "Layers".
 
 use super::Finding;
 use crate::XtaskError;
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Node, Package, PackageId};
+use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// A room of the house, by the folder it is in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Room {
+/// A crate's layer: `package.metadata.layer` in its manifest, in lower case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Layer {
+    Common,
+    Protocol,
+    Core,
     Host,
     Http,
-    Fixtures,
-    Fuzz,
-    Values,
-    Composite,
-    Protocols,
     Storage,
     Replication,
     Api,
-    Services,
+    Service,
+    Cluster,
+    Client,
+    Cli,
     Node,
+    Fixtures,
+    Fuzz,
     Sim,
     Hunt,
     Scenarios,
@@ -30,135 +35,35 @@ enum Room {
     Xtask,
 }
 
-impl Room {
-    /// The longest folder that matches decides.
-    const FOLDERS: [(&str, Room); 23] = [
-        ("engine/host", Room::Host),
-        ("engine/http", Room::Http),
-        ("fixtures", Room::Fixtures),
-        ("engine/fuzz", Room::Fuzz),
-        ("engine/protocols/kademlia/fuzz", Room::Fuzz),
-        ("engine/services/invoices/paper", Room::Composite),
-        ("engine/services/experiments/core", Room::Composite),
-        ("engine/services/models/insight", Room::Composite),
-        ("engine/common/money", Room::Values),
-        ("engine/services/models/tensor", Room::Values),
-        ("engine/protocols", Room::Protocols),
-        ("engine/storage", Room::Storage),
-        ("engine/replication", Room::Replication),
-        ("engine/api", Room::Api),
-        ("engine/services", Room::Services),
-        ("engine/node", Room::Node),
-        ("sim/hunt", Room::Hunt),
-        ("sim", Room::Sim),
-        ("scenarios/benches", Room::Benches),
-        ("scenarios", Room::Scenarios),
-        ("reports/record", Room::Record),
-        ("reports", Room::Reports),
-        ("xtask", Room::Xtask),
-    ];
-
-    fn of(folder: &Path) -> Option<Room> {
-        let mut rooms = Self::FOLDERS.iter();
-        rooms
-            .find(|(prefix, _)| folder.starts_with(prefix))
-            .map(|(_, room)| *room)
-    }
-
-    /// The rooms that it may build on, tests included.
-    fn below(self) -> &'static [Room] {
-        use Room::*;
+impl Layer {
+    /// The layers that it may depend on, tests included.
+    fn below(self) -> Vec<Layer> {
+        use Layer::*;
+        let above = |layer: Layer, more: &[Layer]| [&layer.below()[..], more].concat();
         match self {
-            Host | Values | Record | Fixtures => &[],
-            Protocols => &[Values],
-            Fuzz | Composite => &[Values, Protocols],
-            Http => &[Host, Protocols],
-            Storage => &[Host, Protocols, Storage],
-            Replication => &[Host, Protocols, Storage, Replication],
-            Api => &[Host, Http, Protocols, Storage, Replication],
-            Services => &[
-                Host,
-                Http,
-                Values,
-                Protocols,
-                Composite,
-                Storage,
-                Replication,
-                Api,
-            ],
-            Node => &[
-                Host,
-                Http,
-                Values,
-                Protocols,
-                Composite,
-                Storage,
-                Replication,
-                Api,
-                Services,
-                Node,
-            ],
-            Sim => &[
-                Host,
-                Http,
-                Values,
-                Protocols,
-                Storage,
-                Replication,
-                Api,
-                Services,
-                Record,
-            ],
-            Scenarios => &[
-                Host,
-                Http,
-                Values,
-                Protocols,
-                Composite,
-                Storage,
-                Replication,
-                Api,
-                Services,
-                Node,
-                Sim,
-                Hunt,
-                Scenarios,
-                Record,
-            ],
-            Benches => &[
-                Host,
-                Http,
-                Values,
-                Protocols,
-                Composite,
-                Storage,
-                Replication,
-                Api,
-                Services,
-                Node,
-                Sim,
-                Scenarios,
-                Record,
-            ],
-            Hunt => &[Host, Storage, Sim, Record, Reports],
-            Reports => &[Record],
-            Xtask => &[Record, Reports],
+            Host | Record | Fixtures => vec![],
+            Common | Protocol => vec![Common],
+            Core | Fuzz => vec![Common, Protocol, Core],
+            Http => vec![Common, Protocol, Host],
+            Storage => above(Core, &[Host, Storage]),
+            Replication => above(Storage, &[Replication]),
+            Api => above(Replication, &[Http]),
+            Service => above(Api, &[Api]),
+            Cluster | Client => above(Service, &[Service, Cluster]),
+            Cli => above(Client, &[Client, Cli]),
+            Node => above(Cli, &[Node]),
+            Sim => above(Service, &[Service, Record]),
+            Benches => above(Node, &[Sim, Scenarios, Record]),
+            Scenarios => above(Benches, &[Hunt]),
+            Hunt => vec![Host, Storage, Sim, Record, Reports],
+            Reports => vec![Record],
+            Xtask => vec![Record, Reports],
         }
-    }
-
-    fn names(rooms: &[Room]) -> String {
-        let named = Self::FOLDERS
-            .iter()
-            .filter(|(_, room)| rooms.contains(room));
-        named
-            .map(|(folder, _)| *folder)
-            .collect::<Vec<_>>()
-            .join(", ")
     }
 
     /// Crates of others that must not be in its tree, however they come there, and why.
     fn banned(self) -> &'static [(&'static str, &'static str)] {
-        use Room::*;
+        use Layer::*;
         const MADSIM: (&str, &str) = (
             "madsim",
             "only sim knows madsim: what ships must not contain a simulator",
@@ -168,10 +73,9 @@ impl Room {
             "only reports knows polars: what executes seeds is rebuilt with every edit",
         );
         match self {
-            Host | Http | Fixtures | Fuzz | Values | Composite | Protocols | Storage
-            | Replication | Api | Services | Node | Record => &[MADSIM, POLARS],
             Sim | Hunt | Scenarios | Benches => &[POLARS],
             Reports | Xtask => &[MADSIM],
+            _ => &[MADSIM, POLARS],
         }
     }
 }
@@ -217,30 +121,30 @@ impl<'a> House<'a> {
             if *member.name == crate::cargo::FEATURES {
                 continue;
             }
-            let Some(room) = self.room(member) else {
+            let Some(layer) = self.layer(member) else {
                 findings.push(Finding {
                     file: self.manifest(member),
                     line: 1,
                     rule: "floors",
-                    problem: format!("{} is in no room that is known", member.name),
-                    instead: "give it its place in xtask/src/lint/floors.rs and in ARCHITECTURE.md"
+                    problem: format!("{} declares no known layer", member.name),
+                    instead: "set `package.metadata.layer`; ARCHITECTURE.md lists the layers"
                         .into(),
                 });
                 continue;
             };
-            findings.extend(self.arrows(member, room));
-            findings.extend(self.strangers(member, room));
+            findings.extend(self.arrows(member, layer));
+            findings.extend(self.strangers(member, layer));
         }
         findings
     }
 
-    /// Direct dependencies, those of tests included, on rooms that are not below.
-    fn arrows(&self, member: &Package, room: Room) -> Vec<Finding> {
+    /// Direct dependencies, those of tests included, on layers that are not below.
+    fn arrows(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
         for dependency in &self.nodes[&member.id].deps {
             let package = self.packages[&dependency.pkg];
             // The benchmarks measure it as a rival.
-            let knows_madsim = matches!(room, Room::Sim | Room::Benches);
+            let knows_madsim = matches!(layer, Layer::Sim | Layer::Benches);
             if package.name.as_str() == "madsim" && !knows_madsim {
                 let instead = "only sim talks to madsim: go through it";
                 findings.push(self.finding(
@@ -250,9 +154,16 @@ impl<'a> House<'a> {
                     instead,
                 ));
             }
-            if matches!(room, Room::Api | Room::Services | Room::Node)
-                && SQL.contains(&package.name.as_str())
-            {
+            let is_above_tables = [
+                Layer::Api,
+                Layer::Service,
+                Layer::Cluster,
+                Layer::Client,
+                Layer::Cli,
+                Layer::Node,
+            ]
+            .contains(&layer);
+            if is_above_tables && SQL.contains(&package.name.as_str()) {
                 let instead = "services write SQL through holdfast-tables, whose statements are texts of the program: \
                                what a client sent can only be bound";
                 findings.push(self.finding(
@@ -262,15 +173,13 @@ impl<'a> House<'a> {
                     instead,
                 ));
             }
-            let Some(other) = self.room(package) else {
+            let Some(other) = self.layer(package) else {
                 continue;
             };
-            // The tests of every room find their data there.
-            if other != Room::Fixtures && !room.below().contains(&other) {
-                let instead = match room.below() {
-                    [] => "it builds on no other room".to_string(),
-                    below => format!("it may build on {}", Room::names(below)),
-                };
+            // The tests of every layer find their data there.
+            if other != Layer::Fixtures && !layer.below().contains(&other) {
+                let instead =
+                    format!("it may depend on the layers {:?}", layer.below()).to_lowercase();
                 let problem = format!(
                     "{} depends on {}, which is not below it",
                     member.name, package.name
@@ -282,15 +191,15 @@ impl<'a> House<'a> {
     }
 
     /// Crates of others anywhere in its tree that must not be there.
-    fn strangers(&self, member: &Package, room: Room) -> Vec<Finding> {
+    fn strangers(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for (name, reason) in room.banned() {
+        for (name, reason) in layer.banned() {
             let Some(path) = self.path_to(&member.id, name) else {
                 continue;
             };
-            // A direct dependency on madsim is an arrow, and so is one on a room that has it.
+            // A direct dependency on madsim is an arrow, and so is one on a layer that has it.
             let first = self.packages[path[0]];
-            if self.room(first).is_some() || (path.len() == 1 && *name == "madsim") {
+            if self.layer(first).is_some() || (path.len() == 1 && *name == "madsim") {
                 continue;
             }
             let chain: Vec<&str> = path
@@ -328,9 +237,10 @@ impl<'a> House<'a> {
         None
     }
 
-    fn room(&self, package: &Package) -> Option<Room> {
-        let manifest = package.manifest_path.as_std_path().parent()?;
-        Room::of(manifest.strip_prefix(&self.root).ok()?)
+    fn layer(&self, package: &Package) -> Option<Layer> {
+        let is_member = self.members.iter().any(|member| member.id == package.id);
+        let declared = Layer::deserialize(&package.metadata["layer"]).ok();
+        declared.filter(|_| is_member)
     }
 
     fn manifest(&self, member: &Package) -> PathBuf {

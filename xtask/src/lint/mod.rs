@@ -1,7 +1,7 @@
 //! `cargo xtask lint`: what the compiler does not know about the house.
 //!
-//! Formatting and clippy are cargo's; the rest is ours. [`floors`] reads `cargo metadata` and knows which room may
-//! build on which, [`source`] reads the code and knows what must come from the `Host`, [`conventions`] reads the
+//! Formatting and clippy are cargo's; the rest is ours. [`floors`] reads `cargo metadata` and knows which layer may
+//! depend on which, [`source`] reads the code and knows what must come from the `Host`, [`conventions`] reads the
 //! folders. `clippy.toml` bans the same calls one by one, where types are known; the source scan bans whole modules,
 //! and cannot be lifted by an `allow`.
 

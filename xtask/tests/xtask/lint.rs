@@ -98,8 +98,14 @@ impl House {
     }
 
     fn package(&self, folder: &str, name: &str, dependencies: &[&str]) {
-        let mut manifest =
-            format!("[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\n");
+        let layer = match folder.split('/').nth(1).unwrap_or(folder) {
+            "protocols" => "protocol",
+            "services" => "service",
+            other => other,
+        };
+        let mut manifest = format!(
+            "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\nmetadata.layer = \"{layer}\"\n"
+        );
         manifest += "[lints]\nworkspace = true\n\n[dependencies]\n";
         for dependency in dependencies {
             manifest += &format!("{dependency}\n");
@@ -263,7 +269,7 @@ fn an_arrow_that_points_up_is_found() {
     assert_eq!(
         house.finding(),
         "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not below it; \
-         it may build on engine/common/money, engine/services/models/tensor"
+         it may depend on the layers [common]"
     );
     let house = House::build();
     house.append("engine/storage/log/Cargo.toml", "[dev-dependencies]\n");
@@ -277,7 +283,7 @@ fn an_arrow_that_points_up_is_found() {
         "{finding}"
     );
     assert!(
-        finding.ends_with("it may build on reports/record"),
+        finding.ends_with("it may depend on the layers [record]"),
         "{finding}"
     );
 }
@@ -368,7 +374,7 @@ fn a_room_that_nobody_drew_is_found() {
     );
     let finding = house.finding();
     assert!(
-        finding.contains("holdfast-attic is in no room that is known"),
+        finding.contains("holdfast-attic declares no known layer"),
         "{finding}"
     );
 }
