@@ -96,16 +96,6 @@ impl<S: StateMachine> Replica<S> {
             }
         }
         self.had_folders = known.keys().copied().collect();
-
-        // A node that was no member when this leader forgot the ids was not asked again, and may have kept its connection since.
-        let is_planted =
-            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FolderNotAsked);
-        if self.raft.role() == Role::Leader && !self.folders.is_empty() && !is_planted {
-            let learners = self.state.group().learners.iter();
-            let is_unknown =
-                |node: &&NodeId| !known.contains_key(*node) && !self.folders.contains_key(*node);
-            self.unasked_folders.extend(learners.filter(is_unknown));
-        }
     }
 
     /// Requests the missing folder ids of caught-up learners, at most once in an election timeout. A peer sends its id only when it

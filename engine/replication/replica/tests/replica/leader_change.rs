@@ -306,6 +306,9 @@ fn a_member_that_is_removed_and_added_again_is_asked_for_its_folder_id() {
     let address = "127.0.0.1:1".to_owned();
     change(&mut world, GroupCommand::Add { node, address });
     assert!(world.replica(leader).unasked_folders().contains(&node));
+    // The first response may be lost, or dropped by an admission.
+    run(&mut world);
+    assert!(world.replica(leader).unasked_folders().contains(&node));
 
     world.replica(leader).handle_folder(node, 10 + node);
     run(&mut world);
