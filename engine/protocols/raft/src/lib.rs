@@ -5,6 +5,12 @@
 //! machine that runs; use this crate to drive the protocol yourself.
 //!
 //! The two types that matter are [`Raft`] and [`Output`].
+//!
+//! These invariants are asserted after every step, in release builds too:
+//! - Term and commit index never decrease, and a vote never changes within its term.
+//! - Only entries that are committed and durable are applied, and only applied ones are compacted.
+//! - A candidate or leader has voted for itself.
+//! - A leader advances the commit index only to an entry of its own term, and counts no replica as ahead of its own log.
 
 mod config;
 mod configuration;

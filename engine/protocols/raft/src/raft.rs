@@ -2,6 +2,7 @@ mod election;
 mod follower;
 mod getters;
 mod group;
+mod invariants;
 mod joining;
 mod outcome;
 mod propose;
@@ -359,7 +360,11 @@ impl Raft {
 
     /// The state machine has applied everything up to `index`. Late news, overtaken by a snapshot, changes nothing.
     pub fn handle_applied(&mut self, now: Nanos, index: Index) {
-        assert!(index <= self.log.applying);
+        assert!(
+            index <= self.log.applying,
+            "only entries that were handed out are applied: {index} > {}",
+            self.log.applying
+        );
         let before = self.log.applied;
         if index > before {
             self.log.applied = index;
@@ -370,7 +375,12 @@ impl Raft {
 
     /// A snapshot of this replica's own state is durable.
     pub fn handle_snapshot_durable(&mut self, meta: SnapshotMeta) {
-        assert!(meta.index <= self.log.applied);
+        assert!(
+            meta.index <= self.log.applied,
+            "a snapshot covers only applied entries: {} > {}",
+            meta.index,
+            self.log.applied
+        );
         if meta.index > self.log.snapshot.index {
             self.log.snapshot = meta;
         }

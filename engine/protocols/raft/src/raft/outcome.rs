@@ -9,6 +9,7 @@ const MAX_UNAPPLIED: u64 = 4096;
 impl Raft {
     /// Turns what has changed into outputs.
     pub(super) fn finish(&mut self) {
+        self.assert_invariants();
         self.tell();
         self.persist();
         self.hand_out();
@@ -22,7 +23,10 @@ impl Raft {
             commit: self.log.commit,
         };
         let before = std::mem::replace(&mut self.seen, now);
-        assert!(now.commit >= before.commit && now.term >= before.term);
+        assert!(
+            now.commit >= before.commit && now.term >= before.term,
+            "term and commit index never decrease: {before:?} -> {now:?}"
+        );
         if (before.role, before.term) != (now.role, now.term) {
             let (role, term) = (now.role, now.term);
             self.push(Output::Event(Event::Role { role, term }));
