@@ -275,7 +275,7 @@ impl<S: StateMachine> DiskTask<S> {
         let applied = self.machine.applied();
         let now = self.host.unix_time();
         let (commands, requests): (Vec<_>, Vec<_>) = commands.into_iter().unzip();
-        let known = commands.partition_point(|command| command.index <= applied);
+        let known = count_applied(&commands, applied);
         let outcomes = match &commands[known..] {
             [] => Vec::new(),
             new => self.machine.apply(disk, now, new)?,
@@ -324,6 +324,19 @@ impl<S: StateMachine> DiskTask<S> {
     }
 }
 
+/// Returns the number of leading commands that a machine has applied already, as it has after a restart.
+fn count_applied(commands: &[DiskCommand], applied: Index) -> usize {
+    for pair in commands.windows(2) {
+        assert!(
+            pair[0].index < pair[1].index,
+            "commands reach the disk machine in log order, each once: {} after {}",
+            pair[1].index,
+            pair[0].index
+        );
+    }
+    commands.partition_point(|command| command.index <= applied)
+}
+
 /// Gives the machine the file that came with a snapshot, if that is newer than what the machine has.
 ///
 /// # Errors
@@ -364,5 +377,21 @@ fn remove_if_there(disk: &mut dyn Disk, path: &Path) -> Result<(), DiskMachineEr
             Err(DiskMachineError(format!("disk: {error}")))
         }
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "in log order, each once: 5 after 5")]
+    fn a_repeated_command_panics() {
+        let commands = [3, 5, 5].map(|index| DiskCommand {
+            index,
+            time: 0,
+            payload: Bytes::new(),
+        });
+        count_applied(&commands, 3);
     }
 }

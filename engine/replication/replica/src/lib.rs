@@ -4,6 +4,11 @@
 //! [`Store`] carries out the part of them that concerns a disk. The simulator's fast lane drives both directly.
 //! [`ReplicaHandle`] is the same for a [`Host`](holdfast_host::Host): tasks, connections to peers and group commit
 //! around the core. Use the handle to build a service; use the core to simulate one.
+//!
+//! These invariants are asserted, in release builds too:
+//! - The stored term never decreases, the stored vote never changes within its term, and the stored log has no hole.
+//! - Entries are applied in log order and each once, in memory and on the disk.
+//! - An installed snapshot holds the state at its index, and only advances the applied index.
 
 mod backup;
 mod core;

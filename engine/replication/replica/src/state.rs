@@ -116,6 +116,13 @@ impl<S: StateMachine> State<S> {
 
     /// Replaces this state with that of a snapshot.
     pub(crate) fn install(&mut self, mut snapshot: Self) {
+        assert!(
+            snapshot.applied > self.applied,
+            "a snapshot only advances the applied index: {} -> {}",
+            self.applied,
+            snapshot.applied
+        );
+
         if !matches!(self.panics, Panics::Propagate) {
             snapshot.contain_panics();
         }
@@ -417,5 +424,22 @@ impl<S: StateMachine> State<S> {
         self.applied = applied;
         self.applied_term = term;
         self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "a snapshot only advances the applied index: 1 -> 0")]
+    fn installing_an_older_snapshot_panics() {
+        let mut state = State::new(());
+        state.apply(&Entry {
+            term: 1,
+            index: 1,
+            payload: Bytes::new(),
+        });
+        state.install(State::new(()));
     }
 }

@@ -353,10 +353,13 @@ impl<S: StateMachine> Store<S> {
     ) -> Result<(), StoreError> {
         if let Some(new) = hard_state {
             let last = self.staged.unwrap_or(self.durable);
-            assert!(new.term >= last.term, "terms never fall");
+            assert!(
+                new.term >= last.term,
+                "terms never fall: {last:?} -> {new:?}"
+            );
             assert!(
                 new.term > last.term || last.vote.is_none() || new.vote == last.vote,
-                "one vote a term"
+                "one vote a term: {last:?} -> {new:?}"
             );
             // The commit index is a hint; it is written when term or vote are, and when the group has changed.
             if new != last {
@@ -371,8 +374,9 @@ impl<S: StateMachine> Store<S> {
             if first.index < self.log.next() {
                 self.log.truncate_suffix(disk, first.index)?;
             }
-            assert_eq!(first.index, self.log.next(), "entries leave no hole");
             for entry in &entries {
+                // A record has no index but its position, so a hole would renumber the entries behind it.
+                assert_eq!(entry.index, self.log.next(), "entries leave no hole");
                 self.log
                     .append(KIND_ENTRY, &[&entry.term.to_le_bytes(), &entry.payload])?;
             }

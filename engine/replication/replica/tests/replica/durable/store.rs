@@ -279,3 +279,17 @@ fn a_vote_without_its_log_is_refused() {
     };
     assert!(error.to_string().contains("log is missing"), "{error}");
 }
+
+#[test]
+#[should_panic(expected = "entries leave no hole")]
+fn a_hole_within_a_batch_panics() {
+    let mut disk = CrashDisk::default();
+    let (mut opened, _) = open(&mut disk).unwrap();
+    let command = StoreCommand::Persist {
+        id: 1,
+        hard_state: None,
+        install: None,
+        entries: [entries(1, 1..=2), entries(1, 4..=5)].concat(),
+    };
+    store(&mut opened, &mut disk, command).unwrap();
+}
