@@ -40,6 +40,19 @@ struct Session {
     last: Last,
 }
 
+impl Session {
+    /// Records the client's next request, or a repetition of its last one.
+    fn advance(&mut self, last: Last) {
+        assert!(
+            matches!(last.request.checked_sub(self.last.request), Some(0 | 1)),
+            "a client's requests are executed in order, without a gap: {} after {}",
+            last.request,
+            self.last.request
+        );
+        self.last = last;
+    }
+}
+
 /// The last request of a client, and its reply.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Last {
@@ -97,8 +110,7 @@ impl Sessions {
     /// Remembers a request that was carried out.
     pub fn note(&mut self, request: &Request<'_>, last: Last) {
         if let Some(session) = self.0.get_mut(&request.client) {
-            session.last = last;
-            return;
+            return session.advance(last);
         }
         if self.0.len() >= MAX_SESSIONS {
             let oldest = self.0.iter().min_by_key(|(_, session)| session.last.commit);
@@ -111,5 +123,28 @@ impl Sessions {
             last,
         };
         self.0.insert(request.client, session);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "executed in order, without a gap: 6 after 7")]
+    fn executing_an_earlier_request_panics() {
+        let last = |request| Last {
+            request,
+            checksum: 0,
+            commit: 1,
+            timestamp: 1,
+            body: Vec::new(),
+        };
+        let mut session = Session {
+            number: 1,
+            release: 1,
+            last: last(7),
+        };
+        session.advance(last(6));
     }
 }

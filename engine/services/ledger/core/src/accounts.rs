@@ -102,6 +102,16 @@ impl Accounts {
         self.differences == Differences::default()
     }
 
+    /// Asserts at the end of a request that it has conserved money.
+    pub(crate) fn assert_balanced(&self) {
+        assert!(
+            self.is_balanced(),
+            "money appeared or vanished: debits less credits are {} posted and {} pending",
+            self.differences.posted.cast_signed(),
+            self.differences.pending.cast_signed()
+        );
+    }
+
     /// Ends a batch: its accounts can be asked for. Returns them.
     pub(crate) fn finish(&mut self) -> &[Account] {
         let new = self.indexed..self.all.len();

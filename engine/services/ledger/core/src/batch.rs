@@ -175,10 +175,7 @@ impl<H: History> Ledger<H> {
         for account in self.accounts.finish() {
             self.history.add_account(account.id);
         }
-        assert!(
-            self.accounts.is_balanced(),
-            "money appeared or vanished: debits are not equal to credits"
-        );
+        self.accounts.assert_balanced();
         results
     }
 }

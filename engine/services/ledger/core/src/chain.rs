@@ -1,6 +1,9 @@
 //! Linked events: what is needed to undo them, and what the history must not know before they have succeeded.
 
-use crate::{Account, Balances, Event, Found, History, Ledger, Outcome, Transfer};
+use crate::{
+    Account, Balances, Event, Found, History, Ledger, Outcome, Transfer,
+    invariants::assert_transfer,
+};
 use std::collections::BTreeMap;
 
 /// The chain that is being worked on. Empty between batches.
@@ -76,6 +79,13 @@ impl<H: History> Ledger<H> {
     #[inline(always)]
     pub(crate) fn record(&mut self, places: [u32; 2], transfer: Transfer, timestamp: u64) {
         let (debit, credit) = (self.accounts.at(places[0]), self.accounts.at(places[1]));
+        assert_transfer(&transfer, debit, credit);
+        assert!(
+            timestamp > self.newest_transfer,
+            "an event is later than every transfer before it: {timestamp} after {}",
+            self.newest_transfer
+        );
+
         let event = Event {
             transfer,
             debit_account: Balances::of(debit),

@@ -81,10 +81,7 @@ impl<H: History> Ledger<H> {
             self.release(&pending, 0, pending, timestamp);
             self.last_timestamp = timestamp;
         }
-        assert!(
-            self.accounts.is_balanced(),
-            "money appeared or vanished: debits are not equal to credits"
-        );
+        self.accounts.assert_balanced();
         count
     }
 
