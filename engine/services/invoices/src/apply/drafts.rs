@@ -1,6 +1,6 @@
 //! Drafts, and the step that makes them final.
 
-use super::{Desk, conformity, entries::Cause};
+use super::{Desk, conformity, entries::Cause, invariants};
 use crate::{
     Mutant,
     command::{Applied, Outcome, conflict, invalid},
@@ -217,6 +217,7 @@ impl Desk<'_, '_> {
 
     fn take(&self, number: &NextNumber) -> Result<(), SqlError> {
         self.delete_record(FIRST, &number.series)?;
+        invariants::assert_new_number(&number.text, number.count, self.last_count(&number.form)?);
         let sql = "INSERT OR REPLACE INTO invoices_counters (form, last) VALUES (?1, ?2)";
         self.change
             .execute(sql, params![number.form, number.count])

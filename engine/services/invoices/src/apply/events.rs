@@ -1,6 +1,6 @@
 //! The one way in which the state of an invoice changes.
 
-use super::{Desk, catalog::MAX_WEBHOOKS, entries::Cause, matching::key};
+use super::{Desk, catalog::MAX_WEBHOOKS, entries::Cause, invariants, matching::key};
 use crate::{
     Mutant,
     store::{self, Placed, json, word},
@@ -55,6 +55,7 @@ impl Desk<'_, '_> {
     ) -> Result<(), SqlError> {
         derive(&mut invoice.summary, self.today);
         invoice.summary.version += 1;
+        invariants::assert_change(&before, &invoice.summary);
         self.save(invoice)?;
         let after = &invoice.summary;
         match cause {

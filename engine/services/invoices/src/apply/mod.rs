@@ -10,6 +10,7 @@ mod drafts;
 mod dunning;
 mod entries;
 mod events;
+mod invariants;
 mod matching;
 mod payments;
 mod subscriptions;

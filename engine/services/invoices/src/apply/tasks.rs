@@ -2,7 +2,7 @@
 //!
 //! The outbox retries a task for some seconds. After that it waits here, since a row of the outbox keeps the leader busy with its lease.
 
-use super::{AT_ONCE, Desk};
+use super::{AT_ONCE, Desk, invariants};
 use crate::{
     Mutant,
     command::{Applied, Report, conflict},
@@ -68,7 +68,8 @@ impl Desk<'_, '_> {
     }
 
     fn start(&self, mut it: TaskRow) -> Result<(), SqlError> {
-        (it.task.state, it.task.since) = (TaskState::Running, self.now);
+        set_state(&mut it.task, TaskState::Running);
+        it.task.since = self.now;
         self.change
             .enqueue(&it.lane, &it.row.to_le_bytes(), Duration::ZERO)?;
         self.keep_task(&it, None)
@@ -98,7 +99,7 @@ impl Desk<'_, '_> {
         let mut invoice = store::at(self.tables(), it.place)?;
         let failure = match (report, &mut it.task.work, &mut invoice) {
             (Report::NoLedger, ..) => {
-                it.task.state = TaskState::Held;
+                set_state(&mut it.task, TaskState::Held);
                 return self.keep_task(&it, None);
             }
             (Report::Later(reason), ..) => match pause(&it.task) {
@@ -159,7 +160,8 @@ impl Desk<'_, '_> {
     }
 
     fn put_off(&self, mut it: TaskRow, pause: Duration, reason: String) -> Result<(), SqlError> {
-        (it.task.state, it.task.reason) = (TaskState::Waiting, Some(reason));
+        set_state(&mut it.task, TaskState::Waiting);
+        it.task.reason = Some(reason);
         self.keep_task(&it, Some(self.now.saturating_add(pause.as_nanos() as u64)))
     }
 
@@ -190,7 +192,8 @@ impl Desk<'_, '_> {
         state: TaskState,
         reason: Option<String>,
     ) -> Result<(), SqlError> {
-        (it.task.state, it.task.reason) = (state, reason);
+        set_state(&mut it.task, state);
+        it.task.reason = reason;
         self.keep_task(&it, None)?;
         self.start_next(it.place, &it.lane)
     }
@@ -233,7 +236,8 @@ impl Desk<'_, '_> {
                     self.start(it)?;
                 }
                 TaskState::Failed => {
-                    (it.task.state, it.task.delays) = (TaskState::Queued, 0);
+                    set_state(&mut it.task, TaskState::Queued);
+                    it.task.delays = 0;
                     self.keep_task(&it, None)?;
                     self.start_next(it.place, &it.lane)?;
                 }
@@ -286,6 +290,11 @@ impl Desk<'_, '_> {
             .try_for_each(|it| self.start(it))
             .map(|()| count)
     }
+}
+
+fn set_state(task: &mut Task, state: TaskState) {
+    invariants::assert_task_transition(&task.id, task.state, state);
+    task.state = state;
 }
 
 /// The pause before a task's next turn, or `None` if it is given up.
