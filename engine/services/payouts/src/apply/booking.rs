@@ -1,6 +1,6 @@
 //! Entries for the ledger, and its answers.
 
-use super::Desk;
+use super::{Desk, invariants};
 use crate::{
     command::{Applied, Done},
     store::{self, Attempt, Book, Entry, Step},
@@ -14,6 +14,10 @@ const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, c
 impl Desk<'_, '_> {
     /// Writes the entry for a step of an attempt.
     pub(super) fn book(&self, attempt: &Attempt, step: Step) -> Result<(), SqlError> {
+        if self.asserts_invariants() {
+            invariants::assert_step(attempt, step);
+        }
+
         let terms = self.terms(&attempt.rail)?;
         let (source, currency) = (attempt.source.as_str(), terms.currency.code());
         let (transit, fees) = (Book::Transit.of(&terms.account.id), || {

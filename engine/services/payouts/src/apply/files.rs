@@ -1,6 +1,6 @@
 //! The life of a file: cut, written, staged, handed over.
 
-use super::{AT_ONCE, Desk, holds::Admission};
+use super::{AT_ONCE, Desk, holds::Admission, invariants};
 use crate::{
     command::{Applied, Done, Reservations, conflict, not_found},
     course::DAY,
@@ -163,11 +163,16 @@ impl Desk<'_, '_> {
         for id in attempts {
             let trace = is_ach.then_some(self.course.traces % MAX_TRACE + 1);
             self.course.traces += i64::from(is_ach);
-            let sql = "UPDATE OR FAIL payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1";
-            self.change.execute(
+            let sql = "UPDATE OR FAIL payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1 AND status = 2";
+            let batched = self.change.execute(
                 sql,
                 params![id, self.now, leaving.arrives.number(), file.place, trace],
             )?;
+            assert_eq!(
+                batched, 1,
+                "only an approved attempt is put into a file: attempt {id}, file {}",
+                file.id
+            );
         }
         Ok(())
     }
@@ -196,6 +201,7 @@ impl Desk<'_, '_> {
     }
 
     pub(super) fn set_state(&self, file: &mut FileRow, state: FileState) -> Result<Done, SqlError> {
+        invariants::assert_file_transition(&file.id, file.state, state);
         (file.state, file.since) = (state, self.now);
         file.update(self.change)?;
         Ok(Done {

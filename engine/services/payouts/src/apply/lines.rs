@@ -3,6 +3,7 @@
 use super::{
     Desk,
     answers::Effect,
+    invariants,
     matching::{Match, fit},
 };
 use crate::{
@@ -189,6 +190,10 @@ impl Desk<'_, '_> {
         let Match::Attempts(attempts, kept) = found else {
             return self.book_line(line, step, [&from, &fees]).map(|()| false);
         };
+        if !line.is_notification {
+            invariants::assert_line(&line.id, line.amount, &attempts, kept);
+        }
+
         let (news, mark) = match line.amount < 0 {
             true => (News::Settled, Mark::Debited),
             false => (

@@ -63,7 +63,7 @@ fn parts<'a>(file: &FileRow, attempts: &'a [Attempt]) -> Vec<Vec<&'a Attempt>> {
     all
 }
 
-fn sum<'a>(attempts: impl IntoIterator<Item = &'a Attempt>) -> i64 {
+pub(super) fn sum<'a>(attempts: impl IntoIterator<Item = &'a Attempt>) -> i64 {
     attempts
         .into_iter()
         .fold(0, |sum, it| sum.saturating_add(it.amount))

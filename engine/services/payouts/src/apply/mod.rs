@@ -4,6 +4,7 @@ mod answers;
 mod booking;
 mod files;
 mod holds;
+mod invariants;
 mod lines;
 mod matching;
 mod news;
@@ -127,6 +128,11 @@ impl<'a, 'b> Desk<'a, 'b> {
 
     fn has(&self, mutant: Mutant) -> bool {
         mutant.is_in(self.mutant)
+    }
+
+    /// Returns false while a bug is planted: that is for the simulator's checkers to find.
+    fn asserts_invariants(&self) -> bool {
+        !cfg!(debug_assertions) || self.mutant.is_none()
     }
 
     /// Returns the terms of a rail that has been used. Such a rail cannot be deleted.

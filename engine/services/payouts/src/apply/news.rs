@@ -1,6 +1,6 @@
 //! The life of an attempt at the bank. News only ever moves it forward, so their order does not matter.
 
-use super::{AT_ONCE, Desk};
+use super::{AT_ONCE, Desk, invariants};
 use crate::{
     Mutant,
     check::Hold,
@@ -20,6 +20,9 @@ const MAX_REROUTINGS: usize = 3;
 
 impl Desk<'_, '_> {
     pub(super) fn set_status(&self, attempt: &mut Attempt, status: Status) {
+        if self.asserts_invariants() {
+            invariants::assert_transition(attempt, status);
+        }
         (attempt.status, attempt.since) = (status, self.now);
     }
 

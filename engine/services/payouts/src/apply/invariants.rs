@@ -1,0 +1,140 @@
+//! The invariants of attempts, their ledger entries, and files.
+//!
+//! They constrain what one change does, not the rows that it finds, so neither a bank's answer nor a row written by an older version can
+//! violate them.
+
+use super::matching::sum;
+use crate::{
+    store::{Attempt, Step},
+    types::{FileState, Status},
+};
+
+/// Checks an attempt's change of status. The changes that SQL statements make have their precondition in the `WHERE` clause.
+pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
+    use Status::*;
+
+    let from = attempt.status;
+    let is_allowed = match to {
+        _ if to == from => true,
+        Created | Batched => false,
+        AwaitingApproval => from == Approved,
+        Approved => from == AwaitingApproval && attempt.needs == 0,
+        // After a restore, the bank may know an attempt that has not left according to the tables.
+        Sent => from < Sent,
+        Accepted => from == Sent,
+        // The bank may pay an attempt that had ended otherwise.
+        Settled => from >= Sent,
+        Returned => from == Settled,
+        Failed => !from.is_unpaid(),
+        Cancelled => from < Batched,
+        Rerouted => matches!(from, Failed | Returned),
+    };
+    assert!(
+        is_allowed,
+        "an attempt's status follows the allowed transitions: {} went from {from} to {to}, with {} approvals missing",
+        attempt.end_to_end(),
+        attempt.needs
+    );
+}
+
+/// Checks a ledger entry against the status that its attempt is about to leave. So a reservation ends once, and only money that has left
+/// comes back.
+pub(super) fn assert_step(attempt: &Attempt, step: Step) {
+    let status = attempt.status;
+    let is_allowed = match step {
+        Step::Reserve => status == Status::Created,
+        Step::Post | Step::Fee => matches!(status, Status::Sent | Status::Accepted),
+        Step::Void => status < Status::Settled,
+        Step::Return | Step::FeeBack | Step::Withdrawal => status == Status::Settled,
+        Step::Late => status.is_unpaid(),
+        Step::Line | Step::Assignment | Step::Charge | Step::Opening => false,
+    };
+    assert!(
+        is_allowed,
+        "a ledger entry fits its attempt's status: `{}` for {}, which is {status}",
+        step.name(),
+        attempt.end_to_end()
+    );
+}
+
+/// Checks that a statement line is fully accounted for by the attempts that it is matched to and the bank's charges.
+pub(super) fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: i64) {
+    let total = sum(attempts);
+    assert!(
+        total * amount.signum() - charges == amount,
+        "a matched line equals its attempts and the bank's charges: {id} is {amount}, attempts {total}, charges {charges}"
+    );
+}
+
+/// Checks a file's change of state. It only goes back when an operator has reported the file as lost.
+pub(super) fn assert_file_transition(id: &str, from: FileState, to: FileState) {
+    use FileState::*;
+
+    let is_allowed = match to {
+        _ if to == from => true,
+        Cut => matches!(from, Staged | HandedOver),
+        Staged => matches!(from, Cut | Written),
+        Written | HandedOver | Withdrawn => from != Withdrawn,
+    };
+    assert!(
+        is_allowed,
+        "a file's state follows the allowed transitions: {id} went from {from:?} to {to:?}"
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::More;
+
+    fn attempt(status: Status) -> Attempt {
+        Attempt {
+            id: 17,
+            status,
+            since: 0,
+            rail: "sepa".to_owned(),
+            amount: 100,
+            fee: 0,
+            needs: 1,
+            earliest: 0,
+            due: None,
+            arrives: 0,
+            file: None,
+            trace: None,
+            marks: 0,
+            more: More::default(),
+            code: "A".to_owned(),
+            source: "liabilities:payouts:EUR".to_owned(),
+        }
+    }
+
+    #[test]
+    #[should_panic(expected = "went from batched to cancelled")]
+    fn cancelling_an_attempt_in_a_file_panics() {
+        assert_transition(&attempt(Status::Batched), Status::Cancelled);
+    }
+
+    #[test]
+    #[should_panic(expected = "to approved, with 1 approvals missing")]
+    fn approving_without_all_approvals_panics() {
+        assert_transition(&attempt(Status::AwaitingApproval), Status::Approved);
+    }
+
+    #[test]
+    #[should_panic(expected = "a ledger entry fits its attempt's status: `return`")]
+    fn booking_a_return_twice_panics() {
+        assert_step(&attempt(Status::Returned), Step::Return);
+    }
+
+    #[test]
+    #[should_panic(expected = "L1 is -105, attempts 100, charges 4")]
+    fn a_line_with_an_unexplained_remainder_panics() {
+        assert_line("L1", -105, &[attempt(Status::Sent)], 4);
+    }
+
+    #[test]
+    #[should_panic(expected = "HF1 went from HandedOver to Staged")]
+    fn staging_a_file_that_has_left_panics() {
+        assert_file_transition("HF1", FileState::HandedOver, FileState::Staged);
+    }
+}
