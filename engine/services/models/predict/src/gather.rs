@@ -66,7 +66,7 @@ impl Part {
         }
     }
 
-    fn read(&mut self, feed: &Feed<'_>, source: &Source) -> Result<(), String> {
+    fn read(&mut self, feed: &Feed<'_>, source: &Source) -> Result<(), RowError> {
         self.data = Data::zeros(feed.spec.datatype, 0);
         for column in &feed.columns {
             let read = match source.cell(column.at) {
@@ -75,13 +75,14 @@ impl Part {
                     .and_then(|written| shape_for(feed.spec, &written, &mut self.shape)),
                 Cell::Null | Cell::Typed(..) => Err("it has no list".into()),
             };
-            read.map_err(|why| format!("column `{}`: {why}", column.name))?;
+            read.map_err(|why| RowError::Cell(column.name.clone(), why))?;
         }
         match feed.columns.len() {
             _ if feed.has_lists => Ok(()),
             1 => shape_for(feed.spec, &[], &mut self.shape),
             count => shape_for(feed.spec, &[count], &mut self.shape),
         }
+        .map_err(RowError::Row)
     }
 }
 
@@ -98,7 +99,13 @@ impl<'a> Gatherer<'a> {
     }
 
     /// Reads the current row of the source. The error says why it is bad.
-    pub fn read(&mut self, source: &Source) -> Result<(), String> {
+    pub fn read(&mut self, source: &Source) -> Result<(), RowError> {
+        self.check_row(source).map_err(RowError::Row)?;
+        (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
+    }
+
+    /// Rejects a row that is malformed or empty.
+    fn check_row(&self, source: &Source) -> Result<(), String> {
         if let Some(fault) = source.fault() {
             return Err(fault.to_owned());
         }
@@ -112,7 +119,7 @@ impl<'a> Gatherer<'a> {
         if has_several && matches!(&source.rows, Rows::Text(rows) if rows.is_empty()) {
             return Err("it is empty".to_owned());
         }
-        (self.row.iter_mut().zip(self.feeds)).try_for_each(|(part, feed)| part.read(feed, source))
+        Ok(())
     }
 
     /// True if the row that was read has the shapes of the others, and all stay within so many bytes.
@@ -148,12 +155,21 @@ impl<'a> Gatherer<'a> {
     }
 }
 
+/// The reason why a row is rejected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RowError {
+    #[error("{0}")]
+    Row(String),
+    /// The name of the column, and the reason.
+    #[error("column `{0}`: {1}")]
+    Cell(String, String),
+}
+
 /// Names the place of a bad row.
-pub(crate) fn placed(source: &Source, why: &str) -> String {
-    let mark = if why.starts_with("column `") {
-        ','
-    } else {
-        ':'
+pub(crate) fn placed(source: &Source, why: &RowError) -> String {
+    let mark = match why {
+        RowError::Row(_) => ':',
+        RowError::Cell(..) => ',',
     };
     format!("{}{mark} {why}", source.place())
 }
@@ -184,7 +200,9 @@ pub fn read_sample(
             .read(&source)
             .and_then(|()| match gatherer.has_room(usize::MAX) {
                 true => Ok(()),
-                false => Err("its lists differ in length from those before it".into()),
+                false => Err(RowError::Row(
+                    "its lists differ in length from those before it".into(),
+                )),
             });
         read.map_err(|why| placed(&source, &why) + "; correct or remove the row")
             .at(file)?;

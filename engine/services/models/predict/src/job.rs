@@ -295,7 +295,9 @@ impl Run<'_> {
                     }
                     gatherer.add();
                 }
-                Err(why) if self.job.skip_bad_rows => bad.push((gatherer.rows + bad.len(), why)),
+                Err(why) if self.job.skip_bad_rows => {
+                    bad.push((gatherer.rows + bad.len(), why.to_string()))
+                }
                 Err(why) => {
                     // Both remedies make it another job.
                     self.is_resumable = false;
