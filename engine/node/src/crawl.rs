@@ -5,12 +5,14 @@ use crate::{
     api::Api,
     config::NodeConfig,
     embedded::open_folder,
-    folder::DataFolder,
-    groups::Starter,
     node::{NodeError, links_settings, replica_config},
-    table_group::{TableGroup, shorten_log},
 };
 use holdfast_api::Planted;
+use holdfast_cluster::{
+    folder::DataFolder,
+    groups::Starter,
+    table_group::{TableGroup, shorten_log},
+};
 use holdfast_crawl::{
     Archives, CrawlHandle, Crawls, Index, Mutant, Worker, WorkerSettings, with_frontier,
 };
@@ -118,7 +120,7 @@ pub(crate) fn start(
     };
     (
         api.adding_grpc(|grpc| with_frontier(grpc, &handle, nodes))
-            .with_part(handle),
+            .with_service(Some(handle)),
         Some(task),
     )
 }

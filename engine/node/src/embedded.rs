@@ -1,14 +1,13 @@
 use crate::{
     Rig,
     config::NodeConfig,
-    folder::DataFolder,
-    lineage::Lineage,
-    node::{NodeError, identity, links_settings, open_tables, replica_config},
+    node::{NodeError, links_settings, open_tables, replica_config},
 };
+use holdfast_cluster::{bootstrap, folder::DataFolder};
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_links::LinksWorker;
-use holdfast_replica::{Extras, RecoveryId, ReplicaHandle};
+use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_tables::TablesHandle;
 
 /// A node without an interface, inside a program that uses its services itself: a data folder, a replica, and the
@@ -81,13 +80,7 @@ impl Embedded {
 /// Checks a configuration, and takes its data folder.
 pub(crate) async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
     config.validate()?;
-    let lineage = Lineage {
-        founders: config.members().into_keys().collect(),
-        recovery: RecoveryId::default(),
-    };
-    let (path, identity) = (config.node.data.clone(), identity(config, lineage));
-    let opened = host.blocking(move |disk| DataFolder::open(disk, &path, &identity));
-    Ok(opened.await?)
+    Ok(bootstrap::open_embedded(host, &config.base()).await?)
 }
 
 async fn serve(

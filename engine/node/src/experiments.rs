@@ -1,6 +1,6 @@
 //! The node's experiments, with the flags and the column store as they see them.
 
-use crate::{api::Api, config::NodeConfig, http::Planted, upkeep::Upkeep};
+use crate::{api::Api, config::NodeConfig, http::Planted};
 use holdfast_experiments::{Experiments, FlagChange, FlagTables, Guard, Lab, Refresh, Store};
 use holdfast_flags_service::{
     LiveFlags,
@@ -8,7 +8,6 @@ use holdfast_flags_service::{
 };
 use holdfast_tables::{Change, Fault, Reader, SqlError};
 use serde_json::Value;
-use std::time::Duration;
 
 /// Returns the service of tables.
 pub(crate) fn tables(planted: &Planted) -> Experiments {
@@ -19,7 +18,7 @@ pub(crate) fn tables(planted: &Planted) -> Experiments {
 }
 
 /// Gives the operations what they need, lets them hear of the flags' evaluations, and starts the watch over guardrails.
-pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted, upkeep: &Upkeep) -> Api {
+pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted) -> Api {
     #[cfg(feature = "columns")]
     let store = api
         .part::<holdfast_columns::Columns>()
@@ -46,17 +45,9 @@ pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted, upkeep: &U
         // A node that cannot ask the cluster says so at the next evaluation.
         Box::pin(async move { drop(flags.ask().await) })
     }));
-    upkeep.experiments.get_or_init(|| lab.clone());
     api.with_part(Guard::start(&lab))
-        .with_part(lab)
+        .with_service(Some(lab))
         .with_part(refresh)
-}
-
-/// Stores the last exposures from flags.
-pub(crate) async fn finish(api: &Api, patience: Duration) {
-    if let Some(lab) = api.part::<Lab>() {
-        lab.finish(patience).await;
-    }
 }
 
 struct Flags;

@@ -1,9 +1,10 @@
 //! Gnutella at a node.
 
-use crate::{NodeError, blobs::NodeBlobs, config::NodeConfig, folder::DataFolder};
+use crate::{NodeError, blobs::NodeBlobs, config::NodeConfig};
 use bytes::Bytes;
 use holdfast_api::Planted;
 use holdfast_blobs::BlobId;
+use holdfast_cluster::folder::DataFolder;
 use holdfast_gnutella_service::{BlobStore, Gnutella, Settings, check_folders};
 use holdfast_host::{BoxFuture, Host};
 use std::{io, net::SocketAddr, sync::Arc};

@@ -60,6 +60,9 @@ pub(crate) fn start(
         )
     });
     let worker = worker.transpose().map_err(NodeError::Links)?;
+    if config.invoices.enabled {
+        api.register(holdfast_invoices::lifecycle(backend));
+    }
     Ok(api.with_part(outside).with_part(worker))
 }
 

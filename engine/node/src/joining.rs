@@ -2,12 +2,9 @@
 
 use crate::{
     config::{ClusterSection, NodeConfig},
-    credentials::Credentials,
-    folder::Identity,
-    known_peers,
-    lineage::kin,
     node::NodeError,
 };
+use holdfast_cluster::{bootstrap::kin, credentials::Credentials, folder::Identity, known_peers};
 use holdfast_host::Host;
 use holdfast_replica::meet;
 use std::{path::Path, time::Duration};
@@ -62,8 +59,10 @@ pub enum Welcome {
 /// # Errors
 /// If the certificates or keys cannot be used.
 pub async fn knock(host: &Host, config: &NodeConfig) -> Result<Welcome, NodeError> {
-    let host = Credentials::load(host, config, None).await?.among_peers();
-    let (own, is_kin, mut welcome) = (config.node.id, kin(config), Welcome::Nobody);
+    let host = Credentials::load(host, &config.base(), None)
+        .await?
+        .among_peers();
+    let (own, is_kin, mut welcome) = (config.node.id, kin(&config.base()), Welcome::Nobody);
     for (peer, address) in config.members().into_iter().filter(|(id, _)| *id != own) {
         let met = host.timeout(PATIENCE, meet(&host, own, peer, &address));
         let met = met.await;

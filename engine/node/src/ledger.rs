@@ -1,9 +1,9 @@
 //! The node's ledger: a Raft group of its own, and a port for TigerBeetle's clients.
 
-use crate::{
+use crate::node::NodeError;
+use holdfast_cluster::{
     disk_group::DiskStart,
     groups::{Starter, Want},
-    node::NodeError,
 };
 use holdfast_host::{Disk, TaskHandle};
 use holdfast_ledger_service::{Books, BooksOptions, Door, LedgerHandle, LedgerSection};

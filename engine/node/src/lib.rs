@@ -67,48 +67,42 @@ pub mod auth {
     pub use holdfast_keys::ReplicatedKeys;
 }
 pub mod backup;
-pub mod blobs;
+/// The node's blobs.
+pub mod blobs {
+    pub use holdfast_blobs_server::NodeBlobs;
+}
 pub mod client;
 mod columns;
 pub mod config;
 mod crawl;
-mod credentials;
 pub mod discovery;
-mod disk_group;
 mod embedded;
 pub mod etcd_flags;
 mod experiments;
-pub mod folder;
-mod founding;
 mod gnutella;
-mod groups;
 mod invoices;
 pub mod joining;
-mod known_peers;
 mod ledger;
-mod lineage;
 mod models;
-mod mutant;
 mod node;
 mod payouts;
-mod recover;
 mod rig;
 mod search;
 mod services;
 mod supervision;
-mod table_group;
-mod upkeep;
 pub mod wire;
 
 pub use crawl::LoneCrawler;
 pub use embedded::Embedded;
 pub use holdfast_api as http;
 pub use holdfast_api::{audit, metrics};
+pub use holdfast_cluster::{
+    Mutant, folder,
+    recover::{Alone, RecoverError, data_of, groups_of, recover_alone},
+};
 pub use holdfast_host::race;
 pub use ledger::LedgerRig;
-pub use mutant::Mutant;
 pub use node::{Node, NodeError, advice_on_storage, replica_settings};
-pub use recover::{Alone, RecoverError, data_of, groups_of, recover_alone};
 pub use rig::Rig;
 pub use services::OFFERED;
 pub use supervision::supervised;

@@ -1,20 +1,16 @@
 //! Model serving at a node, in a Raft group that the first model founds.
 
-use crate::{
-    NodeError, api::Api, config::NodeConfig, groups::Starter, table_group::TableGroup,
-    upkeep::Upkeep,
-};
+use crate::{NodeError, api::Api, config::NodeConfig};
 use holdfast_api::Planted;
+use holdfast_cluster::{groups::Starter, table_group::TableGroup};
 use holdfast_host::TaskHandle;
 use holdfast_models::{Models, ModelsSection, Server, Settings, with_grpc};
 use holdfast_onnx::Exact;
 use holdfast_tables::Services;
 use holdfast_tensor::Runtime;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 pub(crate) const GROUP: &str = "models";
-/// The longest time that a stopping node takes to store its last predictions.
-const LAST_FLUSH: Duration = Duration::from_secs(2);
 
 /// Returns the runtimes for neural networks.
 #[cfg(feature = "neural")]
@@ -47,7 +43,6 @@ pub(crate) fn start(
     starter: &Starter,
     runtimes: Vec<Arc<dyn Runtime>>,
     planted: &Planted,
-    upkeep: &Upkeep,
 ) -> (Api, Option<TaskHandle>) {
     if !config.models.enabled {
         return (api, None);
@@ -71,7 +66,8 @@ pub(crate) fn start(
         mutant,
     };
     let server = Server::new(group, api.backend(), settings);
-    let own = upkeep.models.get_or_init(|| server.clone()).clone();
+    api.register(server.clone());
+    let own = server.clone();
     let task = starter.host.spawn("models", async move {
         if let Some(tables) = started.await {
             own.run(tables.changed()).await;
@@ -82,11 +78,4 @@ pub(crate) fn start(
             .with_part(server),
         Some(task),
     )
-}
-
-/// Stores the predictions that still wait for the log.
-pub(crate) async fn finish(api: &Api, patience: Duration) {
-    if let Some(server) = api.part::<Arc<Server>>() {
-        server.flush(patience.min(LAST_FLUSH)).await;
-    }
 }

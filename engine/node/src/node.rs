@@ -4,25 +4,35 @@ mod error;
 pub use error::{NodeError, advice_on_storage};
 
 use crate::{
-    Mutant as NodeMutant,
     api::Api,
-    blobs::{BlobsParts, NodeBlobs},
-    config::{NodeConfig, RaftSection},
-    credentials::Credentials,
-    discovery::{self, DiscoveryHandle, Keeper, KeeperParts},
-    folder::{DataFolder, FolderError, Identity},
-    groups::{Groups, Starter},
-    http::{HttpLimits, Server, ServerStats},
-    known_peers, ledger,
-    lineage::{Lineage, confirm, keep_birth, kin, lineage},
-    race::{First, both, first},
+    blobs::NodeBlobs,
+    config::NodeConfig,
+    discovery::{self, DiscoveryHandle},
+    ledger,
     rig::Rig,
+    services,
+};
+use doors::{Doors, Taken};
+use holdfast_api::{Server, ServerStats};
+use holdfast_blobs_server::BlobsParts;
+use holdfast_cluster::{
+    bootstrap::{self, keep_birth, kin},
+    credentials::Credentials,
+    folder::{DataFolder, Identity},
+    groups::{Groups, Starter},
+    known_peers,
+    recover::pause_money,
+    replica::{MAX_COMMAND_BYTES, ask_version},
     supervision,
     upkeep::Upkeep,
 };
-use doors::{Doors, Taken};
+use holdfast_discovery::{Keeper, KeeperParts, dht_mutant, secret_of};
 use holdfast_gnutella_service::Gnutella;
-use holdfast_host::{BoxFuture, Host, Listener, TaskHandle, read_file};
+use holdfast_host::{
+    BoxFuture, Host, Listener, TaskHandle,
+    race::{First, both, first},
+    read_file,
+};
 use holdfast_kv::{
     Kv,
     etcd::{Etcd, Pulse},
@@ -30,24 +40,12 @@ use holdfast_kv::{
 use holdfast_links::{LinksSettings, LinksWorker};
 use holdfast_peers::{Dht, DhtHandle};
 use holdfast_raft::{Config, Membership};
-use holdfast_replica::{
-    ENVELOPE_BYTES, Extras, Mutant, ReplicaConfig, ReplicaHandle, SNAPSHOT_CHUNK_BYTES, Settings,
-    StoreOptions, lowest_version,
-};
-use holdfast_tables::{AskVersion, Tables, TablesHandle, TablesOptions};
-use rand_chacha::rand_core::RngCore;
+use holdfast_replica::{Extras, Mutant, ReplicaConfig, ReplicaHandle, Settings, StateMachine};
+use holdfast_tables::{Tables, TablesHandle, TablesOptions};
 use std::{convert::Infallible, io, net::SocketAddr, num::NonZeroU16, sync::Arc, time::Duration};
 
-/// Largest command of the replicated log. A limit of the cluster, equal on all nodes, whatever a node is told to accept
-/// of its clients: a follower takes what its leader took.
-const MAX_COMMAND_BYTES: usize = 8 << 20;
-/// The number of times that a folder is tried again that another process uses, and the time between.
-const LOCK_TRIES: u32 = 20;
-const LOCK_PAUSE: Duration = Duration::from_millis(100);
 /// The time between two looks at whether the data folder is still there.
 const FOLDER_CHECK: Duration = Duration::from_secs(2);
-/// The longest time that a member may take to tell its data version.
-pub(crate) const VERSION_PATIENCE: Duration = Duration::from_secs(1);
 /// Largest page cache of the tables, KiB.
 const TABLES_CACHE_KIB: u32 = 16 << 10;
 /// Largest file of trusted certificates.
@@ -96,44 +94,19 @@ impl Node {
 
     async fn start_here(host: Host, config: NodeConfig, rig: Rig) -> Result<Node, NodeError> {
         config.validate()?;
-        let credentials = Credentials::load(&host, &config, rig.node_mutant).await?;
+        let credentials = Credentials::load(&host, &config.base(), rig.node_mutant).await?;
         let among_peers = credentials.among_peers();
         let told = config.cluster.peers.keys().copied().collect();
         let config = discovery::completed_rigged(&host, config, rig.node_mutant).await;
-        let config = known_peers::recall(&host, config.map_err(Box::new)?).await;
-        let start = lineage(&among_peers, &config, rig.mutant).await?;
-        let (path, identity) = (config.node.data.clone(), identity(&config, start.lineage));
-        let id = host.rng("folder").next_u64();
-        let mut tries = 0;
-        let folder = loop {
-            let (path, identity) = (path.clone(), identity.clone());
-            let opened = host.blocking(move |disk| {
-                let mut folder = DataFolder::open(disk, &path, &identity)?;
-                match folder.name(disk, id) {
-                    Ok(()) => Ok(folder),
-                    Err(error) => {
-                        folder.close(disk);
-                        Err(error)
-                    }
-                }
-            });
-            match opened.await {
-                // A process that was killed a moment ago may still be there.
-                Err(FolderError::InUse { .. }) if tries < LOCK_TRIES => {
-                    tries += 1;
-                    host.sleep(LOCK_PAUSE).await;
-                }
-                opened => break opened?,
-            }
-        };
-        let folder = match confirm(&among_peers, &config, folder, rig.mutant).await {
-            Ok(folder) => folder,
-            Err((folder, error)) => {
-                host.blocking(move |disk| folder.close(disk)).await;
-                return Err(error);
-            }
-        };
-        known_peers::keep(&host, &config).await;
+        let mut config = config.map_err(Box::new)?;
+        if config.cluster.peers.is_empty() && !config.discovery.is_on() {
+            config.cluster.peers = known_peers::recall(&host, &config.node).await;
+        }
+        let (folder, start) =
+            bootstrap::open(&host, &among_peers, &config.base(), rig.mutant).await?;
+        if !config.discovery.is_on() {
+            known_peers::keep(&host, &config.base()).await;
+        }
         let met = Meeting {
             told,
             is_settled: start.is_settled,
@@ -185,7 +158,7 @@ impl Node {
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
         self.parts.upkeep.keeper.set_bounds(config.kv);
-        Box::pin(self.parts.upkeep.credentials.reload(config))
+        Box::pin(async { self.parts.upkeep.credentials.reload(&config.base()).await })
     }
 
     /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
@@ -199,7 +172,7 @@ impl Node {
     ) -> BoxFuture<'a, Result<Vec<String>, NodeError>> {
         Box::pin(async move {
             config.validate()?;
-            let credentials = Credentials::load(host, config, None).await?;
+            let credentials = Credentials::load(host, &config.base(), None).await?;
             credentials.flaw().map_or(Ok(()), Err)?;
             let address = config.node.listen;
             if address == config.node.peer_listen && address.port() != 0 {
@@ -208,7 +181,9 @@ impl Node {
             }
             links_settings(host, config).await?;
             crate::models::runtimes(&config.models)?;
-            discovery::secret_of(host, config).await.map_err(Box::new)?;
+            secret_of(host, &discovery::sections(config))
+                .await
+                .map_err(Box::new)?;
             let (cluster, path) = (&config.cluster, config.node.data.clone());
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
             host.blocking(move |disk| DataFolder::check(disk, &path, &own))
@@ -241,8 +216,22 @@ impl Node {
         self.parts.api.part()
     }
 
-    pub(crate) fn starter(&self) -> &Starter {
-        &self.parts.starter
+    /// Starts this node's replica of another group: `machine` is replicated with a log and snapshots of its own, so that it
+    /// holds up nothing else. The cluster gets the group when it has none of this name. All nodes are to start it; its members
+    /// are those of the cluster. Waits until the cluster has a leader.
+    ///
+    /// # Errors
+    /// [`NodeError::Replica`]
+    pub async fn start_group<S: StateMachine>(
+        &self,
+        name: &str,
+        machine: S,
+    ) -> Result<ReplicaHandle<S>, NodeError> {
+        Ok(self
+            .parts
+            .starter
+            .start(name, machine, Extras::default())
+            .await?)
     }
 
     /// Where it listens for clients.
@@ -317,27 +306,12 @@ impl Node {
         let etcd = self.etcd();
         self.parts.api.begin_drain();
         self.host.sleep(self.lame_duck.min(drain)).await;
-        let columns = async {
-            if let Some(close) = self.parts.columns_drain {
-                close(drain).await;
-            }
-        };
         let servers = both(
             self.parts.server.shutdown(drain),
             self.parts.further.shutdown(drain),
         );
-        both(servers, columns).await;
-        let api = &self.parts.api;
-        let experiments = crate::experiments::finish(api, drain);
-        supervision::call(&self.host, "experiments", Box::pin(experiments)).await;
-        let models = crate::models::finish(api, drain);
-        supervision::call(&self.host, "models", Box::pin(models)).await;
-        if let Some(gnutella) = api.part::<Gnutella>() {
-            supervision::call(&self.host, "gnutella", Box::pin(gnutella.shutdown())).await;
-        }
-        if let Some(dht) = &self.parts.dht {
-            supervision::call(&self.host, "dht", Box::pin(dht.shutdown())).await;
-        }
+        both(servers, self.parts.upkeep.drain(drain)).await;
+        self.parts.upkeep.shutdown(drain).await;
         self.parts.group_tasks.iter().for_each(TaskHandle::abort);
         self.parts.starter.groups.shutdown().await;
         self.parts.replica.shutdown().await;
@@ -353,11 +327,6 @@ impl Node {
         });
         closed.await;
     }
-}
-
-pub(crate) fn identity(config: &NodeConfig, lineage: Lineage) -> Identity {
-    let (cluster, node) = (&config.cluster, config.node.id);
-    Identity::new(&cluster.name, cluster.identity(), node, lineage.founders).after(lineage.recovery)
 }
 
 /// The others, as a node knows them before it serves.
@@ -378,13 +347,14 @@ async fn serve(
     credentials: Credentials,
     rig: Rig,
 ) -> Result<Parts, NodeError> {
+    let base = config.base();
     let mut links_settings = links_settings(host, config).await?;
     links_settings.tables_mutant = rig.tables_mutant;
     links_settings.mutant = rig.planted.get();
     links_settings.bounds = rig.outbox;
     let runtimes = crate::models::runtimes(&config.models)?;
     let (acceptor, among_peers) = (credentials.acceptor(), credentials.among_peers());
-    let secret = discovery::secret_of(host, config).await;
+    let secret = secret_of(host, &discovery::sections(config)).await;
     let secret = secret.map_err(Box::new)?;
     let listener = listen(host, config.node.listen).await?;
     let address = listener.local_addr();
@@ -397,7 +367,7 @@ async fn serve(
     let dht = match config.dht.enabled {
         true => {
             let mut settings = config.dht.settings(folder.dht());
-            settings.config.mutant = NodeMutant::dht(rig.node_mutant);
+            settings.config.mutant = dht_mutant(rig.node_mutant);
             Some(Dht::start(host, settings).await?)
         }
         false => None,
@@ -413,7 +383,7 @@ async fn serve(
         folder: folder.identity().folder_id(),
         is_settled: met.is_settled,
         has_begun: met.has_begun,
-        kin: Some(kin(config)),
+        kin: Some(kin(&base)),
     };
     let store = Kv::new().with_mutant(rig.kv_mutant);
     let store = store.with_etcd_mutant(rig.planted.get());
@@ -448,7 +418,8 @@ async fn serve(
     let tables =
         TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
     if config.invoices.enabled || config.payouts.enabled {
-        Box::pin(crate::recover::pause_money(host, folder.path(), &tables)).await?;
+        let pause = || services::pause_money(host, &tables);
+        Box::pin(pause_money(host, folder.path(), pause)).await?;
     }
     let links = match config.links.enabled {
         true => {
@@ -470,7 +441,7 @@ async fn serve(
         Some(dht) => {
             let parts = KeeperParts {
                 host,
-                config,
+                config: discovery::sections(config),
                 secret,
                 dht: dht.clone(),
                 replica: replica.clone(),
@@ -501,19 +472,23 @@ async fn serve(
     let gnutella =
         crate::gnutella::start(host, config, folder, blobs.clone(), &rig.planted).await?;
     let stats = Arc::new(ServerStats::default());
-    let upkeep = Upkeep::new(&starter, config, credentials, rig.node_mutant);
-    if let Some(gnutella) = &gnutella {
-        upkeep.gnutella.get_or_init(|| gnutella.clone());
-    }
-    let api = Api::new(
-        config,
+    let upkeep = Upkeep::new(
+        &starter,
+        &base,
+        &services::CATALOG,
+        credentials,
+        rig.node_mutant,
+    );
+    let dispatcher = holdfast_cluster::api::start(
+        &base,
         &upkeep,
         tables.clone(),
+        config.auth.authenticator(host, &tables),
         stats.clone(),
         &rig.planted,
         (pulse, address),
     );
-    let api = api
+    let api = Api::new(dispatcher, &upkeep)
         .with_audit(rig.audit)
         .with_dht(dht.clone())
         .with_discovery(discovery.clone())
@@ -526,22 +501,14 @@ async fn serve(
     #[cfg(not(feature = "search"))]
     let search = None;
     let (api, crawl) = crate::crawl::start(api, config, &starter, &links_settings, &rig.planted);
-    if let Some(handle) = api.part::<holdfast_crawl::CrawlHandle>() {
-        upkeep.crawl.get_or_init(|| handle.clone());
-    }
     let api = crate::invoices::start(api, config, &links_settings, &rig.planted)?;
-    if config.invoices.enabled {
-        upkeep.invoices.get_or_init(|| tables.clone());
-    }
-    let api = crate::payouts::start(api, config, &links_settings, &rig.planted, &upkeep)?;
+    let api = crate::payouts::start(api, config, &links_settings, &rig.planted)?;
     #[cfg(feature = "columns")]
-    let (api, columns, columns_drain) =
-        crate::columns::start(api, config, &starter, doors, &rig.planted).await;
+    let (api, columns) = crate::columns::start(api, config, &starter, doors, &rig.planted).await;
     #[cfg(not(feature = "columns"))]
-    let (columns, columns_drain) = (None, None);
-    let api = crate::experiments::start(api, config, &rig.planted, &upkeep);
-    let (api, models) =
-        crate::models::start(api, config, &starter, runtimes, &rig.planted, &upkeep);
+    let columns = None;
+    let api = crate::experiments::start(api, config, &rig.planted);
+    let (api, models) = crate::models::start(api, config, &starter, runtimes, &rig.planted);
     let group_tasks = ledger
         .map(|ledger| ledger.task)
         .into_iter()
@@ -551,7 +518,7 @@ async fn serve(
         .chain(models)
         .collect();
     let api = Arc::new(api);
-    let limits = http_limits(config);
+    let limits = base.http_limits();
     let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
     let server = Server::start(host, listener, acceptor, limits, stats, api.clone());
     if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
@@ -576,29 +543,9 @@ async fn serve(
         api,
         server,
         further,
-        columns_drain,
         starter,
         group_tasks,
         upkeep,
-    })
-}
-
-pub(crate) fn http_limits(config: &NodeConfig) -> HttpLimits {
-    HttpLimits {
-        max_connections: config.limits.connections,
-        max_head_bytes: config.limits.head_bytes as usize,
-        head_timeout: config.limits.head_timeout,
-        write_timeout: config.limits.write_timeout,
-    }
-}
-
-/// Asks the other members of the cluster for their data versions.
-fn ask_version(host: &Host, replica: &ReplicaHandle<Kv>) -> AskVersion {
-    let (host, cluster, standing) = (host.clone(), replica.cluster(), replica.disk().standing());
-    Arc::new(move || {
-        let (host, id) = (host.clone(), standing.borrow().id);
-        let members = cluster.borrow().members.clone();
-        Box::pin(async move { lowest_version(&host, id, &members, VERSION_PATIENCE).await })
     })
 }
 
@@ -615,7 +562,6 @@ struct Parts {
     api: Arc<Api>,
     server: Server,
     further: Doors,
-    columns_drain: Option<crate::columns::Drain>,
     starter: Starter,
     /// The tasks that start and tend other groups.
     group_tasks: Vec<TaskHandle>,
@@ -673,18 +619,6 @@ pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, rig: &Rig
         segment_bytes: config.raft.segment_bytes,
         snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
         settings: replica_settings(config, folder.members(), rig),
-    }
-}
-
-/// How the storage of a node's replica is laid out, for a program that opens it without running the node.
-pub(crate) fn store_options(group: u64, node: u64) -> StoreOptions {
-    StoreOptions {
-        segment_bytes: RaftSection::default().segment_bytes,
-        max_entry_bytes: (MAX_COMMAND_BYTES + ENVELOPE_BYTES) as u32,
-        group,
-        node,
-        snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
-        mutant: None,
     }
 }
 

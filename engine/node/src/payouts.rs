@@ -7,7 +7,6 @@ use crate::{
         Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed, backend::unread,
     },
     node::NodeError,
-    upkeep::Upkeep,
 };
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
@@ -32,7 +31,6 @@ pub(crate) fn start(
     config: &NodeConfig,
     web: &LinksSettings,
     planted: &Planted,
-    upkeep: &Upkeep,
 ) -> Result<Api, NodeError> {
     let backend = api.backend();
     let books = api.part::<LedgerHandle>().map(|handle| {
@@ -54,9 +52,10 @@ pub(crate) fn start(
     };
     let worker = Worker::start(&backend, &outside).map_err(NodeError::Links)?;
     if config.payouts.enabled {
-        upkeep
-            .payouts
-            .get_or_init(|| (backend.tables.clone(), outside.troubles.clone()));
+        api.register(holdfast_payouts::lifecycle(
+            backend,
+            outside.troubles.clone(),
+        ));
     }
     Ok(api.with_part(outside).with_part(worker))
 }

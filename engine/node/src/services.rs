@@ -1,18 +1,17 @@
 //! The list of the node's services.
 
-use crate::{
-    api::table::{blobs, discovery, system},
-    http::{Planted, records, table::Service},
-};
-use holdfast_tables::{OUTBOX, Services};
+use crate::http::{Planted, records, table::Service};
+use holdfast_cluster::Catalog;
+use holdfast_host::{BoxFuture, Host};
+use holdfast_tables::{CallError, OUTBOX, Services, TablesHandle};
 
 /// The services that have operations for clients.
 pub static OFFERED: &[&Service] = &[
     &holdfast_kv::api::SERVICE,
     &holdfast_links::api::SERVICE,
     &holdfast_peers::api::SERVICE,
-    &discovery::SERVICE,
-    &blobs::SERVICE,
+    &holdfast_discovery::SERVICE,
+    &holdfast_blobs_server::SERVICE,
     &holdfast_gnutella_service::api::SERVICE,
     &holdfast_keys::api::SERVICE,
     &holdfast_clocks::api::SERVICE,
@@ -29,8 +28,33 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_search::api::SERVICE,
     &holdfast_crawl::api::SERVICE,
     &records::SERVICE,
-    &system::SERVICE,
+    &holdfast_cluster::api::SERVICE,
 ];
+
+pub(crate) static CATALOG: Catalog = Catalog {
+    services: OFFERED,
+    tables: in_tables,
+    table_groups: &[crate::crawl::GROUP, crate::models::GROUP],
+    alarms: &[
+        "crawl-stuck",
+        "invoices-stuck",
+        "payouts-stuck",
+        "experiments-stuck",
+        "models-stuck",
+        "gnutella-stuck",
+    ],
+};
+
+/// Pauses the services that move money, after a recovery.
+pub(crate) fn pause_money<'a>(
+    host: &'a Host,
+    tables: &'a TablesHandle,
+) -> BoxFuture<'a, Result<(), CallError>> {
+    Box::pin(async move {
+        holdfast_invoices::pause_after_recovery(host, tables).await?;
+        holdfast_payouts::pause_after_recovery(host, tables).await
+    })
+}
 
 /// The services that keep their state in tables.
 pub(crate) fn in_tables(planted: &Planted) -> Services {

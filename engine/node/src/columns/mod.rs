@@ -6,14 +6,10 @@ mod own;
 mod start;
 
 use crate::http::units;
-use holdfast_host::BoxFuture;
 use serde::Deserialize;
 #[cfg(feature = "columns")]
 pub(crate) use start::{Doors, start};
-use std::{net::SocketAddr, time::Duration};
-
-/// Closes the ports of the column store, and waits so long for the statements under way.
-pub(crate) type Drain = Box<dyn FnOnce(Duration) -> BoxFuture<'static, ()> + Send + Sync>;
+use std::net::SocketAddr;
 
 /// `[columns]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

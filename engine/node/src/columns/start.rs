@@ -1,22 +1,21 @@
 //! Starts the Raft group of the tables, and the ports for the clients of other systems.
 
-use super::{Drain, own};
-use crate::{
-    api::{Api, dispatcher},
-    config::NodeConfig,
+use super::own;
+use crate::{api::Api, config::NodeConfig, node::NodeError};
+use holdfast_api::{Acceptor, LateGroup, Parts, Planted, Server, lifecycle::Lifecycle};
+use holdfast_cluster::{
+    api::dispatcher,
     disk_group::DiskStart,
     founding::Founding,
     groups::{Starter, Want},
-    node::{NodeError, http_limits},
 };
-use holdfast_api::{Acceptor, LateGroup, Parts, Planted, Server};
 use holdfast_columns::{
     Columns, ColumnsOptions, Tables, clickhouse,
     columnar::{Sizes, StoreOptions},
     postgres,
 };
 use holdfast_host::{BoxFuture, Disk, Host, Listener, TaskHandle, race::both};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 const GROUP: &str = "columns";
 /// The data version that brought the column store.
@@ -65,17 +64,17 @@ impl Doors {
     }
 }
 
-/// Adds the column store to the operations of a node. Returns the tasks that run it, and the way to close its ports.
+/// Adds the column store to the operations of a node. Returns the tasks that run it.
 pub(crate) async fn start(
     api: Api,
     config: &NodeConfig,
     starter: &Starter,
     doors: Doors,
     planted: &Planted,
-) -> (Api, Vec<TaskHandle>, Option<Drain>) {
+) -> (Api, Vec<TaskHandle>) {
     let (section, host) = (&config.columns, &starter.host);
     if !section.enabled {
-        return (api, Vec::new(), None);
+        return (api, Vec::new());
     }
     starter.groups.want(GROUP, Want::OnceFounded);
     let (directory, scratch) = (
@@ -167,7 +166,7 @@ pub(crate) async fn start(
         let mut parts = Parts::default();
         parts.insert(columns.clone());
         let door = Arc::new(clickhouse::Door(dispatcher(
-            config,
+            &config.base(),
             api.backend(),
             &[&clickhouse::SERVICE],
             parts,
@@ -176,23 +175,38 @@ pub(crate) async fn start(
             host,
             listener,
             doors.acceptor,
-            http_limits(config),
+            config.base().http_limits(),
             Arc::default(),
             door,
         );
         clickhouse = Some(server);
     }
-    let api = api.with_part(columns.clone());
-    let drain = move |patience| -> BoxFuture<'static, ()> {
+    api.register(Arc::new(Listeners {
+        columns: columns.clone(),
+        clickhouse,
+    }));
+    (api.with_part(columns), tasks)
+}
+
+/// The running listeners for other systems' clients.
+struct Listeners {
+    columns: Columns,
+    clickhouse: Option<Server>,
+}
+
+impl Lifecycle for Listeners {
+    fn name(&self) -> &'static str {
+        GROUP
+    }
+
+    fn drain(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let transactions = columns.drain(patience);
             let requests = async {
-                if let Some(server) = &clickhouse {
-                    server.shutdown(patience).await;
+                if let Some(server) = &self.clickhouse {
+                    server.shutdown(timeout).await;
                 }
             };
-            both(transactions, requests).await;
+            both(self.columns.drain(timeout), requests).await;
         })
-    };
-    (api, tasks, Some(Box::new(drain)))
+    }
 }

@@ -1,6 +1,6 @@
 //! The further addresses of `[etcd]`: those for clients, and those for metrics and health checks alone.
 
-use super::{NodeError, http_limits};
+use super::NodeError;
 use crate::{
     api::Api,
     config::NodeConfig,
@@ -46,7 +46,7 @@ impl Taken {
         stats: &Arc<ServerStats>,
         api: &Arc<Api>,
     ) -> Doors {
-        let mut limits = http_limits(config);
+        let mut limits = config.base().http_limits();
         let clients = self.clients.into_iter().map(|listener| {
             let (acceptor, stats) = (acceptor.cloned(), stats.clone());
             Server::start(host, listener, acceptor, limits, stats, api.clone())

@@ -1,4 +1,5 @@
-use crate::{config::ConfigError, discovery::DiscoveryError, folder::FolderError};
+use crate::{config::ConfigError, discovery::DiscoveryError};
+use holdfast_cluster::{bootstrap::JoinError, credentials::CredentialError, folder::FolderError};
 use holdfast_replica::{StartError, StoreError, left_behind};
 use std::{io, net::SocketAddr, path::PathBuf};
 
@@ -144,6 +145,29 @@ pub enum NodeError {
         /// What is wrong.
         error: holdfast_tables::DatabaseError,
     },
+}
+
+impl From<CredentialError> for NodeError {
+    fn from(CredentialError { file, detail }: CredentialError) -> Self {
+        NodeError::Tls { file, detail }
+    }
+}
+
+impl From<JoinError> for NodeError {
+    fn from(error: JoinError) -> Self {
+        match error {
+            JoinError::Folder(error) => NodeError::Folder(error),
+            JoinError::Replica(error) => NodeError::Replica(error),
+            JoinError::LeftBehind { others } => NodeError::LeftBehind { others },
+            JoinError::OtherData { others } => NodeError::OtherData { others },
+            JoinError::BeganAnew { others } => NodeError::BeganAnew { others },
+            JoinError::StillThere { others } => NodeError::StillThere { others },
+            JoinError::RecoveredToo { others } => NodeError::RecoveredToo { others },
+            JoinError::NewerData { others } => NodeError::NewerData { others },
+            JoinError::Called { by } => NodeError::Called { by },
+            JoinError::RecoveryRefused => NodeError::RecoveryRefused,
+        }
+    }
 }
 
 impl NodeError {

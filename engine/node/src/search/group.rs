@@ -1,14 +1,13 @@
 //! The Raft group of the indexes. The first write founds it, so a cluster that never searches has no such group.
 
-use crate::{
-    api::Api,
-    config::NodeConfig,
+use crate::{api::Api, config::NodeConfig};
+use holdfast_api::Planted;
+use holdfast_cluster::{
     disk_group::DiskStart,
     founding::Founding,
     groups::{Starter, Want},
-    node::VERSION_PATIENCE,
+    replica::VERSION_TIMEOUT,
 };
-use holdfast_api::Planted;
 use holdfast_host::{Disk, TaskHandle};
 use holdfast_replica::lowest_version;
 use holdfast_search::{
@@ -75,7 +74,7 @@ pub(crate) fn start(
         let members = first.cluster().borrow().members.clone();
         Box::pin(async move {
             members.len() == 1
-                || lowest_version(&host, own, &members, VERSION_PATIENCE).await >= EXTENDED_SINCE
+                || lowest_version(&host, own, &members, VERSION_TIMEOUT).await >= EXTENDED_SINCE
         })
     });
     let (host, starter) = (starter.host.clone(), starter.clone());

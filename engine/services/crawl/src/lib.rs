@@ -16,6 +16,7 @@ mod frontier;
 mod grpc;
 mod handle;
 mod job;
+mod lifecycle;
 mod mutant;
 mod options;
 mod page;

@@ -13,6 +13,7 @@ mod apply;
 mod guard;
 mod intake;
 mod lab;
+mod lifecycle;
 mod record;
 mod witness;
 

@@ -15,6 +15,7 @@ pub mod api;
 mod apply;
 mod command;
 mod course;
+mod lifecycle;
 mod mutant;
 mod query;
 pub mod render;
@@ -25,6 +26,7 @@ mod worker;
 
 pub use apply::Invoices;
 pub use course::pause_after_recovery;
+pub use lifecycle::lifecycle;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, Secret};

@@ -13,6 +13,7 @@ mod apply;
 mod config;
 mod entry;
 mod journal;
+mod lifecycle;
 mod mutant;
 mod oip;
 mod queue;

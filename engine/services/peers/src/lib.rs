@@ -28,6 +28,7 @@ mod direct;
 mod driver;
 mod handle;
 mod kept;
+mod lifecycle;
 mod local;
 mod mutant;
 mod pending;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 
-const { SharedText } = await import("../../../src/console/text.js");
+const { SharedText } = await import("../../../../cluster/src/console/text.js");
 const Y = createRequire(`${process.argv[2]}/node_modules/`)("yjs");
 
 const words = ["a", "lamp", "\u00f6", "\u65e5\u672c", "\n", "b "];

@@ -1,0 +1,179 @@
+use super::{Call, Problem, ProblemKind, State, json_reply, json_response};
+use crate::{
+    groups,
+    wire::{GroupReply, StatusReply, TransferRequest},
+};
+use holdfast_api::{Query, ReplyBody, backend::unread, openapi};
+use holdfast_kv::Kv;
+use holdfast_raft::Role;
+use holdfast_replica::{Consistency, DiskMachine, RequestError};
+use http::{HeaderValue, Response, StatusCode, header};
+
+impl State {
+    pub(super) async fn status(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let mut query = Query::parse(call.head.uri.query())?;
+        let wants_digest = query.switch("digest")?;
+        query.finish()?;
+        let status = if wants_digest {
+            self.replica.status_with_digest().await
+        } else {
+            self.replica.status().await
+        };
+        let status = status.map_err(|error| self.unable(error))?;
+        // The alarm of a stopped store must still be reported.
+        let store = match self.store().await {
+            Err(_) if self.host.is_stopped("kv") => Kv::new(),
+            store => store?,
+        };
+        let tables_digest = match status.digest {
+            Some(_) => Some(self.digest_of_tables().await?),
+            None => None,
+        };
+        let birth = self.replica.disk().standing().borrow().birth;
+        Ok(json_reply(&StatusReply {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            cluster: self.about.cluster.clone(),
+            cluster_id: format!("{:016x}", self.about.cluster_id),
+            node: self.about.node,
+            members: status
+                .members
+                .iter()
+                .map(|member| (member.id, member.address.clone()))
+                .collect(),
+            role: role_name(status.role).to_owned(),
+            term: status.term,
+            leader: status.leader,
+            commit: status.commit,
+            applied: status.applied,
+            first_index: status.first_index,
+            last_index: status.last_index,
+            snapshot_index: status.snapshot_index,
+            revision: store.revision(),
+            compact_revision: store.compact_revision(),
+            keys: store.key_count(),
+            digest: status.digest.map(|digest| format!("{digest:016x}")),
+            tables_digest: tables_digest.map(|digest| format!("{digest:016x}")),
+            failed: self.backend.failure(),
+            groups: self.group_replies().await,
+            data_id: match birth {
+                0 => String::new(),
+                birth => format!("{birth:016x}"),
+            },
+            bytes: store.size().bytes,
+            alarms: self.upkeep.read(None).await.alarms(),
+        }))
+    }
+
+    async fn group_replies(&self) -> Vec<GroupReply> {
+        let groups = self.groups.status().await.into_iter();
+        let mut faults = self.groups.faults();
+        let replies = groups.map(|(name, status)| {
+            let (role, fault) = (role_name(status.role), faults.remove(&name));
+            GroupReply {
+                fault,
+                ..groups::reply((name, status), role)
+            }
+        });
+        let mut replies: Vec<GroupReply> = replies.collect();
+        replies.extend(faults.into_iter().map(groups::given_up));
+        replies
+    }
+
+    async fn digest_of_tables(&self) -> Result<u64, Problem> {
+        let tables = &self.backend.tables;
+        let hash = tables.with_tables(Consistency::Stale, |tables, disk, now| {
+            tables.content_hash(disk, now)
+        });
+        let hash = hash.await.map_err(|error| self.unable(error))?;
+        hash.map_err(|error| Problem::new(ProblemKind::Internal, error.to_string()))
+    }
+
+    pub(super) async fn transfer(
+        &self,
+        mut call: Call<'_>,
+    ) -> Result<Response<ReplyBody>, Problem> {
+        Query::parse(call.head.uri.query())?.finish()?;
+        let request: TransferRequest = call.json().await?;
+        let status = self.replica.status().await.map_err(super::refusal)?;
+        if !status.members.iter().any(|member| member.id == request.to) {
+            return Err(Problem::bad_request(format!(
+                "node {} is no member of this cluster",
+                request.to
+            )));
+        }
+        let asked = self.replica.transfer_leader(request.to);
+        asked.map_err(super::refusal)?;
+        let mut response = json_reply(&request);
+        // Asked for, not done: the status tells whether it happened.
+        *response.status_mut() = StatusCode::ACCEPTED;
+        Ok(response)
+    }
+
+    /// Answers with the OpenAPI document.
+    pub(super) fn openapi_document(&self) -> Response<ReplyBody> {
+        // Made when it is first asked for: that takes longer than all the rest of a start.
+        let described = self.described.get_or_init(|| {
+            let described = openapi::document(self.upkeep.catalog.services);
+            let described = match self.asks_for_keys {
+                true => described,
+                false => openapi::open_to_all(described),
+            };
+            serde_json::to_vec(&described).expect("it encodes").into()
+        });
+        json_response(described.clone())
+    }
+
+    /// The process lives and its storage has not failed.
+    pub(super) fn health(&self) -> Result<Response<ReplyBody>, Problem> {
+        match self.backend.failure() {
+            None => Ok(text_reply("ok\n", "text/plain; charset=utf-8")),
+            Some(failure) => Err(Problem::new(ProblemKind::Unavailable, failure)),
+        }
+    }
+
+    /// Requests sent here are served: a linearizable read is at this moment, and the node is not leaving.
+    pub(super) async fn ready(&self) -> Result<Response<ReplyBody>, Problem> {
+        self.readiness.check().await?;
+        Ok(text_reply("ok\n", "text/plain; charset=utf-8"))
+    }
+
+    /// The store as this node has it.
+    pub(super) async fn store(&self) -> Result<Kv, Problem> {
+        let read = self.replica.read(Consistency::Stale);
+        read.await.map_err(unread)
+    }
+
+    /// Why the replica did not answer: it has stopped, perhaps because its storage failed, or cannot now.
+    fn unable(&self, error: RequestError) -> Problem {
+        match (error, self.backend.failure()) {
+            (RequestError::Stopped, Some(failure)) => {
+                Problem::new(ProblemKind::Unavailable, failure)
+            }
+            (error, _) => super::refusal(error),
+        }
+    }
+}
+
+pub(super) fn text_reply(
+    text: impl Into<bytes::Bytes>,
+    media_type: &'static str,
+) -> Response<ReplyBody> {
+    let mut response = Response::new(ReplyBody::full(text));
+    let media_type = HeaderValue::from_static(media_type);
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, media_type);
+    response
+}
+
+pub(super) const ROLES: [(Role, &str); 4] = [
+    (Role::Leader, "leader"),
+    (Role::Follower, "follower"),
+    (Role::PreCandidate, "pre-candidate"),
+    (Role::Candidate, "candidate"),
+];
+
+fn role_name(role: Role) -> &'static str {
+    let named = ROLES.iter().find(|(one, _)| *one == role);
+    named.expect("every role has a name").1
+}

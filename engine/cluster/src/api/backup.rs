@@ -1,0 +1,104 @@
+//! Sends a backup.
+
+use super::{Call, Problem, ProblemKind, State};
+use crate::{
+    backup::{Backup, BlobSource, Origin},
+    config::Config,
+    upkeep::Upkeep,
+};
+use bytes::Bytes;
+use holdfast_api::{BrokenOff, Query, ReplyBody, auth::Actor, call::consistency};
+use holdfast_replica::Consistency;
+use http::{HeaderValue, Response, header};
+use std::sync::Arc;
+use tokio::sync::{mpsc, oneshot};
+
+/// Most frames that wait for a slow client.
+const PIECES: usize = 4;
+
+/// Makes the backups of a node, one at a time. Clones are the same.
+#[derive(Clone)]
+pub(super) struct Backups {
+    pub node: Upkeep,
+    origin: Origin,
+    /// Held while a backup is sent.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Backups {
+    pub fn new(config: &Config, node: &Upkeep) -> Backups {
+        Backups {
+            node: node.clone(),
+            origin: Origin {
+                cluster: config.cluster.name.clone(),
+                cluster_id: config.cluster.identity(),
+                has_auth: config.has_auth,
+            },
+            turn: Arc::default(),
+        }
+    }
+
+    /// Takes a backup, and returns its pieces as they come.
+    pub async fn begin(
+        &self,
+        actor: Actor,
+        consistency: Consistency,
+        blobs: Option<Arc<dyn BlobSource>>,
+    ) -> Result<mpsc::Receiver<Result<Bytes, BrokenOff>>, Problem> {
+        let Ok(turn) = self.turn.clone().try_lock_owned() else {
+            let detail = "this node is sending another backup";
+            return Err(Problem::new(ProblemKind::Overloaded, detail));
+        };
+        let (node, origin) = (self.node.clone(), self.origin.clone());
+        let ((answer, answered), (pieces, body)) = (oneshot::channel(), mpsc::channel(PIECES));
+        // In a task of its own, which clears up also when the client goes away.
+        self.node.host.spawn("backup", async move {
+            match Backup::take(&node, origin, consistency, blobs).await {
+                Err(problem) => drop(answer.send(Err(problem))),
+                Ok(backup) => {
+                    let _ = answer.send(Ok(()));
+                    match backup.send(&pieces).await {
+                        Ok(bytes) => tracing::info!(%actor, bytes, "a backup was sent"),
+                        Err(error) => {
+                            tracing::warn!(%actor, %error, "a backup broke off");
+                            let _ = pieces.send(Err(BrokenOff)).await;
+                        }
+                    }
+                }
+            }
+            Backup::clear_up(&node).await;
+            // Before the answer ends, so that its client can ask again at once.
+            drop(turn);
+            drop(pieces);
+        });
+        let stopped = Problem::new(ProblemKind::Unavailable, "the node is stopping");
+        answered.await.unwrap_or(Err(stopped))?;
+        Ok(body)
+    }
+}
+
+impl State {
+    pub(super) async fn backup(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        let mut query = Query::parse(call.head.uri.query())?;
+        let consistency = consistency(&mut query)?.into();
+        let blobs = query.switch("blobs")?;
+        query.finish()?;
+        let source = || call.parts.get().cloned().ok_or_else(blobs_disabled);
+        let blobs = blobs.then(source).transpose()?;
+        let body = self.backups.begin(call.actor, consistency, blobs).await?;
+        let mut response = Response::new(ReplyBody::Fallible(body));
+        let headers = response.headers_mut();
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        Ok(response)
+    }
+}
+
+/// The error for a request that needs blobs, on a node without them.
+pub fn blobs_disabled() -> Problem {
+    let detail = "this node has no blobs: its configuration does not say `blobs.enabled = true`";
+    Problem::new(ProblemKind::NotFound, detail)
+}

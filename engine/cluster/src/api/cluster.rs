@@ -1,0 +1,177 @@
+//! Lists the members of the cluster, and adds, replaces and removes them.
+
+use super::{Call, Problem, ProblemKind, State, json_reply, refusal};
+use crate::wire::cluster::{ClusterMember, ClusterReply, MemberRequest};
+use holdfast_api::{Query, ReplyBody};
+use holdfast_raft::Waiting;
+use holdfast_replica::{GroupCommand, GroupRefusal, MemberRole, MemberStatus, Status, meet};
+use http::{Response, StatusCode};
+use std::time::Duration;
+
+/// The longest time that a request waits for the leader to meet all members, if it has just started.
+const MEETING: Duration = Duration::from_secs(3);
+
+impl State {
+    pub(super) async fn cluster(&self, call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
+        Query::parse(call.head.uri.query())?.finish()?;
+        let status = self.replica.status().await.map_err(refusal)?;
+        Ok(json_reply(&self.cluster_reply(&status).await))
+    }
+
+    pub(super) async fn add_member(
+        &self,
+        mut call: Call<'_>,
+    ) -> Result<Response<ReplyBody>, Problem> {
+        Query::parse(call.head.uri.query())?.finish()?;
+        let request: MemberRequest = call.json().await?;
+        let MemberRequest {
+            node,
+            address,
+            replaces,
+        } = request;
+        let status = self.replica.status().await.map_err(refusal)?;
+        let mut others = status.members.iter().filter(|member| member.id != node);
+        if let Some(other) = others.find(|member| member.address == address) {
+            let detail = format!("node {} listens at {address}", other.id);
+            return Err(Problem::new(ProblemKind::WrongStatus, detail));
+        }
+        let moves = |member: &&MemberStatus| {
+            let is_known = member.id == node && member.id != status.id;
+            is_known && member.address != address && member.answers == Some(true)
+        };
+        if let Some(member) = status.members.iter().find(moves) {
+            let call = meet(self.replica.host(), status.id, node, &address);
+            if !matches!(self.host.timeout(MEETING, call).await, Ok(Ok(_))) {
+                let detail = format!(
+                    "node {node} answers at {}, and nobody answers for it at {address}. Start it there first; the address is the one \
+                     at which it listens for its peers (--peer-listen)",
+                    member.address
+                );
+                return Err(Problem::new(ProblemKind::WrongStatus, detail));
+            }
+        }
+        self.regroup(match replaces {
+            Some(old) => GroupCommand::Replace {
+                old,
+                new: node,
+                address,
+            },
+            None => GroupCommand::Add { node, address },
+        })
+        .await
+    }
+
+    pub(super) async fn remove_member(
+        &self,
+        call: Call<'_>,
+    ) -> Result<Response<ReplyBody>, Problem> {
+        Query::parse(call.head.uri.query())?.finish()?;
+        let number = call.path.get("node");
+        let number = std::str::from_utf8(&number)
+            .ok()
+            .and_then(|n| n.parse().ok());
+        let node = number.ok_or_else(|| Problem::bad_request("a node is named by its number"))?;
+        self.regroup(GroupCommand::Remove { node }).await
+    }
+
+    async fn regroup(&self, command: GroupCommand) -> Result<Response<ReplyBody>, Problem> {
+        let until = self.host.now().saturating_add(MEETING);
+        let outcome = loop {
+            let outcome = self.replica.change_group(command.clone()).await;
+            let outcome = outcome.map_err(refusal)?;
+            if outcome != Err(GroupRefusal::NotAble) || self.host.now() >= until {
+                break outcome;
+            }
+            self.host.sleep(MEETING / 16).await;
+        };
+        outcome.map_err(|why| {
+            let kind = match why {
+                GroupRefusal::Invalid => ProblemKind::BadRequest,
+                GroupRefusal::NotMember => ProblemKind::NotFound,
+                GroupRefusal::Full => ProblemKind::QuotaReached,
+                GroupRefusal::IsMember | GroupRefusal::LastVoter | GroupRefusal::NotAble => {
+                    ProblemKind::WrongStatus
+                }
+            };
+            let node = match &command {
+                GroupCommand::Replace { old, .. } if why == GroupRefusal::NotMember => *old,
+                GroupCommand::Replace { new, .. } => *new,
+                GroupCommand::Add { node, .. } | GroupCommand::Remove { node } => *node,
+                _ => return Problem::new(kind, why.to_string()),
+            };
+            Problem::new(kind, format!("node {node}: {why}"))
+        })?;
+        let status = self.replica.status().await.map_err(refusal)?;
+        let mut response = json_reply(&self.cluster_reply(&status).await);
+        // Accepted: it happens step by step from now on, whoever leads.
+        *response.status_mut() = StatusCode::ACCEPTED;
+        Ok(response)
+    }
+}
+
+impl State {
+    /// Tells of the members. A change is over when all groups have it, and a member has everything when it has that of all groups.
+    async fn cluster_reply(&self, status: &Status) -> ClusterReply {
+        let mut reply = reply(status);
+        reply.changing |= self.groups.lag_behind(status).await;
+        if reply.waiting.is_none() {
+            reply.waiting = self
+                .groups
+                .waiting(&self.host, self.replica.cluster())
+                .await;
+        }
+        let behind = self.groups.behind().await;
+        for member in &mut reply.members {
+            if let (Some(own), Some(more)) = (&mut member.behind, behind.get(&member.node)) {
+                *own += more;
+            }
+        }
+        reply
+    }
+}
+
+fn reply(status: &Status) -> ClusterReply {
+    let members = status.members.iter().map(|member| ClusterMember {
+        node: member.id,
+        address: member.address.clone(),
+        role: match member.role {
+            MemberRole::Voter => "voter",
+            MemberRole::Learner => "learner",
+            MemberRole::Coming => "coming",
+            MemberRole::Leaving => "leaving",
+        }
+        .to_owned(),
+        answers: member.answers,
+        behind: status.behind(member),
+    });
+    ClusterReply {
+        node: status.id,
+        leader: status.leader,
+        changing: status.is_changing,
+        members: members.collect(),
+        waiting: match &status.waiting {
+            _ if status.is_outside => Some("it was removed from the cluster".to_owned()),
+            Some(waiting) => Some(explain(waiting)),
+            None if status.leader.is_none() => Some(
+                "nobody leads: the members are choosing, or fewer than a majority of them answer"
+                    .to_owned(),
+            ),
+            None => None,
+        },
+    }
+}
+
+fn explain(waiting: &Waiting) -> String {
+    let silent = match &waiting.silent[..] {
+        [] => String::new(),
+        silent => format!("; no answer yet from {silent:?}"),
+    };
+    let why = match waiting {
+        Waiting {
+            is_stranger: true, ..
+        } => "it has no data, and the cluster does not count it among its members",
+        Waiting { has_log: true, .. } => "it has no data, and waits for the leader to admit it",
+        _ => "it has no data; a new cluster begins when all its members have answered once",
+    };
+    format!("{why}{silent}")
+}

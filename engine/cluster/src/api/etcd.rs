@@ -1,0 +1,54 @@
+//! Gives etcd's interface the parts of the node.
+
+use super::backup::Backups;
+use crate::config::Config;
+use holdfast_api::{Backend, Planted, auth::Actor};
+use holdfast_kv::etcd::{Etcd, EtcdParts, Pulse};
+use std::{net::SocketAddr, sync::Arc};
+
+pub(super) fn start(
+    config: &Config,
+    backend: &Arc<Backend>,
+    backups: &Backups,
+    (pulse, address): (Arc<Pulse>, SocketAddr),
+    planted: &Planted,
+) -> Etcd {
+    let (mut own, node) = (config.etcd.clone(), config.node.id);
+    if own.name.is_empty() {
+        own.name = format!("node-{node}");
+    }
+    if own.client_urls.is_empty() {
+        own.client_urls.push(client_url(config, address));
+    }
+    let backups = backups.clone();
+    Etcd::new(EtcdParts {
+        backend: backend.clone(),
+        replica: backups.node.replica.clone(),
+        pulse,
+        keeper: backups.node.keeper.clone(),
+        config: own,
+        cluster_id: config.cluster.identity(),
+        node,
+        has_peer_tls: config.peer_tls.is_on(),
+        election_timeout: config.raft.election_timeout,
+        drift_ppm: config.raft.max_clock_drift_ppm,
+        request_timeout: config.limits.request_timeout,
+        backups: Box::new(move |consistency| {
+            let backups = backups.clone();
+            Box::pin(async move { backups.begin(Actor::Anonymous, consistency, None).await })
+        }),
+        mutant: planted.get(),
+    })
+}
+
+/// The URL at which clients reach a node. If it listens on all interfaces, its host is the one that its peers know.
+fn client_url(config: &Config, address: SocketAddr) -> String {
+    let scheme = if config.tls.is_on() { "https" } else { "http" };
+    let among_peers = config.cluster.peers.get(&config.node.id);
+    match among_peers.and_then(|own| own.rsplit_once(':')) {
+        Some((host, _)) if address.ip().is_unspecified() => {
+            format!("{scheme}://{host}:{}", address.port())
+        }
+        _ => format!("{scheme}://{address}"),
+    }
+}

@@ -1,0 +1,179 @@
+//! Whether the node serves requests, for probes over HTTP and gRPC.
+
+use super::{Problem, ProblemKind};
+use crate::{groups::Groups, upkeep::Upkeep};
+use holdfast_api::{
+    Backend, Listeners,
+    backend::refusal,
+    grpc::{GrpcServices, Reflection},
+    table::{Access, Service},
+};
+use holdfast_host::race::{First, first};
+use holdfast_kv::Kv;
+use holdfast_replica::{Rejection, ReplicaHandle, RequestError};
+use std::{
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::mpsc;
+use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tonic::{Request, Response, Status};
+use tonic_health::pb::{
+    FILE_DESCRIPTOR_SET, HealthCheckRequest, HealthCheckResponse,
+    health_check_response::ServingStatus,
+    health_server::{Health, HealthServer},
+};
+use tonic_reflection::pb::{
+    v1::server_reflection_server::ServerReflectionServer,
+    v1alpha::server_reflection_server::ServerReflectionServer as OldReflectionServer,
+};
+
+/// The time within which a node must confirm that it is ready. Probes often give up after a second.
+const READY_WITHIN: Duration = Duration::from_millis(500);
+/// The pause between two looks at the node's health for a client that watches it.
+const LOOK: Duration = Duration::from_secs(1);
+/// The most clients that watch it.
+const MAX_WATCHES: usize = 1_000;
+
+/// Finds out whether the node serves requests.
+#[derive(Clone)]
+pub struct Readiness {
+    backend: Arc<Backend>,
+    replica: ReplicaHandle<Kv>,
+    is_draining: Arc<AtomicBool>,
+    groups: Groups,
+    services: &'static [&'static Service],
+    /// Those who are told when it changes. They need no key, so they must not take the places of others.
+    watches: Arc<Listeners>,
+}
+
+impl Readiness {
+    pub fn new(backend: &Arc<Backend>, node: &Upkeep) -> Readiness {
+        Readiness {
+            backend: backend.clone(),
+            replica: node.replica.clone(),
+            is_draining: Arc::default(),
+            groups: node.groups.clone(),
+            services: node.catalog.services,
+            watches: Arc::new(Listeners::new(MAX_WATCHES)),
+        }
+    }
+
+    /// From now on the node is not ready, since it stops.
+    pub fn begin_drain(&self) {
+        self.is_draining.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the node stops.
+    pub fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
+    }
+
+    /// Checks that a linearizable read is served at this moment, that all groups take part, and that the node is not leaving.
+    pub async fn check(&self) -> Result<(), Problem> {
+        if let Some(failure) = self.backend.failure() {
+            return Err(Problem::new(ProblemKind::Unavailable, failure));
+        }
+        if self.is_draining() {
+            let detail = "the node is stopping";
+            return Err(Problem::new(ProblemKind::Unavailable, detail));
+        }
+        let read = async {
+            let read = self.replica.confirm_current().await;
+            read.map(|()| {
+                self.groups
+                    .waiting(&self.backend.host, self.replica.cluster())
+            })
+        };
+        match self.backend.host.timeout(READY_WITHIN, read).await {
+            Ok(Ok(waiting)) => match waiting.await {
+                Some(why) => Err(Problem::new(ProblemKind::Unavailable, why)),
+                None => Ok(()),
+            },
+            Ok(Err(RequestError::Rejected(Rejection::TimedOut))) | Err(_) => {
+                let detail = "no quorum confirms that this node's state is current";
+                Err(Problem::new(ProblemKind::Unavailable, detail))
+            }
+            Ok(Err(error)) => Err(refusal(error)),
+        }
+    }
+
+    async fn serving(&self) -> HealthCheckResponse {
+        let status = match self.check().await {
+            Ok(()) => ServingStatus::Serving,
+            Err(_) => ServingStatus::NotServing,
+        };
+        HealthCheckResponse {
+            status: status.into(),
+        }
+    }
+
+    /// All services are ready when the node is.
+    fn is_known(&self, name: &str) -> bool {
+        name.is_empty() || self.services.iter().any(|service| service.name == name)
+    }
+}
+
+#[tonic::async_trait]
+impl Health for Readiness {
+    type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
+
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
+        match self.is_known(&request.get_ref().service) {
+            true => Ok(Response::new(self.serving().await)),
+            false => Err(Status::not_found("there is no service of this name")),
+        }
+    }
+
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let place = self.watches.admit();
+        let place = place.map_err(|problem| Status::resource_exhausted(problem.detail))?;
+        let (news, told) = mpsc::channel(1);
+        let (own, is_known) = (self.clone(), self.is_known(&request.get_ref().service));
+        let mut closing = self.backend.listeners.closing();
+        self.backend.host.spawn("grpc-health", async move {
+            let _place = place;
+            let mut last = None;
+            loop {
+                let is_last = *closing.borrow_and_update();
+                let now = match is_known {
+                    true => own.serving().await,
+                    false => HealthCheckResponse {
+                        status: ServingStatus::ServiceUnknown.into(),
+                    },
+                };
+                if last != Some(now.status) {
+                    last = Some(now.status);
+                    if news.send(Ok(now)).await.is_err() {
+                        return;
+                    }
+                }
+                let changed = first(news.closed(), closing.changed());
+                let changed = own.backend.host.timeout(LOOK, changed);
+                if is_last || matches!(changed.await, Ok(First::One(()))) {
+                    return;
+                }
+            }
+        });
+        Ok(Response::new(Box::pin(ReceiverStream::new(told))))
+    }
+}
+
+/// The gRPC services that every node has.
+pub fn grpc_services(readiness: Readiness) -> GrpcServices {
+    let described = Reflection::new().with(FILE_DESCRIPTOR_SET);
+    GrpcServices::default()
+        .with(Access::Probe, HealthServer::new(readiness))
+        .with(Access::Open, ServerReflectionServer::new(described.clone()))
+        .with(Access::Open, OldReflectionServer::new(described))
+}

@@ -1,0 +1,184 @@
+//! The routes of the node itself: status, members, backup, probes, metrics and the console.
+
+mod admin;
+mod backup;
+mod cluster;
+mod console;
+mod etcd;
+mod health;
+mod metrics;
+mod table;
+
+pub use backup::blobs_disabled;
+pub use table::SERVICE;
+
+use crate::{config::Config, groups::Groups, upkeep::Upkeep};
+use backup::Backups;
+use bytes::Bytes;
+use health::Readiness;
+use holdfast_api::{
+    Backend, Begin, Dispatcher, Limits, Listeners, Origins, Parts, Planted, Problem, ProblemKind,
+    RequestIds, Router, ServerStats,
+    audit::LogAudit,
+    auth::Authenticator,
+    backend::refusal,
+    call::{json_reply, json_response},
+    grpc::GrpcServices,
+    rate::RateLimiter,
+    table::{Call, Service, scopes},
+};
+use holdfast_host::Host;
+use holdfast_kv::{
+    Kv,
+    api::{KvApi, KvLimits},
+    etcd::{Etcd, Pulse},
+};
+use holdfast_replica::ReplicaHandle;
+use holdfast_tables::TablesHandle;
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+};
+
+/// The state behind status, members and metrics.
+struct State {
+    backend: Arc<Backend>,
+    host: Host,
+    replica: ReplicaHandle<Kv>,
+    groups: Groups,
+    /// The OpenAPI document.
+    described: OnceLock<Bytes>,
+    asks_for_keys: bool,
+    about: About,
+    http: Arc<ServerStats>,
+    readiness: Readiness,
+    upkeep: Upkeep,
+    backups: Backups,
+    etcd: Etcd,
+}
+
+/// What a node tells of itself that never changes.
+struct About {
+    node: u64,
+    cluster: String,
+    cluster_id: u64,
+}
+
+/// The node's state, for its own operations.
+fn state<'a>(call: &Call<'a>) -> &'a State {
+    call.parts.get().expect("the node brings its state")
+}
+
+/// Makes the dispatcher of a port, with the node's keys, origins and rate limit.
+pub fn dispatcher(
+    config: &Config,
+    backend: Arc<Backend>,
+    services: &[&'static Service],
+    parts: Parts,
+) -> Dispatcher {
+    let (host, limits) = (&backend.host, &config.limits);
+    Dispatcher {
+        parts,
+        router: Router::new(services),
+        grpc: GrpcServices::default(),
+        origins: Origins {
+            scheme: match config.tls.is_on() {
+                true => "https://",
+                false => "http://",
+            },
+            allowed: config.http.origins.clone(),
+        },
+        rate: RateLimiter::new(host, limits.requests_per_second, limits.burst),
+        audit: None,
+        request_ids: RequestIds::new(host),
+        backend,
+    }
+}
+
+/// Makes the dispatcher of the main port, and runs each service's `begin`. `pulse` observes the replica; clients connect at `address`.
+pub fn start(
+    config: &Config,
+    upkeep: &Upkeep,
+    tables: TablesHandle,
+    authenticator: Authenticator,
+    http: Arc<ServerStats>,
+    planted: &Planted,
+    (pulse, address): (Arc<Pulse>, SocketAddr),
+) -> Dispatcher {
+    let (host, replica, groups) = (&upkeep.host, upkeep.replica.clone(), &upkeep.groups);
+    let services = upkeep.catalog.services;
+    let limits = &config.limits;
+    let listeners = Listeners::new(limits.watches);
+    let backend = Arc::new(Backend {
+        host: host.clone(),
+        authenticator: authenticator.locked_by(pulse.lock()),
+        tables,
+        scopes: scopes(services),
+        limits: Limits {
+            value_bytes: limits.value_bytes,
+            body_bytes: limits.body_bytes,
+            body_timeout: limits.body_timeout,
+            write_timeout: limits.write_timeout,
+            progress: limits.watch_progress,
+        },
+        listeners,
+        metrics: Arc::default(),
+        audit_log: match config.logs_audit {
+            true => LogAudit::logging(),
+            false => LogAudit::counting(),
+        },
+        failed: replica.failed(),
+    });
+    let mut parts = Parts::default();
+    let kv = KvLimits {
+        key_bytes: limits.key_bytes,
+        command_bytes: limits.command_bytes,
+        range_keys: limits.range_keys,
+        range_bytes: limits.range_bytes,
+    };
+    let kv = KvApi::new(backend.clone(), replica.clone(), kv);
+    parts.insert(kv.kept_by(upkeep.keeper.clone()));
+    let readiness = Readiness::new(&backend, upkeep);
+    let backups = Backups::new(config, upkeep);
+    let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);
+    let mut grpc = etcd.add_to(health::grpc_services(readiness.clone()));
+    parts.insert(etcd.clone());
+    for begin in services.iter().filter_map(|service| service.begin) {
+        begin(Begin {
+            backend: &backend,
+            gossip: replica.gossip(),
+            planted,
+            parts: &mut parts,
+            grpc: &mut grpc,
+        });
+    }
+    parts.insert(State {
+        backend: backend.clone(),
+        host: host.clone(),
+        described: OnceLock::new(),
+        asks_for_keys: config.has_auth,
+        about: About {
+            node: config.node.id,
+            cluster: config.cluster.name.clone(),
+            cluster_id: config.cluster.identity(),
+        },
+        replica,
+        groups: groups.clone(),
+        http,
+        readiness,
+        upkeep: upkeep.clone(),
+        backups,
+        etcd,
+    });
+    Dispatcher {
+        grpc,
+        ..dispatcher(config, backend, services, parts)
+    }
+}
+
+/// Marks the node as not ready, and ends its watches with a line that says so.
+pub fn begin_drain(parts: &Parts) {
+    let state: &State = parts.get().expect("the node brings its state");
+    state.readiness.begin_drain();
+    state.backend.listeners.close();
+}

@@ -1,0 +1,399 @@
+//! Makes a data folder of a backup: that of a new cluster with one member.
+
+use super::{
+    BLOB, BackupError, Decoder, Frame, GROUP, Head, KEYS, Place, TABLES, format::FRAME_BYTES,
+};
+use crate::{
+    Catalog, Mutant,
+    config::group_of,
+    folder::{FolderError, Identity, RESTORING, clear, replica_of},
+    replica::store_options,
+};
+use bytes::Bytes;
+use holdfast_blobs::BlobId;
+use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
+use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
+use holdfast_replica::{
+    DiskMachine, Founding, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
+};
+use holdfast_tables::{Tables, TablesOptions};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::BTreeMap,
+    error::Error,
+    io::{self, Read},
+    path::{Path, PathBuf},
+};
+
+/// The name of a group's data on the disk, until its replica is written.
+const ARRIVED: &str = "restored";
+/// `etcdctl` expects a snapshot's hash behind a multiple of this many bytes.
+const SECTOR: u64 = 512;
+
+/// The node that a backup is restored for.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// Its data folder, missing or empty.
+    pub folder: PathBuf,
+    /// Its number.
+    pub node: u64,
+    /// The name and the identity of its cluster; by default those in the backup.
+    pub cluster: Option<(String, u64)>,
+    /// Added to the revision of the key-value store, whose history is then forgotten.
+    pub skipped_revisions: u64,
+    /// A random number, which keeps the members of other clusters out, those of the backup's included.
+    pub birth: u64,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+/// Reads a whole backup and checks it.
+///
+/// # Errors
+/// [`BackupError`]
+pub fn check(disk: &mut dyn Disk, backup: &Path) -> Result<Head, BackupError> {
+    Reader::with(disk, backup, |reader, head| {
+        while reader.frame()? != Frame::End {}
+        reader.check_trailer().map(|()| head)
+    })
+}
+
+/// Checks a backup, and fills a data folder with it.
+#[doc(hidden)]
+pub fn restore(
+    disk: &mut dyn Disk,
+    backup: &Path,
+    target: &Target,
+    catalog: &Catalog,
+) -> Result<Head, BackupError> {
+    let folder = &target.folder;
+    let unwritten = |why: &dyn Error| BackupError::Write {
+        folder: folder.clone(),
+        why: why.to_string(),
+    };
+    refuse_used(disk, folder)?;
+    check(disk, backup)?;
+    disk.create_dir(folder).map_err(|error| unwritten(&error))?;
+    let lock = disk
+        .lock(&folder.join("lock"))
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => BackupError::NotEmpty(folder.clone()),
+            _ => unwritten(&error),
+        })?;
+    let restored = refuse_used(disk, folder).and_then(|()| {
+        Reader::with(disk, backup, |reader, head| {
+            fill(reader, &head, target, catalog).map_err(|error| match error.downcast() {
+                Ok(own) => *own,
+                Err(other) => unwritten(&*other),
+            })?;
+            Ok(head)
+        })
+    });
+    let is_partial = Identity::find(disk, folder).is_ok_and(|found| found.is_none());
+    if matches!(restored, Err(BackupError::Write { .. })) && is_partial {
+        // Most likely the disk is full. The mark stays, and the next restore removes what is left.
+        let _ = clear_parts(disk, folder);
+    }
+    disk.close(lock);
+    restored
+}
+
+/// Refuses a folder with anything but the remains of a restore that did not finish.
+fn refuse_used(disk: &mut dyn Disk, folder: &Path) -> Result<(), BackupError> {
+    let names = match disk.list(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        listed => listed.map_err(|error| BackupError::Write {
+            folder: folder.to_owned(),
+            why: error.to_string(),
+        })?,
+    };
+    let has = |wanted: &str| names.iter().any(|name| name == wanted);
+    let is_idle =
+        |name: &String| ["lost+found", "lock"].contains(&&name[..]) || name.starts_with(RESTORING);
+    match names.iter().all(is_idle) || has(RESTORING) && !has("identity") {
+        true => Ok(()),
+        false => Err(BackupError::NotEmpty(folder.to_owned())),
+    }
+}
+
+fn fill(
+    reader: &mut Reader<'_>,
+    head: &Head,
+    target: &Target,
+    catalog: &Catalog,
+) -> Result<(), Box<dyn Error>> {
+    let (folder, node) = (&target.folder, target.node);
+    write_durably(reader.disk, folder, RESTORING, b"")?;
+    clear_parts(reader.disk, folder)?;
+    let before = u64::from_str_radix(&head.cluster_id, 16)?;
+    let (name, cluster) = target
+        .cluster
+        .clone()
+        .unwrap_or((head.cluster.clone(), before));
+    let mut keys = copy_parts(reader, head, target, catalog, (before, cluster))?;
+    keys.skip(target.skipped_revisions);
+    // SQLite would sync the tables, and so hide the planted bug.
+    if !Mutant::RestoreUnsynced.is_in(target.mutant) {
+        tell_services(
+            reader.disk,
+            &replica_of(folder).join(ARRIVED),
+            head,
+            catalog,
+        )?;
+    }
+    let (disk, first, mut groups) = (
+        &mut *reader.disk,
+        group_of(cluster, &[node]),
+        BTreeMap::new(),
+    );
+    for (name, place) in &head.groups {
+        let founding = Founding {
+            number: place.number,
+            founders: vec![node],
+        };
+        let directory = folder.join(GROUP).join(name);
+        let options = store_options(founding.identity(first), node);
+        restored((), place, 0).write(disk, &directory, options, &directory.join(ARRIVED))?;
+        groups.insert(name.clone(), founding);
+    }
+    let (birth, directory) = (target.birth.max(1), replica_of(folder));
+    let main = Restored {
+        groups,
+        ..restored(keys, &head.main, birth)
+    };
+    main.write(
+        disk,
+        &directory,
+        store_options(first, node),
+        &directory.join(ARRIVED),
+    )?;
+    Identity::new(&name, cluster, node, [node])
+        .born(birth)
+        .write(disk, folder)?;
+    disk.remove(&folder.join(RESTORING))?;
+    Ok(disk.sync_dir(folder)?)
+}
+
+/// Tells the services that their tables were restored. Those that move money then pause.
+fn tell_services(
+    disk: &mut dyn Disk,
+    tables: &Path,
+    head: &Head,
+    catalog: &Catalog,
+) -> Result<(), Box<dyn Error>> {
+    let options = TablesOptions {
+        path: tables.to_owned(),
+        cache_kib: 1 << 10,
+        mutant: None,
+        witness: None,
+    };
+    let (now, services) = (
+        holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0)),
+        (catalog.tables)(&Default::default()),
+    );
+    let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
+    tables.restored(disk, now)?;
+    Ok(Box::new(tables).close(disk, now)?)
+}
+
+fn clear_parts(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+    let mut parts = ["replica", "groups", "blobs"].into_iter();
+    parts.try_for_each(|part| clear(disk, &folder.join(part)))
+}
+
+fn restored<S>(machine: S, place: &Place, birth: u64) -> Restored<S> {
+    Restored {
+        machine,
+        index: place.index,
+        term: place.term,
+        time: place.time,
+        on_disk: place.on_disk,
+        birth,
+        groups: BTreeMap::new(),
+    }
+}
+
+/// Writes the parts into their files, and returns the keys. Segments pass from the first of two clusters to the second.
+fn copy_parts(
+    reader: &mut Reader<'_>,
+    head: &Head,
+    target: &Target,
+    catalog: &Catalog,
+    (from, to): (u64, u64),
+) -> Result<Kv, Box<dyn Error>> {
+    loop {
+        let Frame::Part(name) = reader.frame()? else {
+            return Err(reader.decoder.damaged("the keys are missing").into());
+        };
+        let group = name
+            .strip_prefix(GROUP)
+            .filter(|name| head.groups.contains_key(*name));
+        let blob = name
+            .strip_prefix(BLOB)
+            .and_then(|id| id.parse::<BlobId>().ok());
+        let (directory, file) = match (&name[..], group, blob) {
+            (KEYS, ..) => {
+                let files = state_folder(&replica_of(&target.folder));
+                let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
+                return Ok(store.read_with_files(reader, &files, 0)?);
+            }
+            (TABLES, ..) => (replica_of(&target.folder), ARRIVED.to_owned()),
+            (_, Some(_), _) => (target.folder.join(&name), ARRIVED.to_owned()),
+            (_, _, Some(id)) => (target.folder.join(BLOB), id.to_string()),
+            _ => {
+                return Err(reader
+                    .decoder
+                    .damaged(format!("a part is called `{name}`"))
+                    .into());
+            }
+        };
+        reader.disk.create_dir(&directory)?;
+        let file = reader
+            .disk
+            .open(&directory.join(file), OpenMode::CreateNew)?;
+        let mut copy = || -> Result<(), Box<dyn Error>> {
+            let mut at = 0;
+            while let Some(bytes) = reader.data()? {
+                write_all_at(reader.disk, file, at, &bytes)?;
+                at += bytes.len() as u64;
+            }
+            if group.is_some_and(|group| !catalog.table_groups.contains(&group)) {
+                SegmentFiles::reassign(reader.disk, file, from, to)?;
+            }
+            if !Mutant::RestoreUnsynced.is_in(target.mutant) {
+                reader.disk.sync(file)?;
+            }
+            Ok(reader.disk.sync_dir(&directory)?)
+        };
+        let copied = copy();
+        reader.disk.close(file);
+        copied?;
+    }
+}
+
+/// The frames of a backup on the disk. As a [`Read`] it gives the bytes of the present part.
+struct Reader<'a> {
+    disk: &'a mut dyn Disk,
+    file: FileId,
+    at: u64,
+    buffer: Vec<u8>,
+    decoder: Decoder,
+    /// A frame that was read, and is not used up yet.
+    next: Option<Frame>,
+}
+
+impl Reader<'_> {
+    /// Opens a backup and reads its head, for the length of a call.
+    fn with<T>(
+        disk: &mut dyn Disk,
+        path: &Path,
+        read: impl FnOnce(&mut Reader<'_>, Head) -> Result<T, BackupError>,
+    ) -> Result<T, BackupError> {
+        let file = disk.open(path, OpenMode::Read).map_err(BackupError::Read)?;
+        let mut reader = Reader {
+            disk,
+            file,
+            at: 0,
+            buffer: vec![0; FRAME_BYTES],
+            decoder: Decoder::default(),
+            next: None,
+        };
+        // A group's name becomes that of a folder.
+        let is_plain = |name: &String| {
+            !name.is_empty()
+                && name
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
+        };
+        let result = reader.frame().and_then(|frame| match frame {
+            Frame::Head(head) if head.groups.keys().all(is_plain) => read(&mut reader, *head),
+            _ => Err(reader.decoder.damaged("its head is not as any")),
+        });
+        disk.close(file);
+        result
+    }
+
+    /// Reads on. Returns false at the end of the file.
+    fn feed(&mut self) -> Result<bool, BackupError> {
+        let read = self.disk.read_at(self.file, self.at, &mut self.buffer);
+        let read = read.map_err(BackupError::Read)?;
+        self.at += read as u64;
+        self.decoder.feed(&self.buffer[..read]);
+        Ok(read > 0)
+    }
+
+    fn frame(&mut self) -> Result<Frame, BackupError> {
+        if let Some(frame) = self.next.take() {
+            return Ok(frame);
+        }
+        loop {
+            if let Some(frame) = self.decoder.frame()? {
+                return Ok(frame);
+            }
+            if !self.feed()? {
+                return self.decoder.finish().map(|_| Frame::End);
+            }
+        }
+    }
+
+    /// Checks what follows the last frame: nothing, or the padding and the hash of etcd's snapshots.
+    fn check_trailer(&mut self) -> Result<(), BackupError> {
+        let end = self.decoder.position();
+        let size = self.disk.len(self.file).map_err(BackupError::Read)?;
+        if size == end {
+            return Ok(());
+        }
+        let hashed = size.saturating_sub(Sha256::output_size() as u64);
+        if !hashed.is_multiple_of(SECTOR) || !(end..=end + SECTOR).contains(&hashed) {
+            return Err(self.decoder.damaged("there are bytes behind its end"));
+        }
+        let (mut hash, mut written, mut at) = (Sha256::new(), Vec::new(), 0);
+        while at < size {
+            let read = self.disk.read_at(self.file, at, &mut self.buffer);
+            let read = match read.map_err(BackupError::Read)? {
+                0 => return Err(BackupError::CutShort(at)),
+                read => read,
+            };
+            let before = hashed.saturating_sub(at).min(read as u64) as usize;
+            hash.update(&self.buffer[..before]);
+            written.extend_from_slice(&self.buffer[before..read]);
+            at += read as u64;
+        }
+        match hash.finalize()[..] == written[..] {
+            true => Ok(()),
+            false => Err(self
+                .decoder
+                .damaged("the SHA-256 at its end does not match")),
+        }
+    }
+
+    /// The next bytes of the present part; `None` at its end.
+    fn data(&mut self) -> Result<Option<Bytes>, BackupError> {
+        match self.frame()? {
+            Frame::Data(bytes) => Ok(Some(bytes)),
+            other => {
+                self.next = Some(other);
+                Ok(None)
+            }
+        }
+    }
+}
+
+impl SnapshotSource for Reader<'_> {
+    fn disk(&mut self) -> &mut dyn Disk {
+        self.disk
+    }
+}
+
+impl Read for Reader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some(mut bytes) = self.data().map_err(io::Error::other)? else {
+            return Ok(0);
+        };
+        let piece = bytes.split_to(buffer.len().min(bytes.len()));
+        buffer[..piece.len()].copy_from_slice(&piece);
+        self.next = (!bytes.is_empty()).then_some(Frame::Data(bytes));
+        Ok(piece.len())
+    }
+}

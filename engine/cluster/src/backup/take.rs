@@ -1,0 +1,278 @@
+//! Takes a backup at a running node.
+
+use super::{
+    BLOB, Frame, GROUP, Head, KEYS, Place, TABLES,
+    format::{Encoder, FRAME_BYTES},
+};
+use crate::{Mutant, folder::replica_of, upkeep::Upkeep};
+use bytes::Bytes;
+use holdfast_api::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339};
+use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
+use holdfast_host::{BoxFuture, Host, OpenMode, read_exact_at};
+use holdfast_kv::Kv;
+use holdfast_replica::{
+    Consistency, DATA_VERSION, HeldFile, HeldPart, ReplicaHandle, StateFiles, StateMachine,
+};
+use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
+use tokio::sync::mpsc;
+
+/// The data on the disk of one group, which stay as they are until this is dropped.
+pub(crate) struct Taken {
+    place: Place,
+    file: HeldFile,
+}
+
+impl Taken {
+    /// Takes a replica's data on the disk, and its state in memory as of the same entry.
+    pub async fn of<S: StateMachine>(
+        replica: &ReplicaHandle<S>,
+        consistency: Consistency,
+        spare: PathBuf,
+    ) -> Result<(Taken, S), Problem> {
+        let captured = replica.capture(consistency, spare).await.map_err(unread)?;
+        let captured = captured.map_err(|error| {
+            Problem::new(
+                ProblemKind::Unavailable,
+                format!("this node cannot take a backup: {error}"),
+            )
+        })?;
+        let place = Place {
+            number: 0,
+            index: captured.state.applied(),
+            term: captured.state.applied_term(),
+            time: captured.state.last_time(),
+            on_disk: captured.on_disk,
+        };
+        let file = captured.file;
+        Ok((Taken { place, file }, captured.state.machine().clone()))
+    }
+}
+
+/// The blobs of a node, as a backup reads them.
+#[doc(hidden)]
+pub trait BlobSource: Send + Sync {
+    /// Returns the store.
+    fn blobs(&self) -> &Blobs;
+
+    /// Finds a blob, and verifies its hash.
+    fn find(&self, id: BlobId) -> BoxFuture<'_, Result<BlobInfo, StoreError>>;
+}
+
+/// The node's settings that a backup records in its head.
+#[derive(Clone)]
+pub(crate) struct Origin {
+    pub cluster: String,
+    pub cluster_id: u64,
+    pub has_auth: bool,
+}
+
+/// A backup that is taken, and yet to be sent.
+pub(crate) struct Backup {
+    host: Host,
+    head: Head,
+    files: Vec<(String, HeldFile)>,
+    blobs: Option<Arc<dyn BlobSource>>,
+    keys: Kv,
+}
+
+impl Backup {
+    /// Takes the data of all groups. The first group comes last: the ledger's transactions are described in its tables before they are
+    /// made, so none is without its description. One backup at a time, and [`clear_up`](Backup::clear_up) after each.
+    pub async fn take(
+        node: &Upkeep,
+        origin: Origin,
+        mut consistency: Consistency,
+        blobs: Option<Arc<dyn BlobSource>>,
+    ) -> Result<Backup, Problem> {
+        if Mutant::BackupStale.is_in(node.mutant) {
+            consistency = Consistency::Stale;
+        }
+        // So that the groups are known that were founded before.
+        node.replica.read(consistency).await.map_err(unread)?;
+        let status = node.replica.status().await.map_err(unread)?;
+        let is_stale = consistency == Consistency::Stale;
+        let founded = node.replica.cluster().borrow().groups.clone();
+        let (mut groups, mut files, mut left_out) = (BTreeMap::new(), Vec::new(), Vec::new());
+        for (name, founding) in founded {
+            let Some(taken) = node
+                .groups
+                .capture(&name, consistency, spare(node, &name))
+                .await
+            else {
+                left_out.push(name);
+                continue;
+            };
+            let (Taken { place, file }, number) = (taken?, founding.number);
+            files.push((format!("{GROUP}{name}"), file));
+            groups.insert(name, Place { number, ..place });
+        }
+        let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node, TABLES)).await?;
+        // After a start, a machine on the disk is ahead of its log until a leader confirms that. It would skip new entries up to there.
+        for place in groups.values_mut().chain([&mut main.place]) {
+            if !Mutant::RestoredLogBehind.is_in(node.mutant) {
+                place.index = place.index.max(place.on_disk);
+            }
+        }
+        if main.place.index == 0 || groups.values().any(|place| place.index == 0) {
+            let detail = "this node has not got the cluster's data yet";
+            return Err(Problem::new(ProblemKind::Unavailable, detail));
+        }
+        files.insert(0, (TABLES.to_owned(), main.file));
+        let head = Head {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            data_version: DATA_VERSION,
+            taken_at: rfc3339(node.host.unix_time()),
+            cluster: origin.cluster,
+            cluster_id: format!("{:016x}", origin.cluster_id),
+            node: status.id,
+            revision: keys.revision(),
+            keys: keys.key_count(),
+            main: main.place,
+            groups,
+            left_out,
+            has_blobs: blobs.is_some(),
+            is_stale,
+            unconfirmed: if is_stale {
+                status.last_index.saturating_sub(status.applied)
+            } else {
+                0
+            },
+            has_auth: origin.has_auth,
+        };
+        Ok(Backup {
+            host: node.host.clone(),
+            head,
+            files,
+            blobs,
+            keys,
+        })
+    }
+
+    /// Removes the copies of tables.
+    pub async fn clear_up(node: &Upkeep) {
+        for part in [TABLES].iter().chain(node.catalog.table_groups) {
+            let spare = spare(node, part);
+            // If it stays, the next backup says so.
+            let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;
+        }
+    }
+
+    /// Sends all of it, as fast as the receiver takes it. Returns the number of bytes.
+    pub async fn send(self, pieces: &mpsc::Sender<Result<Bytes, BrokenOff>>) -> io::Result<u64> {
+        let mut out = Out {
+            host: self.host,
+            encoder: Encoder::default(),
+            pieces,
+            sent: 0,
+        };
+        out.send(Frame::Head(self.head.into())).await?;
+        for (name, file) in self.files {
+            out.send_held(name, file).await?;
+        }
+        if let Some(blobs) = &self.blobs {
+            out.send_blobs(blobs.as_ref()).await?;
+        }
+        out.send(Frame::Part(KEYS.to_owned())).await?;
+        out.send_keys(&self.keys).await?;
+        out.send(Frame::End).await?;
+        Ok(out.sent)
+    }
+}
+
+/// The place for a temporary copy of a part. Only tables are copied. A start removes files that end in `.tmp`.
+fn spare(node: &Upkeep, part: &str) -> PathBuf {
+    replica_of(&node.data).join(format!("backup-{part}.tmp"))
+}
+
+struct Out<'a> {
+    host: Host,
+    encoder: Encoder,
+    pieces: &'a mpsc::Sender<Result<Bytes, BrokenOff>>,
+    sent: u64,
+}
+
+impl Out<'_> {
+    async fn send(&mut self, frame: Frame) -> io::Result<()> {
+        let bytes = self.encoder.encode(&frame);
+        self.sent += bytes.len() as u64;
+        let sent = self.pieces.send(Ok(bytes)).await;
+        sent.map_err(|_| io::Error::other("the client has gone"))
+    }
+
+    async fn send_bytes(&mut self, bytes: Bytes) -> io::Result<()> {
+        for piece in bytes.chunks(FRAME_BYTES) {
+            self.send(Frame::Data(bytes.slice_ref(piece))).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_keys(&mut self, keys: &Kv) -> io::Result<()> {
+        let mut pieces = keys.snapshot_pieces();
+        loop {
+            let piece;
+            (piece, pieces) = match keys.has_files() {
+                true => self.host.blocking(move |_| (pieces.next(), pieces)).await,
+                false => (pieces.next(), pieces),
+            };
+            match piece {
+                Some(piece) => self.send_bytes(piece.into()).await?,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    async fn send_held(&mut self, name: String, file: HeldFile) -> io::Result<()> {
+        let checked = file.clone();
+        if !self.host.blocking(move |disk| checked.is_whole(disk)).await {
+            return Err(io::Error::other(format!("a file of {name} is damaged")));
+        }
+        self.send(Frame::Part(name)).await?;
+        for part in file.parts() {
+            match part {
+                HeldPart::Bytes(bytes) => self.send_bytes(bytes.clone().into()).await?,
+                HeldPart::File(path) => self.send_file(path.clone()).await?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn send_file(&mut self, path: PathBuf) -> io::Result<()> {
+        let mut at = 0;
+        loop {
+            let path = path.clone();
+            let read = self.host.blocking(move |disk| {
+                let file = disk.open(&path, OpenMode::Read)?;
+                let read = disk.len(file).and_then(|length| {
+                    let mut piece =
+                        vec![0; length.saturating_sub(at).min(FRAME_BYTES as u64) as usize];
+                    read_exact_at(disk, file, at, &mut piece).map(|()| piece)
+                });
+                disk.close(file);
+                read
+            });
+            let piece = read.await?;
+            let is_last = piece.len() < FRAME_BYTES;
+            at += piece.len() as u64;
+            self.send_bytes(piece.into()).await?;
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn send_blobs(&mut self, blobs: &dyn BlobSource) -> io::Result<()> {
+        for listed in blobs.blobs().list(None, usize::MAX) {
+            let blob = match blobs.find(listed.id).await {
+                Err(StoreError::NotFound(_)) => continue,
+                found => found.map_err(io::Error::other)?,
+            };
+            self.send(Frame::Part(format!("{BLOB}{}", blob.id))).await?;
+            for at in (0..blob.bytes).step_by(FRAME_BYTES) {
+                let length = (blob.bytes - at).min(FRAME_BYTES as u64) as usize;
+                let piece = blobs.blobs().read(blob.id, at, length).await;
+                self.send_bytes(piece.map_err(io::Error::other)?).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! Opens the data directory, once the other members have confirmed that it belongs to their cluster.
+
+pub use crate::lineage::{Start, keep_birth, kin};
+use crate::{
+    config::Config,
+    folder::{DataFolder, FolderError, Identity},
+    lineage::{Lineage, confirm, lineage},
+};
+use holdfast_host::Host;
+use holdfast_replica::{Mutant, RecoveryId, StartError};
+use rand_chacha::rand_core::RngCore;
+use std::time::Duration;
+
+/// The number of times that a folder is tried again that another process uses, and the time between.
+const LOCK_TRIES: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(100);
+
+/// Why a node may not join its cluster. The node's error has the same variants, with advice for the operator.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    #[error(transparent)]
+    Replica(#[from] StartError),
+    #[error("{}", holdfast_replica::left_behind(others))]
+    LeftBehind { others: Vec<u64> },
+    #[error("nodes {others:?} have the data of another cluster")]
+    OtherData { others: Vec<u64> },
+    #[error("this node began a cluster of its own, apart from nodes {others:?}")]
+    BeganAnew { others: Vec<u64> },
+    #[error("this node has no data, and node {by} knows it as a member")]
+    Called { by: u64 },
+    #[error("this node was recovered, but nodes {others:?} still have a leader")]
+    StillThere { others: Vec<u64> },
+    #[error("nodes {others:?} were recovered too")]
+    RecoveredToo { others: Vec<u64> },
+    #[error("this node was recovered, but nodes {others:?} have newer data")]
+    NewerData { others: Vec<u64> },
+    #[error("this node's recovery was rejected at an earlier start")]
+    RecoveryRefused,
+}
+
+/// Locks the data directory of a member. `among_peers` is the host that connects to other members.
+pub async fn open(
+    host: &Host,
+    among_peers: &Host,
+    config: &Config,
+    mutant: Option<Mutant>,
+) -> Result<(DataFolder, Start), JoinError> {
+    let start = lineage(among_peers, config, mutant).await?;
+    let (path, identity) = (
+        config.node.data.clone(),
+        identity(config, start.lineage.clone()),
+    );
+    let id = host.rng("folder").next_u64();
+    let mut tries = 0;
+    let folder = loop {
+        let (path, identity) = (path.clone(), identity.clone());
+        let opened = host.blocking(move |disk| {
+            let mut folder = DataFolder::open(disk, &path, &identity)?;
+            match folder.name(disk, id) {
+                Ok(()) => Ok(folder),
+                Err(error) => {
+                    folder.close(disk);
+                    Err(error)
+                }
+            }
+        });
+        match opened.await {
+            // A process that was killed a moment ago may still be there.
+            Err(FolderError::InUse { .. }) if tries < LOCK_TRIES => {
+                tries += 1;
+                host.sleep(LOCK_PAUSE).await;
+            }
+            opened => break opened?,
+        }
+    };
+    let folder = match confirm(among_peers, config, folder, mutant).await {
+        Ok(folder) => folder,
+        Err((folder, error)) => {
+            host.blocking(move |disk| folder.close(disk)).await;
+            return Err(error);
+        }
+    };
+    Ok((folder, start))
+}
+
+/// Locks the data directory of an embedded node, without asking other members.
+pub async fn open_embedded(host: &Host, config: &Config) -> Result<DataFolder, FolderError> {
+    let lineage = Lineage {
+        founders: config.members().into_keys().collect(),
+        recovery: RecoveryId::default(),
+    };
+    let path = config.node.data.clone();
+    let identity = identity(config, lineage);
+    host.blocking(move |disk| DataFolder::open(disk, &path, &identity))
+        .await
+}
+
+fn identity(config: &Config, lineage: Lineage) -> Identity {
+    let (cluster, node) = (&config.cluster, config.node.id);
+    Identity::new(&cluster.name, cluster.identity(), node, lineage.founders).after(lineage.recovery)
+}

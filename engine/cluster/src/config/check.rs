@@ -1,0 +1,157 @@
+//! Validates the configuration.
+
+use super::Config;
+use holdfast_api::units::format_duration;
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+
+impl Config {
+    /// Returns the first error about the list of members.
+    pub fn check_members(&self) -> Option<String> {
+        let members = self.members();
+        if members.contains_key(&0) {
+            return Some("node.id and the keys of cluster.peers start at 1; 0 names nobody".into());
+        }
+        if !members.contains_key(&self.node.id) {
+            let listed: Vec<String> = members.keys().map(u64::to_string).collect();
+            return Some(format!(
+                "node.id is {0}, but cluster.peers lists only {1}: this node belongs there, too (--peer {0}=HOST:PORT)",
+                self.node.id,
+                listed.join(", ")
+            ));
+        }
+        if self.cluster.name.is_empty() {
+            return Some("cluster.name must not be empty".into());
+        }
+        let mut owners = BTreeMap::new();
+        for (id, address) in &members {
+            if let Some(other) = owners.insert(address, id) {
+                return Some(format!(
+                    "cluster.peers.{other} and cluster.peers.{id} are both `{address}`: every member has an address of its own"
+                ));
+            }
+        }
+        members.iter().find_map(|(id, address)| {
+            let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
+            let is_good = !host.is_empty() && port.parse::<u16>().is_ok();
+            (!is_good).then(|| format!("cluster.peers.{id} must be `host:port`, not `{address}`"))
+        })
+    }
+
+    /// Returns the first error about listeners that need authentication.
+    pub fn check_exposure(&self) -> Option<String> {
+        let is_open = |address: SocketAddr| !address.ip().is_loopback();
+        let node = &self.node;
+        let further = self
+            .etcd
+            .listen
+            .iter()
+            .map(|address| ("etcd.listen", *address));
+        let mut listened = [("node.listen", node.listen)].into_iter().chain(further);
+        if let Some((key, address)) = listened.find(|(_, address)| is_open(*address))
+            && !node.insecure
+            && !self.has_auth
+        {
+            return Some(format!(
+                "{key} is {address}, which other machines can reach, and clients are not authenticated: whoever \
+                 reaches it can read and change everything. Listen on 127.0.0.1, ask for API keys (auth.mode = \
+                 \"keys\"; `engine keys new` makes one), or say --insecure (node.insecure = true) when the network \
+                 itself keeps strangers out"
+            ));
+        }
+        let is_guarded = self.peer_tls.is_on() && self.peer_tls.required;
+        if is_open(node.peer_listen) && !node.insecure && !node.insecure_peers && !is_guarded {
+            return Some(format!(
+                "node.peer_listen is {}, which other machines can reach, and peers are not authenticated: whoever \
+                 reaches it can take part in the cluster. Listen on 127.0.0.1, require a cluster key (--cluster-key FILE; \
+                 `engine cluster key FILE` makes one), or say --insecure-peers \
+                 (node.insecure_peers = true) when the network itself keeps strangers out of that port",
+                node.peer_listen
+            ));
+        }
+        None
+    }
+
+    /// Returns the first error about timeouts.
+    pub fn check_times(&self) -> Option<String> {
+        let (raft, limits) = (&self.raft, &self.limits);
+        if raft.heartbeat_interval.is_zero() || raft.election_timeout < raft.heartbeat_interval * 2
+        {
+            return Some(format!(
+                "raft.heartbeat_interval ({}) must be above zero and at most half of raft.election_timeout ({})",
+                format_duration(raft.heartbeat_interval),
+                format_duration(raft.election_timeout)
+            ));
+        }
+        if raft.lease_reads && !raft.check_quorum {
+            return Some("raft.lease_reads needs raft.check_quorum".into());
+        }
+        let times = [
+            ("limits.request_timeout", limits.request_timeout),
+            ("limits.head_timeout", limits.head_timeout),
+            ("limits.body_timeout", limits.body_timeout),
+            ("limits.write_timeout", limits.write_timeout),
+            ("limits.watch_progress", limits.watch_progress),
+        ];
+        times.into_iter().find_map(|(key, time)| {
+            (time.is_zero() || time > Duration::from_secs(86_400))
+                .then(|| format!("{key} must be above zero and at most a day"))
+        })
+    }
+
+    /// Returns the first error about size limits.
+    pub fn check_sizes(&self) -> Option<String> {
+        let (raft, limits) = (&self.raft, &self.limits);
+        let ranges: [(&str, u64, u64, u64); 15] = [
+            ("limits.key_bytes", limits.key_bytes, 1, 64 << 10),
+            ("limits.value_bytes", limits.value_bytes, 1, 4 << 20),
+            (
+                "limits.command_bytes",
+                limits.command_bytes,
+                1 << 10,
+                8 << 20,
+            ),
+            ("limits.body_bytes", limits.body_bytes, 1 << 10, 64 << 20),
+            ("limits.head_bytes", limits.head_bytes, 4 << 10, 1 << 20),
+            ("limits.range_keys", limits.range_keys as u64, 1, 1 << 20),
+            ("limits.range_bytes", limits.range_bytes, 1 << 10, 256 << 20),
+            ("limits.connections", limits.connections as u64, 1, 1 << 20),
+            ("limits.watches", limits.watches as u64, 1, 1 << 20),
+            (
+                "limits.pending_requests",
+                limits.pending_requests as u64,
+                1,
+                1 << 20,
+            ),
+            (
+                "limits.requests_per_second",
+                limits.requests_per_second,
+                0,
+                1_000_000,
+            ),
+            ("limits.burst", limits.burst.unwrap_or(1), 1, 1_000_000),
+            ("raft.snapshot_entries", raft.snapshot_entries, 1, u64::MAX),
+            (
+                "raft.snapshot_bytes",
+                raft.snapshot_bytes,
+                1 << 10,
+                u64::MAX,
+            ),
+            ("raft.segment_bytes", raft.segment_bytes, 64 << 10, 4 << 30),
+        ];
+        ranges
+            .into_iter()
+            .find_map(|(key, value, least, most)| {
+                (!(least..=most).contains(&value))
+                    .then(|| format!("{key} is {value}; it must be from {least} to {most}"))
+            })
+            .or_else(|| {
+                let needed = limits.key_bytes + limits.value_bytes + 1024;
+                (limits.command_bytes < needed).then(|| {
+                    format!(
+                        "limits.command_bytes is {}; one key and value within their limits need {needed}",
+                        limits.command_bytes
+                    )
+                })
+            })
+    }
+}

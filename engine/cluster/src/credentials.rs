@@ -1,0 +1,330 @@
+//! The node's certificates and its cluster key. Their files are read again while the node runs. What cannot be used then changes
+//! nothing: a renewal writes two files, and may be caught between them.
+
+use crate::{Mutant, config::Config};
+use holdfast_api::{
+    Acceptor, PeerNetwork, PlainPeers, TlsAcceptor, TlsError, parse_rfc3339, rfc3339,
+};
+use holdfast_host::{Host, UnixTime, read_file};
+use holdfast_http::tls::{Mutual, all_valid_until, valid_until};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+/// Largest file with certificates or a key that is read.
+const MAX_PEM_BYTES: u64 = 1 << 20;
+/// A certificate that expires sooner than this raises an alarm.
+const EXPIRES_SOON: Duration = Duration::from_secs(7 * 86_400);
+
+/// A certificate or key that cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {detail}", file.display())]
+pub struct CredentialError {
+    pub file: PathBuf,
+    pub detail: String,
+}
+
+/// The certificates and keys of a node. Clones share them.
+#[derive(Clone)]
+pub struct Credentials {
+    host: Host,
+    clients: Option<Arc<TlsAcceptor>>,
+    peers: Option<PeerNetwork>,
+    known: Arc<Mutex<Vec<Known>>>,
+}
+
+/// The files for one port.
+#[derive(Clone, PartialEq, Eq)]
+enum Source {
+    /// Certificate and key.
+    Clients([PathBuf; 2]),
+    ClusterKey(PathBuf),
+    /// Certificate, key and authorities, and the name that members must have.
+    Peers([PathBuf; 3], Option<String>),
+}
+
+/// The files of a port as they were used last.
+struct Known {
+    source: Source,
+    /// The files that the configuration names, which may be others.
+    wanted: Source,
+    texts: Vec<String>,
+    /// The reason why others refuse the certificate in use.
+    flaw: Option<String>,
+    /// The error from the last attempt to load the files.
+    fault: Option<String>,
+}
+
+enum Built {
+    Clients(TlsAcceptor),
+    Peers(Mutual),
+}
+
+impl Source {
+    fn all(config: &Config) -> Vec<Source> {
+        let (tls, peers) = (config.tls.clone(), config.peer_tls.clone());
+        let clients = tls
+            .cert
+            .zip(tls.key)
+            .map(|files| Source::Clients(files.into()));
+        let peers = match (peers.cluster_key, peers.cert, peers.key, peers.ca) {
+            (Some(file), ..) => Some(Source::ClusterKey(file)),
+            (_, Some(cert), Some(key), Some(ca)) => {
+                Some(Source::Peers([cert, key, ca], peers.name))
+            }
+            _ => None,
+        };
+        clients.into_iter().chain(peers).collect()
+    }
+
+    fn port(&self) -> &'static str {
+        match self {
+            Source::Clients(_) => "clients",
+            Source::ClusterKey(_) | Source::Peers(..) => "peers",
+        }
+    }
+
+    fn files(&self) -> &[PathBuf] {
+        match self {
+            Source::Clients(files) => files,
+            Source::ClusterKey(file) => std::slice::from_ref(file),
+            Source::Peers(files, _) => files,
+        }
+    }
+
+    async fn read(&self, host: &Host) -> Result<Vec<String>, CredentialError> {
+        let mut texts = Vec::new();
+        for file in self.files() {
+            let path = file.clone();
+            let read = host.blocking(move |disk| read_file(disk, &path, MAX_PEM_BYTES));
+            let bytes = read.await.map_err(|error| CredentialError {
+                file: file.clone(),
+                detail: error.to_string(),
+            })?;
+            // PEM is ASCII (RFC 7468), but what stands around it in a file may be in any encoding.
+            texts.push(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""));
+        }
+        Ok(texts)
+    }
+
+    fn build(&self, host: &Host, texts: &[String]) -> Result<Built, CredentialError> {
+        let built = match self {
+            Source::Clients(_) => {
+                TlsAcceptor::from_pem(host, texts[0].as_bytes(), texts[1].as_bytes())
+                    .map(Built::Clients)
+            }
+            Source::ClusterKey(_) => Mutual::from_secrets(host, &texts[0]).map(Built::Peers),
+            Source::Peers(_, name) => {
+                let texts = [0, 1, 2].map(|file| texts[file].as_str());
+                Mutual::from_certificates(host, texts, name.as_deref()).map(Built::Peers)
+            }
+        };
+        built.map_err(|error| {
+            let file = match error {
+                TlsError::Pem { what: "roots", .. } => 2,
+                _ => usize::from(error.is_of_key()),
+            };
+            CredentialError {
+                file: self.files()[file].clone(),
+                detail: error.to_string(),
+            }
+        })
+    }
+}
+
+impl Built {
+    /// Returns the reason why others would refuse this certificate, which is the first of `texts`.
+    fn flaw(&self, host: &Host, texts: &[String]) -> Option<String> {
+        match (expiry(texts), self) {
+            (Some(end), _) if end < host.unix_time() => {
+                Some(format!("it expired at {}", rfc3339(end)))
+            }
+            (_, Built::Clients(_)) => None,
+            (_, Built::Peers(mutual)) => {
+                let why = mutual.check_own(host).err()?;
+                Some(format!(
+                    "by peer_tls.ca and peer_tls.name, members refuse it: {why}"
+                ))
+            }
+        }
+    }
+}
+
+fn expiry(texts: &[String]) -> Option<UnixTime> {
+    parse_rfc3339(&valid_until(&texts[0])?)
+}
+
+impl Known {
+    /// Returns the earliest end among the certificates in use, chain and authorities included, and the file that has it.
+    fn first_end(&self) -> Option<(UnixTime, &PathBuf)> {
+        let files = self.texts.iter().zip(self.source.files());
+        // The second file has the key. Certificates beside it are not used.
+        let ends = files
+            .step_by(2)
+            .filter_map(|(text, file)| Some((parse_rfc3339(&all_valid_until(text)?)?, file)));
+        ends.min_by_key(|(end, _)| *end)
+    }
+
+    /// Returns a warning if a certificate in use expires soon, or has expired.
+    fn expiring(&self, now: UnixTime) -> Option<String> {
+        let soon = UnixTime::from_nanos(now.as_nanos() + EXPIRES_SOON.as_nanos() as u64);
+        let (end, file) = self.first_end().filter(|(end, _)| *end < soon)?;
+        let verb = if end < now { "expired" } else { "expires" };
+        let (port, at) = (self.source.port(), rfc3339(end));
+        Some(match expiry(&self.texts) == Some(end) {
+            true => format!("the certificate for {port} {verb} at {at}: replace its files"),
+            false => format!(
+                "an authority's certificate for {port} in {} {verb} at {at}: replace it, or remove it if nothing needs it",
+                file.display()
+            ),
+        })
+    }
+}
+
+impl Credentials {
+    /// Reads the files that the configuration names.
+    pub async fn load(
+        host: &Host,
+        config: &Config,
+        mutant: Option<Mutant>,
+    ) -> Result<Credentials, CredentialError> {
+        let mut loaded = Credentials {
+            host: host.clone(),
+            clients: None,
+            peers: None,
+            known: Arc::default(),
+        };
+        let plain = match config.peer_tls.required && !Mutant::PlainPeerLetIn.is_in(mutant) {
+            true => PlainPeers::Refused,
+            false => PlainPeers::Allowed,
+        };
+        for source in Source::all(config) {
+            let texts = source.read(host).await?;
+            let built = source.build(host, &texts)?;
+            let flaw = built.flaw(host, &texts);
+            match built {
+                Built::Clients(acceptor) => loaded.clients = Some(Arc::new(acceptor)),
+                Built::Peers(mutual) => loaded.peers = Some(PeerNetwork::new(host, mutual, plain)),
+            }
+            loaded.known().push(Known {
+                wanted: source.clone(),
+                source,
+                texts,
+                flaw,
+                fault: None,
+            });
+        }
+        Ok(loaded)
+    }
+
+    fn known(&self) -> MutexGuard<'_, Vec<Known>> {
+        self.known.lock().expect("no panic under this lock")
+    }
+
+    /// The TLS acceptor of the clients' port, if it has TLS.
+    pub fn acceptor(&self) -> Option<Arc<dyn Acceptor>> {
+        self.clients.clone().map(|acceptor| acceptor as _)
+    }
+
+    /// The host for everything that talks to other members.
+    pub fn among_peers(&self) -> Host {
+        self.peers
+            .as_ref()
+            .map_or_else(|| self.host.clone(), PeerNetwork::host)
+    }
+
+    /// The number of connections with peers that failed in their handshake.
+    pub fn peers_refused(&self) -> u64 {
+        self.peers.as_ref().map_or(0, PeerNetwork::failed)
+    }
+
+    /// Takes up files that have changed.
+    pub async fn renew(&self) {
+        let sources: Vec<Source> = self
+            .known()
+            .iter()
+            .map(|known| known.wanted.clone())
+            .collect();
+        for source in sources {
+            self.take_up(source).await;
+        }
+    }
+
+    /// Takes up the files that a configuration names now. A port without TLS stays so.
+    pub async fn reload(&self, config: &Config) {
+        for source in Source::all(config) {
+            self.take_up(source).await;
+        }
+    }
+
+    async fn take_up(&self, source: Source) {
+        let (read, port) = (source.read(&self.host).await, source.port());
+        let mut all = self.known();
+        let Some(known) = all.iter_mut().find(|known| known.source.port() == port) else {
+            return;
+        };
+        known.wanted = source.clone();
+        let renewed = read.and_then(|texts| {
+            if texts == known.texts && source == known.source {
+                return Ok(());
+            }
+            let built = source.build(&self.host, &texts)?;
+            // Another authority alone is taken up: the node's own certificate is no reason to go on trusting the old one.
+            match built.flaw(&self.host, &texts) {
+                Some(detail) if texts[0] != known.texts[0] => {
+                    let file = source.files()[0].clone();
+                    return Err(CredentialError { file, detail });
+                }
+                flaw => known.flaw = flaw,
+            }
+            match (built, &self.clients, &self.peers) {
+                (Built::Clients(newer), Some(acceptor), _) => acceptor.renew(&newer),
+                (Built::Peers(newer), _, Some(network)) => network.renew(newer),
+                _ => unreachable!("a port that is known has TLS"),
+            }
+            (known.texts, known.source) = (texts, source);
+            let expires = expiry(&known.texts).map(rfc3339);
+            tracing::info!(port, expires, "new certificates or keys are in use");
+            Ok(())
+        });
+        known.fault = renewed.err().map(|error| error.to_string());
+    }
+
+    /// For each port with a certificate, when that or the first of its authorities expires.
+    pub fn expiries(&self) -> Vec<(&'static str, UnixTime)> {
+        let all = self.known();
+        let expiries = all
+            .iter()
+            .filter_map(|known| Some((known.source.port(), known.first_end()?.0)));
+        expiries.collect()
+    }
+
+    /// The first certificate in use that others refuse.
+    pub fn flaw(&self) -> Option<CredentialError> {
+        self.known().iter().find_map(|known| {
+            let (file, detail) = (known.source.files()[0].clone(), known.flaw.clone()?);
+            Some(CredentialError { file, detail })
+        })
+    }
+
+    /// Files that cannot be used, and certificates that expire soon.
+    pub fn warnings(&self) -> Vec<String> {
+        let now = self.host.unix_time();
+        let mut warnings: Vec<String> = self
+            .known()
+            .iter()
+            .filter_map(|known| known.expiring(now))
+            .collect();
+        warnings.extend(self.flaw().map(|flaw| flaw.to_string()));
+        let all = self.known();
+        let faults = all.iter().filter_map(|known| known.fault.as_ref());
+        warnings.extend(
+            faults.map(|fault| {
+                format!("{fault}. The node goes on with the files as they were before")
+            }),
+        );
+        warnings
+    }
+}

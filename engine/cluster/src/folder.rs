@@ -1,0 +1,658 @@
+//! The data folder: whose it is, and that only one process uses it.
+//!
+//! ```text
+//! <data>/lock        held by the process that uses the folder
+//! <data>/identity    whose data this is: TOML, its last line a CRC-32C of the lines before
+//! <data>/replica/    log, hard state, snapshots
+//! <data>/groups/     the same of each group beside the first
+//! <data>/tables.db   the tables of the services, as of one index of the log
+//! <data>/blobs/      content-addressed blobs
+//! <data>/dht/        what the node knows of the DHT
+//! <data>/gnutella/   shares, hashes, known hosts and downloads of Gnutella
+//! <data>/warc/       the archives of crawl jobs
+//! <data>/peers       the members' addresses as they were told last (TOML)
+//! <data>/roster      where the members are, as last found through the DHT; signed
+//! <data>/restoring   there while `engine restore` fills the folder
+//! ```
+
+use crate::{config::group_of, lineage::Lineage, replica::store_options};
+use holdfast_host::{Disk, FileId, read_file, write_durably};
+use holdfast_replica::{RecoveryId, StoreError, StoreOptions, check_files};
+use serde::{Deserialize, Serialize};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+/// The folder's layout. Format 1 did not say who the members are.
+const FORMAT: u32 = 2;
+/// The same layout, once the store has data of version 14. Older programs would pass over its commands, so they must refuse the folder.
+const SEALED: u32 = 3;
+/// Held while a running node changes its identity file. Two of its tasks do that.
+static AMENDING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+/// Largest identity file that is read.
+const MAX_IDENTITY_BYTES: u64 = 64 << 10;
+/// The name of the file with the tables.
+const TABLES: &str = "tables.db";
+const CHECKSUM: &str = "crc32c = ";
+/// The name of the file that marks an unfinished restore.
+pub(crate) const RESTORING: &str = "restoring";
+
+/// Whose data a folder holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Identity {
+    /// The cluster's name, for people.
+    pub cluster: String,
+    /// The cluster's identity in hexadecimal.
+    pub cluster_id: String,
+    /// The node's number in the cluster.
+    pub node: u64,
+    /// The numbers of those that were members when the folder was made, ascending. How the cluster changed since then is in
+    /// the replicated log.
+    #[serde(default)]
+    pub members: Vec<u64>,
+    format: u32,
+    /// The [`RecoveryId`] of the last recovery, in hexadecimal. Empty if there was none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    recovery: String,
+    #[serde(default, skip_serializing_if = "Recovered::is_accepted")]
+    recovered: Recovered,
+    /// The birth mark of the data, in hexadecimal. Empty while it is not known.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    birth: String,
+    /// The random id of this folder, in hexadecimal. Empty in folders that no version with ids has used yet.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    folder: String,
+}
+
+/// The state of the last recovery.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Recovered {
+    /// The node takes part, or there was no recovery.
+    #[default]
+    Accepted,
+    /// The node has not started since.
+    New,
+    /// The other members still worked when the node started. It does not start again.
+    Refused,
+}
+
+impl Recovered {
+    fn is_accepted(&self) -> bool {
+        *self == Recovered::Accepted
+    }
+}
+
+impl Identity {
+    /// Of this node among these members of this cluster, in the present format.
+    pub fn new(
+        cluster: &str,
+        cluster_id: u64,
+        node: u64,
+        members: impl IntoIterator<Item = u64>,
+    ) -> Self {
+        let mut members: Vec<u64> = members.into_iter().collect();
+        members.sort_unstable();
+        Identity {
+            cluster: cluster.to_owned(),
+            cluster_id: format!("{cluster_id:016x}"),
+            node,
+            members,
+            format: FORMAT,
+            recovery: String::new(),
+            recovered: Recovered::Accepted,
+            birth: String::new(),
+            folder: String::new(),
+        }
+    }
+
+    /// Returns this identity with `recovery` as its last recovery.
+    pub(crate) fn after(mut self, recovery: RecoveryId) -> Self {
+        self.recovery = match recovery.is_none() {
+            true => String::new(),
+            false => format!("{:016x}", recovery.0),
+        };
+        self
+    }
+
+    /// Returns this identity with another state of the last recovery.
+    pub(crate) fn recovered(mut self, recovered: Recovered) -> Self {
+        self.recovered = recovered;
+        self
+    }
+
+    /// Returns this identity with the birth mark of its data, zero if it is not known.
+    pub(crate) fn born(mut self, birth: u64) -> Self {
+        self.birth = match birth {
+            0 => String::new(),
+            birth => format!("{birth:016x}"),
+        };
+        self
+    }
+
+    /// Returns this identity with an id, unless it has one.
+    fn named(mut self, id: u64) -> Self {
+        if self.folder.is_empty() {
+            self.folder = format!("{:016x}", id.max(1));
+        }
+        self
+    }
+
+    /// Returns the random id of the folder, zero if it has none.
+    #[doc(hidden)]
+    pub fn folder_id(&self) -> u64 {
+        u64::from_str_radix(&self.folder, 16).unwrap_or(0)
+    }
+
+    /// Returns the [birth mark](holdfast_replica::Members::birth) of the data, zero if it is not known.
+    #[doc(hidden)]
+    pub fn birth(&self) -> u64 {
+        u64::from_str_radix(&self.birth, 16).unwrap_or(0)
+    }
+
+    /// Returns the state of the last recovery.
+    pub(crate) fn recovery_state(&self) -> Recovered {
+        self.recovered
+    }
+
+    /// Returns the cluster's founders and its last recovery.
+    pub(crate) fn lineage(&self) -> Lineage {
+        Lineage {
+            founders: self.members.clone(),
+            recovery: RecoveryId(u64::from_str_radix(&self.recovery, 16).unwrap_or(0)),
+        }
+    }
+
+    /// Reads the identity file of `folder`. Returns `None` if there is none.
+    #[doc(hidden)]
+    pub fn find(disk: &mut dyn Disk, folder: &Path) -> Result<Option<Identity>, FolderError> {
+        let path = folder.join("identity");
+        match read_file(disk, &path, MAX_IDENTITY_BYTES) {
+            Ok(text) => match Identity::decode(&text) {
+                Some(identity) => Ok(Some(identity)),
+                None => Err(FolderError::Damaged { file: path }),
+            },
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(FolderError::Disk { path, error }),
+        }
+    }
+
+    /// Writes the identity file of `folder`.
+    pub(crate) fn write(&self, disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+        let text = self.encode();
+        let written = write_durably(disk, folder, "identity", text.as_bytes());
+        written.map_err(|error| FolderError::Disk {
+            path: folder.join("identity"),
+            error,
+        })
+    }
+
+    /// Writes the identity file while the node runs.
+    pub(crate) fn amend(&self, disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+        let _alone = AMENDING.lock();
+        self.write(disk, folder)
+    }
+
+    /// Closes `folder` to programs before data version 14. Call it now and then: the birth mark may come later, and undo it.
+    #[doc(hidden)]
+    pub fn seal(disk: &mut dyn Disk, folder: &Path) {
+        let _alone = AMENDING.lock();
+        let sealed = Identity::find(disk, folder).and_then(|found| match found {
+            Some(own) if own.format == FORMAT => {
+                let format = SEALED;
+                Identity { format, ..own }.write(disk, folder)
+            }
+            _ => Ok(()),
+        });
+        if let Err(error) = sealed {
+            tracing::warn!(%error, "the data folder cannot be closed to older programs");
+        }
+    }
+
+    /// The cluster's identity.
+    #[doc(hidden)]
+    pub fn cluster_number(&self) -> u64 {
+        u64::from_str_radix(&self.cluster_id, 16).unwrap_or(0)
+    }
+
+    /// Returns the layout of the first group's storage.
+    pub(crate) fn store_options(&self) -> StoreOptions {
+        store_options(group_of(self.cluster_number(), &self.members), self.node)
+    }
+
+    /// Returns true if the node founded its cluster alone. Without data it then begins that cluster again, and waits for nobody.
+    fn is_only_founder(&self) -> bool {
+        self.members == [self.node]
+    }
+
+    fn encode(&self) -> String {
+        let body = toml::to_string(self).expect("an identity encodes");
+        let checksum = crc32c::crc32c(body.as_bytes());
+        format!("{body}{CHECKSUM}{checksum}\n")
+    }
+
+    fn decode(text: &[u8]) -> Option<Identity> {
+        let text = std::str::from_utf8(text).ok()?;
+        let end = text.rfind(CHECKSUM)?;
+        let (body, checksum) = text.split_at(end);
+        let checksum: u32 = checksum[CHECKSUM.len()..].trim_end().parse().ok()?;
+        if crc32c::crc32c(body.as_bytes()) != checksum {
+            return None;
+        }
+        toml::from_str(body).ok()
+    }
+}
+
+/// Why a data folder cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum FolderError {
+    /// Another process has it.
+    #[error("the data folder {folder} is in use by another process: one node, one folder")]
+    InUse {
+        /// The folder.
+        folder: PathBuf,
+    },
+    /// It holds the data of another cluster.
+    #[error(
+        "the data folder {folder} belongs to cluster `{found}` ({found_id}), not to cluster `{expected}` ({expected_id})"
+    )]
+    OtherCluster {
+        /// The folder.
+        folder: PathBuf,
+        /// The name of the cluster it belongs to.
+        found: String,
+        /// That cluster's identity.
+        found_id: String,
+        /// The name of the cluster that was configured.
+        expected: String,
+        /// That cluster's identity.
+        expected_id: String,
+    },
+    /// It holds the data of another node.
+    #[error("the data folder {folder} belongs to node {found}, not to node {expected}")]
+    OtherNode {
+        /// The folder.
+        folder: PathBuf,
+        /// The node it belongs to.
+        found: u64,
+        /// The node that was configured.
+        expected: u64,
+    },
+    /// Written by another version of this program.
+    #[error(
+        "the data folder {folder} has format {found}; this program knows formats {FORMAT} and {SEALED}"
+    )]
+    OtherFormat {
+        /// The folder.
+        folder: PathBuf,
+        /// Its format.
+        found: u32,
+    },
+    /// The identity file is not what was written.
+    #[error("{file} is damaged: its checksum does not match")]
+    Damaged {
+        /// The file.
+        file: PathBuf,
+    },
+    /// A restore has begun to fill it, and has not finished.
+    #[error("`engine restore` has not finished filling the data folder {folder}: run it again")]
+    HalfRestored {
+        /// The folder.
+        folder: PathBuf,
+    },
+    /// It has been used, and a part of it is gone.
+    #[error("the data folder {folder} has been used, and `{part}` in it is missing or empty")]
+    PartLost {
+        /// The folder.
+        folder: PathBuf,
+        /// The name of that part.
+        part: &'static str,
+    },
+    /// The files of the first group's log cannot be used.
+    #[error("{directory}: {error}")]
+    Replica {
+        /// Their folder.
+        directory: PathBuf,
+        /// The fault in the files.
+        error: StoreError,
+    },
+    /// The disk refused.
+    #[error("{path}: {error}")]
+    Disk {
+        /// The file or folder.
+        path: PathBuf,
+        /// Why.
+        error: io::Error,
+    },
+}
+
+/// A data folder that is this process's own until [`close`](DataFolder::close), or until the process ends.
+#[derive(Debug)]
+pub struct DataFolder {
+    path: PathBuf,
+    lock: FileId,
+    identity: Identity,
+}
+
+impl DataFolder {
+    /// Makes the folder when it is missing, locks it, and sees that it belongs to `identity` (a new one is given it).
+    pub fn open(
+        disk: &mut dyn Disk,
+        path: &Path,
+        identity: &Identity,
+    ) -> Result<DataFolder, FolderError> {
+        let failed = |path: &Path| {
+            let path = path.to_owned();
+            move |error| FolderError::Disk { path, error }
+        };
+        disk.create_dir(path).map_err(failed(path))?;
+        let lock_path = path.join("lock");
+        let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => FolderError::InUse {
+                folder: path.to_owned(),
+            },
+            _ => failed(&lock_path)(error),
+        })?;
+        let mut folder = DataFolder {
+            path: path.to_owned(),
+            lock,
+            identity: identity.clone(),
+        };
+        let file = path.join("identity");
+        let checked = match read_file(disk, &file, MAX_IDENTITY_BYTES) {
+            Ok(text) => compare(path, &text, identity).map(|found| {
+                folder.identity = found;
+            }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                refuse_half_restored(disk, path)
+                    .and_then(|()| folder.identify(disk, identity.clone()))
+            }
+            Err(error) => Err(failed(&file)(error)),
+        };
+        match checked.and_then(|()| folder.prepare_replica(disk)) {
+            Ok(()) => Ok(folder),
+            Err(error) => {
+                folder.close(disk);
+                Err(error)
+            }
+        }
+    }
+
+    /// Makes the folder of an only founder's log before anything else is written, so that a later start can tell its loss from a
+    /// first start that broke off.
+    fn prepare_replica(&self, disk: &mut dyn Disk) -> Result<(), FolderError> {
+        if !self.identity.is_only_founder() || has_replica(disk, &self.path)? {
+            return Ok(());
+        }
+        refuse_used(disk, &self.path, &self.identity)?;
+        let path = self.replica().join("log");
+        disk.create_dir(&path)
+            .map_err(|error| FolderError::Disk { path, error })
+    }
+
+    /// Checks that the folder is missing, new, or belongs to `identity` and lacks no file that a start needs. Changes nothing, and
+    /// takes no lock.
+    #[doc(hidden)]
+    pub fn check(disk: &mut dyn Disk, path: &Path, identity: &Identity) -> Result<(), FolderError> {
+        let file = path.join("identity");
+        match read_file(disk, &file, MAX_IDENTITY_BYTES) {
+            Ok(text) => check_parts(disk, path, &compare(path, &text, identity)?),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                refuse_half_restored(disk, path)
+            }
+            Err(error) => Err(FolderError::Disk { path: file, error }),
+        }
+    }
+
+    /// Gives the folder an id, unless it has one.
+    pub(crate) fn name(&mut self, disk: &mut dyn Disk, id: u64) -> Result<(), FolderError> {
+        match self.identity.folder_id() {
+            0 => self.identify(disk, self.identity.clone().named(id)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Gives the folder another identity.
+    pub(crate) fn identify(
+        &mut self,
+        disk: &mut dyn Disk,
+        identity: Identity,
+    ) -> Result<(), FolderError> {
+        identity.write(disk, &self.path)?;
+        self.identity = identity;
+        Ok(())
+    }
+
+    /// Gives a folder without data another lineage. What the replica has written of an earlier one is removed.
+    pub(crate) fn join(
+        &mut self,
+        disk: &mut dyn Disk,
+        lineage: Lineage,
+    ) -> Result<(), FolderError> {
+        if lineage.founders != self.identity.members {
+            clear(disk, &self.replica())?;
+        }
+        let mut identity = self.identity.clone().after(lineage.recovery).born(0);
+        identity.members = lineage.founders;
+        self.identify(disk, identity)
+    }
+
+    /// Returns the identity that the folder has: its cluster, its node and the founders.
+    #[doc(hidden)]
+    pub fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// The members of the cluster when the folder was made. They vote until an entry of the log changes the members,
+    /// whatever the configuration says now.
+    pub fn members(&self) -> &[u64] {
+        &self.identity.members
+    }
+
+    /// The last recovery of the data.
+    #[doc(hidden)]
+    pub fn recovery(&self) -> RecoveryId {
+        self.identity.lineage().recovery
+    }
+
+    /// The folder's path.
+    #[doc(hidden)]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Where the tables of the services are.
+    pub fn tables(&self) -> PathBuf {
+        self.path.join(TABLES)
+    }
+
+    /// Where the blobs are.
+    pub fn blobs(&self) -> PathBuf {
+        self.path.join("blobs")
+    }
+
+    /// The folder of the Gnutella service.
+    pub fn gnutella(&self) -> PathBuf {
+        self.path.join("gnutella")
+    }
+
+    /// Where the node's tables of the DHT are.
+    pub fn dht(&self) -> PathBuf {
+        self.path.join("dht")
+    }
+
+    /// Where it is kept what was last found of the members.
+    pub fn roster(&self) -> PathBuf {
+        roster_file(&self.path)
+    }
+
+    /// The folder with one folder for each group beside the first.
+    #[doc(hidden)]
+    pub fn groups(&self) -> PathBuf {
+        self.path.join("groups")
+    }
+
+    /// Where the replica keeps its files.
+    pub fn replica(&self) -> PathBuf {
+        replica_of(&self.path)
+    }
+
+    /// Gives the folder back.
+    pub fn close(self, disk: &mut dyn Disk) {
+        disk.close(self.lock);
+    }
+}
+
+/// Reads the identity file of a folder, and checks that it is of the expected cluster and node.
+fn compare(folder: &Path, text: &[u8], expected: &Identity) -> Result<Identity, FolderError> {
+    let folder = folder.to_owned();
+    let Some(found) = Identity::decode(text) else {
+        return Err(FolderError::Damaged {
+            file: folder.join("identity"),
+        });
+    };
+    if ![FORMAT, SEALED].contains(&found.format) {
+        return Err(FolderError::OtherFormat {
+            folder,
+            found: found.format,
+        });
+    }
+    if found.cluster_id != expected.cluster_id {
+        return Err(FolderError::OtherCluster {
+            folder,
+            found: found.cluster,
+            found_id: found.cluster_id,
+            expected: expected.cluster.clone(),
+            expected_id: expected.cluster_id.clone(),
+        });
+    }
+    if found.node != expected.node {
+        return Err(FolderError::OtherNode {
+            folder,
+            found: found.node,
+            expected: expected.node,
+        });
+    }
+    Ok(found)
+}
+
+/// Checks that a folder with this identity has its log, snapshot and tables, as far as a start needs them.
+fn check_parts(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
+    if identity.is_only_founder() && !has_replica(disk, folder)? {
+        return refuse_used(disk, folder, identity);
+    }
+    let directory = replica_of(folder);
+    let needs_tables = check_files(disk, &directory, &identity.store_options())
+        .map_err(|error| FolderError::Replica { directory, error })?;
+    match needs_tables && !has_tables(disk, folder)? {
+        true => Err(FolderError::PartLost {
+            folder: folder.to_owned(),
+            part: TABLES,
+        }),
+        false => Ok(()),
+    }
+}
+
+/// Refuses a folder without a replica if it shows that it had one.
+fn refuse_used(disk: &mut dyn Disk, folder: &Path, identity: &Identity) -> Result<(), FolderError> {
+    match identity.birth() != 0 || has_tables(disk, folder)? {
+        true => Err(FolderError::PartLost {
+            folder: folder.to_owned(),
+            part: "replica",
+        }),
+        false => Ok(()),
+    }
+}
+
+fn has_replica(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
+    Ok(!names_in(disk, replica_of(folder))?.is_empty())
+}
+
+fn has_tables(disk: &mut dyn Disk, folder: &Path) -> Result<bool, FolderError> {
+    Ok(names_in(disk, folder.to_owned())?
+        .iter()
+        .any(|name| name == TABLES))
+}
+
+/// Lists a folder. One that is missing has no names.
+fn names_in(disk: &mut dyn Disk, path: PathBuf) -> Result<Vec<String>, FolderError> {
+    match disk.list(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed.map_err(|error| FolderError::Disk { path, error }),
+    }
+}
+
+/// A restore writes the identity last. Without one, a node would take the parts that are there for its own.
+fn refuse_half_restored(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+    match disk
+        .list(folder)
+        .is_ok_and(|names| names.iter().any(|name| name == RESTORING))
+    {
+        true => Err(FolderError::HalfRestored {
+            folder: folder.to_owned(),
+        }),
+        false => Ok(()),
+    }
+}
+
+/// Where a data folder keeps what was last found of the members.
+#[doc(hidden)]
+pub fn roster_file(folder: &Path) -> PathBuf {
+    folder.join("roster")
+}
+
+/// The members of the cluster that a data folder belongs to; `None`: it belongs to none yet. The folder is not taken.
+///
+/// # Errors
+/// When there is an identity that cannot be read. Whose it is is seen when the folder is taken.
+#[doc(hidden)]
+pub fn members_of(disk: &mut dyn Disk, folder: &Path) -> Result<Option<Vec<u64>>, FolderError> {
+    Ok(Identity::find(disk, folder)?.map(|identity| identity.members))
+}
+
+/// Removes all files below `folder`, and keeps the folders.
+pub(crate) fn clear(disk: &mut dyn Disk, folder: &Path) -> Result<(), FolderError> {
+    for name in disk.list(folder).unwrap_or_default() {
+        let path = folder.join(name);
+        match disk.remove(&path) {
+            Ok(()) => {}
+            Err(_) if disk.list(&path).is_ok() => clear(disk, &path)?,
+            Err(error) => return Err(FolderError::Disk { path, error }),
+        }
+    }
+    Ok(())
+}
+
+/// The folder of the first group's log in a data folder.
+pub(crate) fn replica_of(folder: &Path) -> PathBuf {
+    folder.join("replica")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_identity_survives_and_damage_is_seen() {
+        let identity = Identity::new("demo", 7, 3, [3, 1, 2]).after(RecoveryId(0x0123));
+        let identity = identity.born(0x0456);
+        assert_eq!(identity.birth(), 0x0456);
+        assert_eq!(identity.members, [1, 2, 3]);
+        let text = identity.encode();
+        assert_eq!(Identity::decode(text.as_bytes()), Some(identity));
+        for at in 0..text.len() {
+            let mut damaged = text.clone().into_bytes();
+            damaged[at] ^= 1;
+            // The newline at the very end carries nothing.
+            if at + 1 < text.len() {
+                assert_eq!(Identity::decode(&damaged), None, "byte {at} of {text}");
+            }
+            assert_eq!(
+                Identity::decode(&text.as_bytes()[..at.saturating_sub(1)]),
+                None
+            );
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Groups that the first write founds. A cluster that never uses their services does not have them.
+
+use crate::{groups::Starter, replica::VERSION_TIMEOUT};
+use holdfast_api::{Founder, Problem, ProblemKind, backend::unread};
+use holdfast_host::BoxFuture;
+use holdfast_replica::{GroupCommand, meet};
+
+/// Founds a group when its service is first written to.
+#[derive(Clone)]
+pub struct Founding {
+    pub starter: Starter,
+    /// The name of the group, and of its service in messages.
+    pub name: &'static str,
+    /// The data version that brought it.
+    pub since: u32,
+}
+
+impl Founding {
+    /// Waits until the cluster has the group. Returns false if the node stops first.
+    pub async fn is_founded_later(&self) -> bool {
+        let mut cluster = self.starter.first.cluster();
+        let founded = cluster.wait_for(|cluster| cluster.groups.contains_key(self.name));
+        founded.await.is_ok()
+    }
+
+    fn is_known(&self) -> bool {
+        self.starter
+            .first
+            .cluster()
+            .borrow()
+            .groups
+            .contains_key(self.name)
+    }
+
+    /// Returns the members that answer. Others join the group when they are back.
+    async fn founders(&self) -> Result<Vec<u64>, String> {
+        let Starter {
+            first, settings, ..
+        } = &self.starter;
+        let host = first.host();
+        let (own, members, mut founders) = (
+            settings.raft.id,
+            first.cluster().borrow().members.clone(),
+            Vec::new(),
+        );
+        for (member, address) in &members {
+            if *member != own {
+                match host
+                    .timeout(VERSION_TIMEOUT, meet(host, own, *member, address))
+                    .await
+                {
+                    Ok(Ok(met)) if met.version < self.since => {
+                        return Err(format!("node {member} runs a version without it"));
+                    }
+                    Ok(Ok(_)) => {}
+                    _ => continue,
+                }
+            }
+            founders.push(*member);
+        }
+        let standing = *first.disk().standing().borrow();
+        match founders.len() * 2 > members.len()
+            && (standing.is_upgraded || founders.len() == members.len())
+        {
+            true => Ok(founders),
+            false => Err(format!(
+                "only {} of {} members answer in a version that has it",
+                founders.len(),
+                members.len()
+            )),
+        }
+    }
+}
+
+impl Founder for Founding {
+    fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>> {
+        Box::pin(async {
+            Ok(self.is_known()
+                || self
+                    .starter
+                    .first
+                    .has_group(self.name)
+                    .await
+                    .map_err(unread)?)
+        })
+    }
+
+    fn found(&self) -> BoxFuture<'_, Result<(), Problem>> {
+        Box::pin(async {
+            if self.is_founded().await? {
+                return Ok(());
+            }
+            let refused = |why: String| {
+                Problem::new(
+                    ProblemKind::Unavailable,
+                    format!("{} cannot begin yet: {why}", self.name),
+                )
+            };
+            let command = GroupCommand::Found {
+                name: self.name.to_owned(),
+                founders: self.founders().await.map_err(refused)?,
+            };
+            self.starter
+                .first
+                .change_group(command)
+                .await
+                .map_err(unread)?
+                .map_err(|refusal| refused(refusal.to_string()))
+        })
+    }
+}

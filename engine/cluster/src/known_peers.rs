@@ -1,0 +1,65 @@
+//! The members' addresses as the node was told them last. A later start without them uses these.
+
+use crate::config::{Config, NodeSection};
+use holdfast_host::{Host, read_file, write_durably};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, path::Path};
+
+/// The name of the file in the data folder: TOML.
+const FILE: &str = "peers";
+const MAX_BYTES: u64 = 64 << 10;
+
+#[derive(Default, Serialize, Deserialize)]
+struct Peers {
+    peers: BTreeMap<String, String>,
+}
+
+/// The addresses in a data folder; none if they cannot be read.
+pub async fn read(host: &Host, folder: &Path) -> BTreeMap<u64, String> {
+    let path = folder.join(FILE);
+    let read = host.blocking(move |disk| read_file(disk, &path, MAX_BYTES));
+    let text = read.await.unwrap_or_default();
+    let known: Peers = toml::from_slice(&text).unwrap_or_default();
+    let peers = known.peers.into_iter();
+    peers
+        .filter_map(|(node, address)| Some((node.parse().ok()?, address)))
+        .collect()
+}
+
+/// Returns the addresses of the last start, for a configuration without any. They are only hints: who the members are is in the log.
+pub async fn recall(host: &Host, node: &NodeSection) -> BTreeMap<u64, String> {
+    let mut peers = read(host, &node.data).await;
+    if peers.len() < 2 || !peers.contains_key(&node.id) {
+        return BTreeMap::new();
+    }
+
+    peers.insert(node.id, node.peer_listen.to_string());
+    tracing::info!(
+        ?peers,
+        "no --peer: these are the addresses of the last start"
+    );
+    peers
+}
+
+/// Keeps the addresses in the data folder.
+pub async fn keep(host: &Host, config: &Config) {
+    let peers = config.cluster.peers.iter();
+    let peers = peers.map(|(node, address)| (node.to_string(), address.clone()));
+    let peers = Peers {
+        peers: peers.collect(),
+    };
+    if peers.peers.is_empty() {
+        return;
+    }
+    let text = toml::to_string(&peers).expect("addresses encode");
+    let folder = config.node.data.clone();
+    let kept = host.blocking(
+        move |disk| match read_file(disk, &folder.join(FILE), MAX_BYTES) {
+            Ok(known) if known == text.as_bytes() => Ok(()),
+            _ => write_durably(disk, &folder, FILE, text.as_bytes()),
+        },
+    );
+    if let Err(error) = kept.await {
+        tracing::warn!(%error, "the members' addresses cannot be kept for the next start");
+    }
+}

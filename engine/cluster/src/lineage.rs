@@ -1,0 +1,578 @@
+//! The lineage of a cluster: its founders and its last recovery. A starting node asks the other members for theirs. A
+//! new node takes it over, because its own configuration names only today's members. A node with data refuses to start
+//! if a recovery has separated its data from the running cluster.
+
+use crate::{
+    bootstrap::JoinError,
+    config::{Config, group_of},
+    folder::{self, DataFolder, Identity, Recovered},
+    recover::reach_in,
+};
+use holdfast_host::{
+    Host, TaskHandle,
+    race::{First, first},
+};
+use holdfast_replica::{
+    Kin, Met, Mutant, RecoveryId, Standing, StartError, await_members, meet, refuse,
+};
+use std::{sync::Arc, time::Duration};
+use tokio::sync::{mpsc, watch};
+
+/// The longest time that a starting node waits for an answer.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The number of election timeouts that a recovered node waits for calls of members that still work. A leader calls a
+/// member that does not answer at least once in four.
+const WAITING: u32 = 5;
+/// The number of election timeouts that a node waits for calls before it begins a cluster alone. A member without a leader calls more
+/// seldom: it first has to miss the leader, and pauses after each call that fails.
+const BEGINNING: u32 = 10;
+
+/// The founders and the last recovery of a cluster. Nodes with different lineages have different data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lineage {
+    /// The founders' numbers, in ascending order.
+    pub founders: Vec<u64>,
+    /// The last recovery.
+    pub recovery: RecoveryId,
+}
+
+impl Lineage {
+    fn group(&self, config: &Config) -> u64 {
+        config.group_of(&self.founders) ^ self.recovery.0
+    }
+}
+
+/// The lineage with which a node starts, and the state of its members.
+#[derive(Debug)]
+pub struct Start {
+    /// Its lineage.
+    pub(crate) lineage: Lineage,
+    /// Whether it has met members of the same lineage that have worked for a while.
+    pub is_settled: bool,
+    /// Whether others told it the lineage: then the cluster has begun without this node, or before it lost its data.
+    pub has_begun: bool,
+}
+
+/// The answer of another member.
+#[derive(Clone, Debug)]
+struct Answer {
+    peer: u64,
+    lineage: Lineage,
+    met: Met,
+}
+
+impl Answer {
+    fn is_of_working(&self, lineage: &Lineage) -> bool {
+        self.lineage == *lineage && self.met.has_leader && self.met.is_settled
+    }
+}
+
+/// Returns the lineage with which this node starts. A folder with data keeps its own. A folder without data gets the
+/// members' lineage, or the configured members as founders if nobody answers.
+///
+/// # Errors
+/// If a recovery has separated the folder's data from the running cluster.
+pub(crate) async fn lineage(
+    host: &Host,
+    config: &Config,
+    mutant: Option<Mutant>,
+) -> Result<Start, JoinError> {
+    let configured = Lineage {
+        founders: config.members().into_keys().collect(),
+        recovery: RecoveryId::default(),
+    };
+    let start = |lineage| Start {
+        lineage,
+        is_settled: false,
+        has_begun: false,
+    };
+    let folder = config.node.data.clone();
+    let known = host
+        .blocking(move |disk| Identity::find(disk, &folder))
+        .await;
+    let identity = match known {
+        Ok(None) => {
+            begin_alone(host, config, &configured, mutant).await?;
+            let answers = ask(host, config, None).await;
+            let has_begun = answers.iter().any(|answer| {
+                answer.lineage != configured || answer.met.has_leader || answer.met.last.1 > 0
+            });
+            return Ok(Start {
+                has_begun,
+                ..start(joined(configured, &answers))
+            });
+        }
+        Ok(Some(identity)) if identity.cluster_number() == config.cluster.identity() => identity,
+        // What is wrong with a folder is told when it is taken.
+        _ => return Ok(start(configured)),
+    };
+    let own = identity.lineage();
+    match identity.recovery_state() {
+        Recovered::Accepted => {}
+        // It meets the others in `confirm`.
+        Recovered::New => return Ok(start(own)),
+        Recovered::Refused => return Err(JoinError::RecoveryRefused),
+    }
+    let mut answers = ask(host, config, Some(&own)).await;
+    refuse_foreign(&identity, &answers)?;
+    if let Some(lineage) = take_over(host, config, identity, &answers).await? {
+        return Ok(Start {
+            has_begun: true,
+            ..start(lineage)
+        });
+    }
+    refuse_second(&own, config.node.id, &answers)?;
+    if config.members().len() > 2 {
+        // One node alone is no majority that went on without this node: it has lost its disk, and has begun anew.
+        answers.retain(|a| !(a.met.is_alone && a.lineage.recovery.is_before(own.recovery)));
+    }
+    let checked = check(&own, None, &answers);
+    if let Err(error @ JoinError::LeftBehind { .. }) = &checked {
+        // Otherwise it would go on with others that were left behind as soon as nobody tells it.
+        let (folder, why) = (folder::replica_of(&config.node.data), error.to_string());
+        let marked = host.blocking(move |disk| refuse(disk, &folder, &why)).await;
+        if let Err(error) = marked {
+            tracing::error!(%error, "the data cannot be marked as refused");
+        }
+    }
+    checked.map(|is_settled| Start {
+        lineage: own,
+        is_settled,
+        has_begun: false,
+    })
+}
+
+/// Returns a test for groups of this node's cluster.
+pub fn kin(config: &Config) -> Kin {
+    let cluster = config.cluster.identity();
+    Arc::new(move |met| group_of(cluster, &met.founders) ^ met.recovery.0 == met.group)
+}
+
+/// Refuses a start if others work with data that have another birth mark.
+fn refuse_foreign(own: &Identity, answers: &[Answer]) -> Result<(), JoinError> {
+    let is_foreign = |answer: &&Answer| {
+        let marks = (own.birth(), answer.met.birth);
+        answer.met.has_leader && marks.0 != 0 && marks.1 != 0 && marks.0 != marks.1
+    };
+    let others: Vec<u64> = answers.iter().filter(is_foreign).map(|a| a.peer).collect();
+    match others.is_empty() {
+        true => Ok(()),
+        false => Err(JoinError::OtherData { others }),
+    }
+}
+
+/// Refuses a start with the data of a cluster of one node if the others work in another cluster: this node would go on alone.
+fn refuse_second(own: &Lineage, node: u64, answers: &[Answer]) -> Result<(), JoinError> {
+    let is_other = |answer: &&Answer| {
+        own.founders == [node] && answer.lineage.founders != own.founders && answer.met.has_leader
+    };
+    let others: Vec<u64> = answers.iter().filter(is_other).map(|a| a.peer).collect();
+    match others.is_empty() {
+        true => Ok(()),
+        false => Err(JoinError::BeganAnew { others }),
+    }
+}
+
+/// Writes the birth mark of the data into the folder's identity, as soon as the replica knows it. The task ends then, or with
+/// the replica.
+pub fn keep_birth(
+    host: &Host,
+    folder: &DataFolder,
+    mut standing: watch::Receiver<Standing>,
+) -> TaskHandle {
+    let (path, identity) = (folder.path().to_owned(), folder.identity().clone());
+    let inner = host.clone();
+    host.spawn("birth", async move {
+        let known = standing.wait_for(|standing| standing.birth != 0).await;
+        let Ok(birth) = known.map(|standing| standing.birth) else {
+            return;
+        };
+        if birth != identity.birth() {
+            let identity = identity.born(birth);
+            let written = inner.blocking(move |disk| identity.amend(disk, &path));
+            if let Err(error) = written.await {
+                tracing::warn!(%error, "the folder's identity cannot be completed");
+            }
+        }
+    })
+}
+
+/// Gives a folder without data the lineage of its cluster, if the cluster has begun without this node. Returns `None` if the
+/// folder has data, or if no member has another lineage.
+async fn take_over(
+    host: &Host,
+    config: &Config,
+    identity: Identity,
+    answers: &[Answer],
+) -> Result<Option<Lineage>, JoinError> {
+    let own = identity.lineage();
+    let has_data = |answer: &Answer| answer.met.has_leader || answer.met.last.1 > 0;
+    if answers
+        .iter()
+        .any(|answer| answer.lineage == own && has_data(answer))
+    {
+        return Ok(None);
+    }
+    let theirs = answers
+        .iter()
+        .filter(|answer| match answer.lineage.founders == own.founders {
+            true => own.recovery.is_before(answer.lineage.recovery),
+            false => answer.met.has_leader,
+        });
+    let theirs = theirs.map(|answer| &answer.lineage);
+    let Some(newest) = theirs.max_by_key(|lineage| lineage.recovery.0).cloned() else {
+        return Ok(None);
+    };
+    let (path, lineage) = (config.node.data.clone(), newest.clone());
+    let is_taken = host.blocking(move |disk| {
+        let mut folder = DataFolder::open(disk, &path, &identity)?;
+        let is_empty = reach_in(disk, &folder).is_ok_and(|reach| reach.last_index == 0);
+        let result = match is_empty {
+            true => folder.join(disk, lineage),
+            false => Ok(()),
+        };
+        folder.close(disk);
+        result.map(|()| is_empty)
+    });
+    Ok(is_taken.await?.then_some(newest))
+}
+
+/// Decides whether a node that was just recovered takes part. It waits for members that still work, since the recovery
+/// would then be a mistake. The decision is kept in the folder.
+///
+/// # Errors
+/// If other members still work, or were recovered, too.
+pub(crate) async fn confirm(
+    host: &Host,
+    config: &Config,
+    folder: DataFolder,
+    mutant: Option<Mutant>,
+) -> Result<DataFolder, (DataFolder, JoinError)> {
+    if folder.identity().recovery_state() != Recovered::New {
+        return Ok(folder);
+    }
+    let looked = host.blocking(move |disk| {
+        let last = reach_in(disk, &folder).map_or((0, 0), |reach| reach.written);
+        (folder, last)
+    });
+    let (mut folder, last) = looked.await;
+    let verdict = match mutant {
+        Some(Mutant::RecoveryUnconfirmed) if cfg!(debug_assertions) => Ok(()),
+        _ => wait(host, config, &folder.identity().lineage(), last).await,
+    };
+    let recovered = match &verdict {
+        Ok(()) => Recovered::Accepted,
+        Err(JoinError::Replica(_)) => Recovered::New,
+        Err(_) => Recovered::Refused,
+    };
+    let decided = host.blocking(move |disk| {
+        let identity = folder.identity().clone().recovered(recovered);
+        let kept = folder.identify(disk, identity);
+        (folder, kept)
+    });
+    match (decided.await, verdict) {
+        ((folder, Ok(())), Ok(())) => Ok(folder),
+        ((folder, _), Err(error)) => Err((folder, error)),
+        ((folder, Err(error)), Ok(())) => Err((folder, error.into())),
+    }
+}
+
+/// Waits before a node without data begins a cluster alone, because nobody told it of others. If its disk was lost, the others
+/// call it meanwhile. It does not wait where no other machine can reach it. Nothing is written before that, so that a later start with a
+/// list of members begins afresh.
+///
+/// # Errors
+/// If a member of another cluster calls.
+async fn begin_alone(
+    host: &Host,
+    config: &Config,
+    configured: &Lineage,
+    mutant: Option<Mutant>,
+) -> Result<(), JoinError> {
+    let (id, address) = (config.node.id, config.node.peer_listen);
+    let is_known = address.port() != 0 && !address.ip().is_loopback();
+    let is_planted = cfg!(debug_assertions) && mutant == Some(Mutant::BegunAtOnce);
+    if !config.cluster.peers.is_empty() || !is_known || is_planted {
+        return Ok(());
+    }
+    let patience = config.raft.election_timeout * BEGINNING;
+    tracing::info!(
+        ?patience,
+        "no --peer: this node begins a cluster of its own, unless members of another one call it now"
+    );
+    let own = Met {
+        group: configured.group(config),
+        founders: configured.founders.clone(),
+        ..Met::default()
+    };
+    match await_members(host, address, id, &own, patience).await {
+        Ok(None) => Ok(()),
+        Ok(Some(by)) => Err(JoinError::Called { by }),
+        Err(error) => Err(StartError::Listen { address, error }.into()),
+    }
+}
+
+/// Waits for members that still work, and for others with newer data than `last`, the term and index of the last entry.
+async fn wait(
+    host: &Host,
+    config: &Config,
+    own: &Lineage,
+    last: (u64, u64),
+) -> Result<(), JoinError> {
+    let look = async || check(own, Some(last), &ask(host, config, Some(own)).await);
+    look().await?;
+    let patience = config.raft.election_timeout * WAITING;
+    let address = config.node.peer_listen;
+    tracing::info!(
+        ?patience,
+        "this node was recovered: before it takes part, it waits for members that still work"
+    );
+    let told = Met {
+        group: own.group(config),
+        founders: own.founders.clone(),
+        recovery: own.recovery,
+        last,
+        ..Met::default()
+    };
+    let called = await_members(host, address, config.node.id, &told, patience);
+    // Two nodes that were recovered and start together hear of each other only while both wait.
+    let refused = async {
+        loop {
+            host.sleep(config.raft.election_timeout).await;
+            if let Err(error) = look().await {
+                return error;
+            }
+        }
+    };
+    let called = match first(called, refused).await {
+        First::One(called) => called.map_err(|error| StartError::Listen { address, error })?,
+        First::Other(error) => return Err(error),
+    };
+    if let Some(member) = called {
+        let others = vec![member];
+        return Err(JoinError::StillThere { others });
+    }
+    // Others may have been recovered and have started meanwhile.
+    look().await.map(|_| ())
+}
+
+/// Asks all other members for their lineage. Returns the answers that arrive in time. One answer is enough if it shows
+/// that members with this node's lineage work.
+async fn ask(host: &Host, config: &Config, own: Option<&Lineage>) -> Vec<Answer> {
+    let patience = PATIENCE.min(config.raft.election_timeout);
+    let id = config.node.id;
+    let (send, mut answers) = mpsc::channel(1);
+    for (peer, address) in config.members() {
+        if peer == id {
+            continue;
+        }
+        let (host, send) = (host.clone(), send.clone());
+        host.clone().spawn("lineage", async move {
+            let call = meet(&host, id, peer, &address);
+            // Not there, or of a version that does not say.
+            if let Ok(Ok(met)) = host.timeout(patience, call).await {
+                let _ = send.send((peer, met)).await;
+            }
+        });
+    }
+    drop(send);
+    let mut known = Vec::new();
+    while let Some((peer, met)) = answers.recv().await {
+        let lineage = Lineage {
+            founders: met.founders.clone(),
+            recovery: met.recovery,
+        };
+        // It belongs to another cluster.
+        if lineage.group(config) != met.group {
+            continue;
+        }
+        known.push(Answer { peer, lineage, met });
+        let last = known.last().expect("it was just put there");
+        if own.is_some_and(|own| last.is_of_working(own)) {
+            break;
+        }
+    }
+    known.sort_unstable_by_key(|answer| answer.peer);
+    known
+}
+
+/// Returns the most frequent lineage among the answers. In a tie, one with a recovery wins.
+fn joined(configured: Lineage, answers: &[Answer]) -> Lineage {
+    let weight = |lineage: &Lineage| {
+        let same = answers.iter().filter(|answer| answer.lineage == *lineage);
+        (same.count(), !lineage.recovery.is_none())
+    };
+    let said = answers.iter().map(|answer| &answer.lineage);
+    match said.max_by_key(|lineage| weight(lineage)) {
+        Some(lineage) if *lineage != configured => {
+            let founders = &lineage.founders;
+            tracing::info!(?founders, "joins the cluster that these nodes founded");
+            lineage.clone()
+        }
+        _ => configured,
+    }
+}
+
+/// Decides from the answers of others whether a node with data may start. For one that was just recovered, `recovered` is
+/// the term and index of its last entry. Returns whether members with the same lineage have worked for a while.
+///
+/// # Errors
+/// If others have a newer recovery or one of their own, if they work with data from before this node's recovery, or if
+/// they have newer data than a node that was just recovered.
+fn check(
+    own: &Lineage,
+    recovered: Option<(u64, u64)>,
+    answers: &[Answer],
+) -> Result<bool, JoinError> {
+    let is_new = recovered.is_some();
+    if answers.iter().any(|answer| answer.is_of_working(own)) {
+        return Ok(true);
+    }
+    let others = |is_so: &dyn Fn(&Answer) -> bool| -> Vec<u64> {
+        let kin = answers.iter().filter(|answer| {
+            answer.lineage.founders == own.founders && answer.lineage.recovery != own.recovery
+        });
+        kin.filter(|answer| is_so(answer)).map(|a| a.peer).collect()
+    };
+    // One that waits may yet be refused itself.
+    let ahead =
+        others(&|answer| !answer.met.is_waiting && own.recovery.is_before(answer.lineage.recovery));
+    if !ahead.is_empty() {
+        return Err(JoinError::LeftBehind { others: ahead });
+    }
+    if answers.iter().any(|answer| answer.lineage == *own) {
+        return Ok(false);
+    }
+    let is_older = |answer: &Answer| answer.lineage.recovery.is_before(own.recovery);
+    let rivals = others(&|answer| {
+        // Of two that wait, the one with the newer data goes on.
+        let age = (answer.met.last, answer.lineage.recovery.0);
+        let yields =
+            answer.met.is_waiting && Some(age) < recovered.map(|last| (last, own.recovery.0));
+        !is_older(answer) && (answer.met.has_leader || is_new && !yields)
+    });
+    if !rivals.is_empty() {
+        return Err(JoinError::RecoveredToo { others: rivals });
+    }
+    let working = others(&|answer| {
+        is_older(answer) && answer.met.has_leader && (is_new || answer.met.is_settled)
+    });
+    if !working.is_empty() {
+        return Err(JoinError::StillThere { others: working });
+    }
+    let newer = others(&|answer| is_older(answer) && Some(answer.met.last) > recovered);
+    match is_new && !newer.is_empty() {
+        true => Err(JoinError::NewerData { others: newer }),
+        false => Ok(false),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lineage(founders: &[u64], recovery: u64) -> Lineage {
+        Lineage {
+            founders: founders.to_vec(),
+            recovery: RecoveryId(recovery << 48),
+        }
+    }
+
+    /// An answer from a member that has a leader, has belonged to its group for a while, and waits, as `state` says.
+    fn say(peer: u64, lineage: &Lineage, state: [bool; 3]) -> Answer {
+        let [has_leader, is_settled, is_waiting] = state;
+        let met = Met {
+            has_leader,
+            is_settled,
+            is_waiting,
+            ..Met::default()
+        };
+        Answer {
+            peer,
+            lineage: lineage.clone(),
+            met,
+        }
+    }
+
+    const NOTHING: [bool; 3] = [false; 3];
+    const LED: [bool; 3] = [true, false, false];
+    const WORKING: [bool; 3] = [true, true, false];
+    const WAITS: [bool; 3] = [false, false, true];
+
+    #[test]
+    fn a_new_node_joins_what_most_members_belong_to() {
+        let configured = lineage(&[3, 4], 0);
+        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let joined = |answers: &[&Lineage]| {
+            let answers = answers.iter().map(|lineage| say(1, lineage, WORKING));
+            joined(configured.clone(), &answers.collect::<Vec<_>>())
+        };
+        assert_eq!(joined(&[]), configured);
+        assert_eq!(joined(&[&old]), old);
+        assert_eq!(joined(&[&new, &old]), new);
+        assert_eq!(joined(&[&old, &new]), new);
+        assert_eq!(joined(&[&old, &new, &old]), old);
+    }
+
+    #[test]
+    fn a_recovery_separates_for_good() {
+        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let strange = lineage(&[1], 1);
+        assert!(check(&old, None, &[]).is_ok());
+        let other = [say(1, &strange, WORKING)];
+        assert!(check(&old, None, &other).is_ok(), "told later");
+        let answers = [say(1, &old, LED), say(2, &new, LED)];
+        let refused = check(&old, None, &answers);
+        assert!(matches!(refused, Err(JoinError::LeftBehind { others }) if others == [2]));
+        assert!(check(&old, None, &[say(2, &new, WAITS)]).is_ok());
+        assert!(check(&new, None, &[say(1, &old, LED)]).is_ok());
+        let refused = check(&new, None, &[say(1, &old, NOTHING), say(2, &old, WORKING)]);
+        assert!(matches!(refused, Err(JoinError::StillThere { others }) if others == [2]));
+        let with_another = [say(1, &new, NOTHING), say(2, &old, WORKING)];
+        assert!(check(&new, None, &with_another).is_ok());
+    }
+
+    #[test]
+    fn a_working_cluster_goes_on_whatever_was_recovered_beside_it() {
+        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let answers = [say(1, &new, WORKING), say(2, &old, WORKING)];
+        assert!(check(&old, None, &answers).expect("it starts"));
+        let refused = check(&new, Some((1, 9)), &[say(2, &old, LED)]);
+        assert!(matches!(refused, Err(JoinError::StillThere { others }) if others == [2]));
+    }
+
+    #[test]
+    fn of_two_recovered_nodes_one_goes_on() {
+        let [low, high] = [1, 2].map(|random| Lineage {
+            founders: vec![1, 2],
+            recovery: RecoveryId(1 << 48 | random),
+        });
+        let beside = |lineage, state, last| {
+            let mut answer = say(2, lineage, state);
+            answer.met.last = last;
+            [answer]
+        };
+        for state in [WAITS, LED] {
+            let refused = check(&low, Some((1, 9)), &beside(&high, state, (1, 9)));
+            assert!(matches!(refused, Err(JoinError::RecoveredToo { others }) if others == [2]));
+        }
+        assert!(check(&high, Some((1, 9)), &beside(&low, WAITS, (1, 9))).is_ok());
+        let newer = beside(&low, WAITS, (1, 10));
+        assert!(check(&high, Some((1, 9)), &newer).is_err(), "newer data");
+        assert!(check(&high, Some((1, 9)), &[say(1, &low, LED)]).is_err());
+    }
+
+    #[test]
+    fn a_recovered_node_does_not_go_on_beside_newer_data() {
+        let (old, new) = (lineage(&[1, 2, 3], 0), lineage(&[1, 2, 3], 1));
+        let mut answer = say(2, &old, NOTHING);
+        answer.met.last = (2, 24);
+        let refused = check(&new, Some((2, 4)), std::slice::from_ref(&answer));
+        assert!(matches!(refused, Err(JoinError::NewerData { others }) if others == [2]));
+        assert!(check(&new, Some((2, 24)), std::slice::from_ref(&answer)).is_ok());
+        assert!(
+            check(&new, None, &[answer]).is_ok(),
+            "it was decided before"
+        );
+    }
+}

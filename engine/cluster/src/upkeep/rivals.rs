@@ -1,0 +1,55 @@
+//! Finds peers that work as another cluster of the same name, as after a restore on each of them.
+
+use crate::{config::Config, lineage::kin, replica::VERSION_TIMEOUT};
+use holdfast_kv::Kv;
+use holdfast_replica::{Kin, Met, ReplicaHandle, meet};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+/// The peers in a node's configuration, and those of them that work in another cluster. Clones share what was found.
+#[derive(Clone)]
+pub(crate) struct Rivals {
+    peers: Arc<BTreeMap<u64, String>>,
+    kin: Kin,
+    found: Arc<Mutex<Vec<u64>>>,
+}
+
+impl Rivals {
+    pub fn new(config: &Config) -> Rivals {
+        let mut peers = config.members();
+        peers.remove(&config.node.id);
+        Rivals {
+            peers: Arc::new(peers),
+            kin: kin(config),
+            found: Arc::default(),
+        }
+    }
+
+    /// Asks the peers, if this node is the only member of its cluster: nothing else connects it with them then.
+    pub async fn look(&self, replica: &ReplicaHandle<Kv>) {
+        let (host, own) = (replica.host(), *replica.disk().standing().borrow());
+        let is_rival = |met: &Met| {
+            let has_other_data = met.is_alone || met.birth != 0 && met.birth != own.birth;
+            (self.kin)(met) && met.has_leader && has_other_data
+        };
+        let mut found = Vec::new();
+        for (peer, address) in self.peers.iter().filter(|_| own.is_alone && own.leads) {
+            let met = host.timeout(VERSION_TIMEOUT, meet(host, own.id, *peer, address));
+            if matches!(met.await, Ok(Ok(met)) if is_rival(&met)) {
+                found.push(*peer);
+            }
+        }
+        *self.lock() = found;
+    }
+
+    /// The numbers of the peers that worked in another cluster at the last look.
+    pub fn found(&self) -> Vec<u64> {
+        self.lock().clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.found.lock().expect("no panic under this lock")
+    }
+}

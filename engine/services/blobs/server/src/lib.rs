@@ -1,0 +1,10 @@
+//! Serves a node's blobs over HTTP, and announces them in the DHT.
+
+mod announce;
+mod handlers;
+mod lifecycle;
+mod table;
+pub mod wire;
+
+pub use announce::{BlobsParts, NodeBlobs};
+pub use table::SERVICE;

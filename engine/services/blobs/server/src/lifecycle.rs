@@ -1,0 +1,37 @@
+//! Metrics of the blobs, and their part of a backup.
+
+use crate::NodeBlobs;
+use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
+use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
+use holdfast_cluster::backup::BlobSource;
+use holdfast_host::BoxFuture;
+
+impl Lifecycle for NodeBlobs {
+    fn name(&self) -> &'static str {
+        "blobs"
+    }
+
+    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(page) = check.metrics() {
+                let (blobs, bytes) = self.blobs().size();
+                page.gauge("holdfast_blobs", "Blobs in the store.", blobs as f64);
+                page.gauge(
+                    "holdfast_blob_bytes",
+                    "Bytes of the blobs in the store.",
+                    bytes as f64,
+                );
+            }
+        })
+    }
+}
+
+impl BlobSource for NodeBlobs {
+    fn blobs(&self) -> &Blobs {
+        NodeBlobs::blobs(self)
+    }
+
+    fn find(&self, id: BlobId) -> BoxFuture<'_, Result<BlobInfo, StoreError>> {
+        Box::pin(NodeBlobs::find(self, id))
+    }
+}

@@ -1,0 +1,47 @@
+//! Alarms and metrics of payouts.
+
+use crate::{Troubles, backlog};
+use holdfast_api::{
+    Backend,
+    lifecycle::{HealthCheck, Lifecycle},
+    metrics::Kind,
+};
+use holdfast_host::BoxFuture;
+use std::sync::Arc;
+
+/// Returns the hooks that report the backlog of a node that works on payouts, and the errors of its worker.
+pub fn lifecycle(backend: Arc<Backend>, errors: Troubles) -> Arc<dyn Lifecycle> {
+    Arc::new(Monitor { backend, errors })
+}
+
+struct Monitor {
+    backend: Arc<Backend>,
+    errors: Troubles,
+}
+
+impl Lifecycle for Monitor {
+    fn name(&self) -> &'static str {
+        "payouts"
+    }
+
+    fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let read = backlog(&self.backend.host, &self.backend.tables, &self.errors);
+            let backlog = check.read_disk(read).await.flatten().unwrap_or_default();
+            check.raise(match &backlog.troubles[..] {
+                [] => None,
+                [only] => Some(only.clone()),
+                [first, ..] => Some(format!("{first}. `engine payouts check` tells more")),
+            });
+
+            let Some(page) = check.metrics() else {
+                return;
+            };
+            page.family("holdfast_payouts_waiting", Kind::Gauge,
+"Entries that are not booked, files that have not left, open findings and unmatched lines; up to 10,000.");
+            for (kind, count) in backlog.waiting {
+                page.sample(&[("kind", kind)], count as f64);
+            }
+        })
+    }
+}
