@@ -1,15 +1,18 @@
 //! The configuration of a node. Command-line flags override variables of the environment, and these the TOML file.
 
 mod auth;
+mod columns;
 mod explain;
+mod gnutella;
 mod reload;
+mod search;
 mod set;
 #[cfg(test)]
 mod tests;
 
 pub use crate::http::units::{format_duration, parse_bytes, parse_duration};
-pub use crate::{columns::ColumnsSection, search::SearchSection};
 pub use auth::{AuditSection, AuthKey, AuthMode, AuthSection, parse_grant};
+pub use columns::ColumnsSection;
 pub use holdfast_blobs::BlobsSection;
 pub use holdfast_cluster::config::{
     ClusterSection, ConfigError, HttpSection, LimitsSection, NodeSection, PeerTlsSection,
@@ -26,6 +29,7 @@ pub use holdfast_links::{LinksSection, SiteSection};
 pub use holdfast_models::ModelsSection;
 pub use holdfast_payouts::PayoutsSection;
 pub use holdfast_peers::DhtSection;
+pub use search::SearchSection;
 pub use set::Setting;
 
 use holdfast_cluster::config::Config;
@@ -165,7 +169,7 @@ impl NodeConfig {
             })
         })
         .or_else(|| self.dht.fault())
-        .or_else(|| crate::gnutella::fault(self))
+        .or_else(|| gnutella::fault(self))
         .or_else(|| self.blobs.fault(self.tls.is_on()))
         .or_else(|| self.discovery.fault(&self.dht, &self.node))
         .or_else(|| self.ledger.fault(self.node.insecure))

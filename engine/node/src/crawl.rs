@@ -5,7 +5,9 @@ use crate::{
     api::Api,
     config::NodeConfig,
     embedded::open_folder,
-    node::{NodeError, links_settings, replica_config},
+    error::NodeError,
+    services::CRAWL_GROUP,
+    setup::{links_settings, replica_config},
 };
 use holdfast_api::Planted;
 use holdfast_cluster::{
@@ -22,11 +24,9 @@ use holdfast_replica::{Extras, ReplicaHandle};
 use holdfast_tables::{Services, TablesHandle};
 use std::sync::Arc;
 
-pub(crate) const GROUP: &str = "crawl";
-
 fn group(config: &NodeConfig, mutant: Option<Mutant>) -> TableGroup {
     TableGroup {
-        name: GROUP,
+        name: CRAWL_GROUP,
         title: "the crawler",
         remedy: "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs",
         since: 8,

@@ -1,7 +1,8 @@
 use crate::{
     Rig,
     config::NodeConfig,
-    node::{NodeError, links_settings, open_tables, replica_config},
+    error::NodeError,
+    setup::{links_settings, open_tables, replica_config},
 };
 use holdfast_cluster::{bootstrap, folder::DataFolder};
 use holdfast_host::{BoxFuture, Host};

@@ -1,21 +1,8 @@
 //! The node's experiments, with the flags and the column store as they see them.
 
-use crate::{api::Api, config::NodeConfig, http::Planted};
-use holdfast_experiments::{Experiments, FlagChange, FlagTables, Guard, Lab, Refresh, Store};
-use holdfast_flags_service::{
-    LiveFlags,
-    holds::{Edit, Overlay, is_off},
-};
-use holdfast_tables::{Change, Fault, Reader, SqlError};
-use serde_json::Value;
-
-/// Returns the service of tables.
-pub(crate) fn tables(planted: &Planted) -> Experiments {
-    Experiments {
-        flags: &Flags,
-        mutant: planted.get(),
-    }
-}
+use crate::{api::Api, config::NodeConfig, experiment_flags::tables, http::Planted};
+use holdfast_experiments::{Guard, Lab, Refresh, Store};
+use holdfast_flags_service::LiveFlags;
 
 /// Gives the operations what they need, lets them hear of the flags' evaluations, and starts the watch over guardrails.
 pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted) -> Api {
@@ -48,51 +35,6 @@ pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted) -> Api {
     api.with_part(Guard::start(&lab))
         .with_service(Some(lab))
         .with_part(refresh)
-}
-
-struct Flags;
-
-fn edit<T>(flags: &FlagChange, work: impl FnOnce(Edit<'_>, &[Overlay<'_>]) -> T) -> T {
-    let read = |text: &str| serde_json::from_str(text).unwrap_or(Value::Null);
-    let values: Vec<(Value, Value)> = flags
-        .rules
-        .iter()
-        .map(|rule| (read(&rule.condition), read(&rule.choice)))
-        .collect();
-    let rules = flags.rules.iter().zip(&values);
-    let overlays = rules.map(|(rule, (condition, choice))| Overlay {
-        flag: &rule.flag,
-        variants: &rule.variants,
-        condition,
-        choice,
-    });
-    let edit = Edit {
-        set: &flags.set,
-        holder: &flags.holder,
-        author: &flags.author,
-        note: &flags.note,
-        is_approved: flags.is_approved,
-    };
-    work(edit, &overlays.collect::<Vec<_>>())
-}
-
-impl FlagTables for Flags {
-    fn hold(
-        &self,
-        change: &mut Change<'_>,
-        flags: &FlagChange,
-        terms: &str,
-    ) -> Result<(), Fault<String>> {
-        edit(flags, |edit, overlays| edit.hold(change, overlays, terms))
-    }
-
-    fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>> {
-        edit(flags, |edit, overlays| edit.release(change, overlays))
-    }
-
-    fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError> {
-        is_off(tables, set, flag)
-    }
 }
 
 #[cfg(feature = "columns")]

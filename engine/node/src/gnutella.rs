@@ -7,7 +7,7 @@ use holdfast_blobs::BlobId;
 use holdfast_cluster::folder::DataFolder;
 use holdfast_gnutella_service::{BlobStore, Gnutella, Settings, check_folders};
 use holdfast_host::{BoxFuture, Host};
-use std::{io, net::SocketAddr, sync::Arc};
+use std::{io, sync::Arc};
 
 /// Every data folder has these names.
 const DATA_FOLDER_SIGNS: [&str; 2] = ["identity", "lock"];
@@ -40,26 +40,6 @@ impl BlobStore for Blobs {
                 .map_err(io::Error::other)
         })
     }
-}
-
-/// Describes what is wrong with `[gnutella]`, alone or beside the node's other ports.
-pub(crate) fn fault(config: &NodeConfig) -> Option<String> {
-    let clashes = |other: &SocketAddr| {
-        config.gnutella.listen.is_some_and(|own| {
-            let is_same_host =
-                other.ip() == *own.ip() || other.ip().is_unspecified() || own.ip().is_unspecified();
-            own.port() != 0 && own.port() == other.port() && other.is_ipv4() && is_same_host
-        })
-    };
-    let taken = [config.node.listen, config.node.peer_listen]
-        .into_iter()
-        .find(clashes);
-    let taken = taken.map(|address| {
-        format!(
-            "gnutella.listen needs a port of its own, and the node listens on {address} already"
-        )
-    });
-    taken.or_else(|| config.gnutella.fault())
 }
 
 /// Returns a warning for each configured folder that cannot be shared.

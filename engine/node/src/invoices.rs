@@ -3,8 +3,8 @@
 use crate::{
     api::Api,
     config::NodeConfig,
+    error::NodeError,
     http::{Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed},
-    node::NodeError,
 };
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, Outside, Worker, types::Entry};

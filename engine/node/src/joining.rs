@@ -2,7 +2,7 @@
 
 use crate::{
     config::{ClusterSection, NodeConfig},
-    node::NodeError,
+    error::NodeError,
 };
 use holdfast_cluster::{bootstrap::kin, credentials::Credentials, folder::Identity, known_peers};
 use holdfast_host::Host;

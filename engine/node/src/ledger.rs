@@ -1,6 +1,6 @@
 //! The node's ledger: a Raft group of its own, and a port for TigerBeetle's clients.
 
-use crate::node::NodeError;
+use crate::error::NodeError;
 use holdfast_cluster::{
     disk_group::DiskStart,
     groups::{Starter, Want},

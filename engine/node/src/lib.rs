@@ -71,13 +71,15 @@ pub mod backup;
 pub mod blobs {
     pub use holdfast_blobs_server::NodeBlobs;
 }
-pub mod client;
+#[cfg(feature = "columns")]
 mod columns;
 pub mod config;
 mod crawl;
 pub mod discovery;
 mod embedded;
+mod error;
 pub mod etcd_flags;
+mod experiment_flags;
 mod experiments;
 mod gnutella;
 mod invoices;
@@ -87,22 +89,26 @@ mod models;
 mod node;
 mod payouts;
 mod rig;
+#[cfg(feature = "search")]
 mod search;
 mod services;
+mod setup;
 mod supervision;
-pub mod wire;
 
 pub use crawl::LoneCrawler;
 pub use embedded::Embedded;
+pub use error::{NodeError, advice_on_storage};
 pub use holdfast_api as http;
 pub use holdfast_api::{audit, metrics};
+pub use holdfast_client::{self as client, wire};
 pub use holdfast_cluster::{
     Mutant, folder,
     recover::{Alone, RecoverError, data_of, groups_of, recover_alone},
 };
 pub use holdfast_host::race;
 pub use ledger::LedgerRig;
-pub use node::{Node, NodeError, advice_on_storage, replica_settings};
+pub use node::Node;
 pub use rig::Rig;
-pub use services::OFFERED;
+pub use services::{CATALOG, OFFERED};
+pub use setup::replica_settings;
 pub use supervision::supervised;

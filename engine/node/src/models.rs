@@ -1,6 +1,6 @@
 //! Model serving at a node, in a Raft group that the first model founds.
 
-use crate::{NodeError, api::Api, config::NodeConfig};
+use crate::{NodeError, api::Api, config::NodeConfig, services::MODELS_GROUP};
 use holdfast_api::Planted;
 use holdfast_cluster::{groups::Starter, table_group::TableGroup};
 use holdfast_host::TaskHandle;
@@ -9,8 +9,6 @@ use holdfast_onnx::Exact;
 use holdfast_tables::Services;
 use holdfast_tensor::Runtime;
 use std::sync::Arc;
-
-pub(crate) const GROUP: &str = "models";
 
 /// Returns the runtimes for neural networks.
 #[cfg(feature = "neural")]
@@ -49,7 +47,7 @@ pub(crate) fn start(
     }
     let mutant = planted.get();
     let group = TableGroup {
-        name: GROUP,
+        name: MODELS_GROUP,
         title: "the store of models",
         remedy: "Restore a backup, or move `groups/models` out of the data folder and add the models again",
         since: 12,

@@ -3,10 +3,10 @@
 use crate::{
     api::Api,
     config::NodeConfig,
+    error::NodeError,
     http::{
         Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed, backend::unread,
     },
-    node::NodeError,
 };
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};

@@ -31,10 +31,14 @@ pub static OFFERED: &[&Service] = &[
     &holdfast_cluster::api::SERVICE,
 ];
 
-pub(crate) static CATALOG: Catalog = Catalog {
+pub(crate) const CRAWL_GROUP: &str = "crawl";
+pub(crate) const MODELS_GROUP: &str = "models";
+
+#[doc(hidden)]
+pub static CATALOG: Catalog = Catalog {
     services: OFFERED,
     tables: in_tables,
-    table_groups: &[crate::crawl::GROUP, crate::models::GROUP],
+    table_groups: &[CRAWL_GROUP, MODELS_GROUP],
     alarms: &[
         "crawl-stuck",
         "invoices-stuck",
@@ -62,7 +66,7 @@ pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = services.fold(Services::new(), |all, add| add(all, planted));
     // Their commands change flags, which only the node can give them.
     services
-        .with(crate::experiments::tables(planted))
+        .with(crate::experiment_flags::tables(planted))
         .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
         .coupled(&[OUTBOX, "links", "invoices"])
 }

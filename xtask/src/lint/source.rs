@@ -36,7 +36,9 @@ const BANNED: [(&[&str], &str); 20] = [
 /// What makes a text that was put together at run time pass for one of the program, as SQL statements have to be.
 const LEAKS: [&str; 2] = ["leak", "transmute"];
 /// Where statements are written.
-const STATEMENTS: [&str; 3] = [
+const STATEMENTS: [&str; 5] = [
+    "engine/cli",
+    "engine/cluster",
     "engine/services",
     "engine/node",
     "engine/replication/tables",
@@ -61,8 +63,10 @@ const LIFTED: &[(&str, &str)] = &[
     // The host on an operating system: where all of it has to be, so that it is nowhere else.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
-    ("engine/node/src/production.rs", "*"),
-    ("engine/node/src/production/", "*"),
+    ("engine/cli/src/os.rs", "*"),
+    ("engine/cli/src/os/", "*"),
+    ("engine/node/src/cli/demo/cluster.rs", "*"),
+    ("engine/node/src/cli/process.rs", "*"),
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.
     ("engine/services/models/predict/src/files.rs", "*"),

@@ -219,10 +219,7 @@ mod tests { fn f() { std::fs::read("x"); if true {} std::thread::yield_now(); } 
     );
     house.write("sim/tests/disk.rs", "use std::fs;\n");
     house.write("engine/host/src/tokio_host/disk.rs", "use std::fs;\n");
-    house.write(
-        "engine/node/src/production.rs",
-        "use std::net::SocketAddr;\n",
-    );
+    house.write("engine/cli/src/os.rs", "use std::net::SocketAddr;\n");
     assert_eq!(house.findings(), []);
 }
 

@@ -1,12 +1,13 @@
 //! `engine demo`: three nodes on this machine, and a shop that uses them.
 
-use super::{Failure, finish};
-use crate::production::{
-    cluster::{Casualty, LocalCluster, NODES, open_in_browser},
-    service::hangups,
-    stop_signal,
-};
+mod cluster;
+
+use self::cluster::{Casualty, LocalCluster, NODES, open_in_browser};
 use clap::Args;
+use holdfast_cli::{
+    Failure, finish,
+    os::{service::hangups, stop_signal},
+};
 use holdfast_demo::{Settings, Shop, Stage, play, serve_site};
 use holdfast_host::{
     Host, Moment,

@@ -1,5 +1,5 @@
-use super::{Connection, Failure, finish, operations::time, print_json};
 use clap::{Args, Subcommand};
+use holdfast_cli::{Connection, Failure, finish, operations::time, print_json};
 use holdfast_host::Host;
 use holdfast_node::{
     auth::{ApiKey, Grant},

@@ -1,55 +1,17 @@
-//! The command line.
+//! The list of commands, and those that need the node itself.
 
-pub mod backup;
-pub mod cluster;
-#[cfg(feature = "columns")]
-pub mod columns;
-pub mod crawl;
-mod credentials;
 #[cfg(all(feature = "columns", feature = "search"))]
 pub mod demo;
-pub mod dht;
+pub mod embedded;
 pub mod etcd;
-pub mod experiments;
-pub mod gnutella;
-pub mod invoices;
 pub mod keys;
-pub mod kv;
-pub mod links;
-pub mod models;
-pub mod operations;
-pub mod payouts;
-mod progress;
-pub mod restore;
-#[cfg(feature = "search")]
-pub mod search;
+pub mod process;
 pub mod serve;
-pub mod sitemap;
-pub mod status;
-mod upload;
-pub mod warc;
 
-use crate::production::{environment, without_parents};
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, error::ErrorKind};
-use holdfast_blobs::FetchError;
-use holdfast_host::{Disk, Host, read_file};
-use holdfast_node::{
-    auth::{ApiKey, MalformedKey},
-    client::{Client, ClientConfig, ClientError, Retry},
-    http::{ProblemKind, TlsConnector, client::check_endpoint},
-};
-use std::{
-    ffi::OsString,
-    io::{self, Write},
-    path::{Path, PathBuf},
-    process::ExitCode,
-    time::Duration,
-};
-
-/// Exit code when no node could be reached.
-const UNREACHABLE: u8 = 3;
-/// Exit code when a command may or may not have been carried out.
-const UNKNOWN: u8 = 4;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use holdfast_cli::{Connection, operations};
+use holdfast_node::OFFERED;
+use std::ffi::OsString;
 
 /// Holdfast: replicated services for back ends, in one program.
 ///
@@ -74,53 +36,53 @@ pub enum Command {
     #[cfg(all(feature = "columns", feature = "search"))]
     Demo(demo::Demo),
     Etcd(etcd::Etcd),
-    Status(status::Status),
-    Backup(backup::Backup),
-    Restore(restore::Restore),
+    Status(holdfast_cli::status::Status),
+    Backup(holdfast_cli::backup::Backup),
+    Restore(holdfast_cli::restore::Restore),
     /// See and change who belongs to the cluster
     #[command(subcommand)]
-    Cluster(cluster::Cluster),
+    Cluster(holdfast_cli::cluster::Cluster),
     /// Read and change keys
     #[command(subcommand)]
-    Kv(kv::Kv),
+    Kv(holdfast_kv_cli::Kv),
     /// Check sites for broken links
     #[command(subcommand)]
-    Links(links::Links),
-    Crawl(crawl::Crawl),
-    Sitemap(sitemap::Sitemap),
-    Warc(warc::Warc),
+    Links(holdfast_links_cli::Links),
+    Crawl(holdfast_crawl_cli::Crawl),
+    Sitemap(holdfast_crawl_cli::sitemap::Sitemap),
+    Warc(holdfast_crawl_cli::warc::Warc),
     /// Ask and store in the BitTorrent DHT
     #[command(subcommand)]
-    Dht(dht::Dht),
+    Dht(holdfast_peers_cli::Dht),
     /// Share, find and download files in a Gnutella network
     #[command(subcommand)]
-    Gnutella(gnutella::Gnutella),
+    Gnutella(holdfast_gnutella_cli::Gnutella),
     /// Make, send and check invoices, and record their payments
     #[command(subcommand)]
-    Invoices(invoices::Invoices),
+    Invoices(holdfast_invoices_cli::Invoices),
     /// Pay people and companies over ACH, SEPA and wire, and reconcile the bank's statements
     #[command(subcommand)]
-    Payouts(payouts::Payouts),
+    Payouts(holdfast_payouts_cli::Payouts),
     /// Plan A/B tests, take their events, and report what changed
     #[command(subcommand)]
-    Experiments(experiments::Experiments),
+    Experiments(holdfast_experiments_cli::Experiments),
     /// Serve machine-learning models, and watch their predictions
     #[command(subcommand)]
-    Models(models::Models),
+    Models(holdfast_models_cli::Models),
     /// Make and revoke API keys
     #[command(subcommand)]
     Keys(keys::Keys),
     /// Index documents, and search them with Lucene's query syntax
     #[cfg(feature = "search")]
     #[command(subcommand)]
-    Search(search::Search),
+    Search(holdfast_search_cli::Search),
     /// Run SQL on the tables of the column store
     #[cfg(feature = "columns")]
-    Sql(columns::sql::Sql),
+    Sql(holdfast_columns_cli::sql::Sql),
     /// Import, list and publish the tables of the column store
     #[cfg(feature = "columns")]
     #[command(subcommand)]
-    Columns(columns::Columns),
+    Columns(holdfast_columns_cli::Columns),
 }
 
 /// A command line that was read.
@@ -134,11 +96,11 @@ pub enum Asked {
 impl Asked {
     /// Reads the command line. Ends the process where it is wrong.
     pub fn read(given: Vec<OsString>) -> Asked {
-        let mut command = operations::with_operations(Arguments::command());
+        let mut command = operations::with_operations(Arguments::command(), OFFERED);
         let matches = command.try_get_matches_from_mut(&given);
         let matches = matches.unwrap_or_else(|error| error.exit());
-        match operations::given(&matches) {
-            None => Asked::Command(links::completed(command, &matches, given)),
+        match operations::given(&matches, OFFERED) {
+            None => Asked::Command(holdfast_links_cli::completed(command, &matches, given)),
             Some(Err(fault)) => {
                 let (group, verb) = matches.subcommand().expect("an operation was named");
                 let verb = verb.subcommand_name().expect("an operation was named");
@@ -152,288 +114,5 @@ impl Asked {
                 Err(error) => error.format(&mut command).exit(),
             },
         }
-    }
-}
-
-/// How log lines look.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum LogFormat {
-    /// For people
-    Text,
-    /// One JSON object a line
-    Json,
-}
-
-/// Where a node listens for clients when nothing else is said.
-const ENDPOINT: &str = "127.0.0.1:7480";
-/// How long a command goes on trying when nothing else is said.
-const TIMEOUT: Duration = Duration::from_secs(15);
-
-/// The variable of the environment that holds an API key.
-const API_KEY_VARIABLE: &str = "HOLDFAST_API_KEY";
-/// Largest file with a key or certificates that is read.
-const MAX_CREDENTIAL_BYTES: u64 = 1 << 20;
-
-/// Whom to ask, and how to answer. Said before the command or behind it.
-#[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Talking to nodes")]
-pub struct Connection {
-    /// A node's client address; give several to go on when one is down [default: HOLDFAST_ENDPOINT of the
-    /// environment, with commas between several; else 127.0.0.1:7480]
-    #[arg(
-        long = "endpoint",
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        global = true
-    )]
-    endpoints: Vec<String>,
-    /// How long to go on trying, such as 5s [default: 15s]
-    #[arg(long, value_name = "DURATION", global = true,
-          value_parser = holdfast_node::config::parse_duration)]
-    timeout: Option<Duration>,
-    /// A file that holds the API key to show to nodes; without it, HOLDFAST_API_KEY of the environment is taken
-    #[arg(long, value_name = "FILE", global = true)]
-    api_key_file: Option<PathBuf>,
-    /// A PEM file with the certificates by which nodes at https:// are known: their own, or that of who signed them
-    /// [default: HOLDFAST_CA_FILE of the environment]
-    #[arg(long, value_name = "FILE", global = true)]
-    ca_file: Option<PathBuf>,
-    /// Answer in JSON
-    #[arg(long, global = true)]
-    json: bool,
-}
-
-impl Connection {
-    /// Whether anything was said.
-    pub fn is_given(&self) -> bool {
-        self.is_for_nodes() || self.json
-    }
-
-    /// Whether anything was said that only matters when a node is asked.
-    pub fn is_for_nodes(&self) -> bool {
-        self.names_nodes() || self.timeout.is_some()
-    }
-
-    /// Whether it was said which nodes are asked, or how they are to be known.
-    pub fn names_nodes(&self) -> bool {
-        let has_file = self.api_key_file.is_some() || self.ca_file.is_some();
-        !self.endpoints.is_empty() || has_file
-    }
-
-    async fn client(&self, host: &Host) -> Result<Client, Failure> {
-        self.client_for(host, None).await
-    }
-
-    /// Like [`Self::client`], for requests that must soon go to another node if one hangs. --timeout does not change that.
-    async fn client_within(&self, host: &Host, attempt: Duration) -> Result<Client, Failure> {
-        let mut config = self.client_config(host, None).await?;
-        config.attempt_timeout = config.attempt_timeout.min(attempt);
-        config.connect_timeout = config.connect_timeout.min(attempt);
-        Ok(Client::new(host, config))
-    }
-
-    /// Like [`Self::client`], for a request that may take up to `patience` after a node has accepted it. --timeout
-    /// overrides it.
-    async fn client_for(&self, host: &Host, patience: Option<Duration>) -> Result<Client, Failure> {
-        Ok(Client::new(host, self.client_config(host, patience).await?))
-    }
-
-    async fn client_config(
-        &self,
-        host: &Host,
-        patience: Option<Duration>,
-    ) -> Result<ClientConfig, Failure> {
-        let mut endpoints = self.endpoints.clone();
-        if endpoints.is_empty() {
-            let listed = environment("HOLDFAST_ENDPOINT").unwrap_or_else(|| ENDPOINT.to_owned());
-            endpoints.extend(listed.split(',').map(|one| one.trim().to_owned()));
-        }
-        let ca_file = self.ca_file.clone();
-        let ca_file = ca_file.or_else(|| environment("HOLDFAST_CA_FILE").map(PathBuf::from));
-        for endpoint in &endpoints {
-            check_endpoint(endpoint).map_err(Failure::Invalid)?;
-        }
-        let secure = endpoints.iter().find(|one| one.starts_with("https://"));
-        if let (Some(endpoint), None) = (secure, &ca_file) {
-            // To try again would not help.
-            return Err(Failure::Client(ClientError::Unreachable {
-                endpoint: endpoint.clone(),
-                detail: "say with --ca-file by whose certificates the node is known: its own, or that of who signed it".to_owned(),
-            }));
-        }
-        let timeout = self.timeout.unwrap_or(TIMEOUT);
-        let mut config = ClientConfig::new(endpoints);
-        config.retry = Retry::For(timeout);
-        config.attempt_timeout = match patience {
-            Some(patience) => self.timeout.unwrap_or(patience),
-            None => timeout.min(config.attempt_timeout),
-        };
-        config.connect_timeout = timeout.min(config.connect_timeout);
-        config.on_delay = Some(tell_delay);
-        config.api_key = self.api_key(host).await?;
-        if let Some(file) = &ca_file {
-            let roots = read_credential(host, file).await?;
-            let tls = TlsConnector::from_pem(host, &roots);
-            let fault = |error| Failure::Credential(format!("{}: {error}", file.display()));
-            config.tls = Some(tls.map_err(fault)?);
-        }
-        Ok(config)
-    }
-
-    /// Never an argument of the command line, which every user of the machine can read.
-    async fn api_key(&self, host: &Host) -> Result<Option<ApiKey>, Failure> {
-        let (whence, text) = match &self.api_key_file {
-            Some(file) => {
-                let bytes = read_credential(host, file).await?;
-                let text = String::from_utf8_lossy(&bytes).into_owned();
-                (file.display().to_string(), text)
-            }
-            None => match environment(API_KEY_VARIABLE) {
-                Some(text) => (API_KEY_VARIABLE.to_owned(), text),
-                None => return Ok(None),
-            },
-        };
-        // A file may have all that `engine keys` has printed.
-        let mut words =
-            text.split(|letter: char| letter.is_whitespace() || "\"\u{feff}".contains(letter));
-        let key = words.find(|word| word.starts_with(ApiKey::PREFIX));
-        let key = key.unwrap_or_else(|| text.trim()).parse();
-        key.map(Some)
-            .map_err(|error: MalformedKey| Failure::Credential(format!("{whence}: {error}")))
-    }
-}
-
-async fn read_credential(host: &Host, file: &Path) -> Result<Vec<u8>, Failure> {
-    let read = contents(host, file, MAX_CREDENTIAL_BYTES).await;
-    read.map_err(Failure::Credential)
-}
-
-/// Reads a file of at most so many bytes. The error says which file it is.
-async fn contents(host: &Host, file: &Path, most: u64) -> Result<Vec<u8>, String> {
-    let fault = |error: io::Error| format!("{}: {error}", file.display());
-    let path = without_parents(file).map_err(fault)?;
-    let read = move |disk: &mut dyn Disk| read_file(disk, &path, most);
-    host.blocking(read).await.map_err(fault)
-}
-
-/// Why a command of the command line ended badly.
-#[derive(Debug)]
-pub enum Failure {
-    /// A call to a node did.
-    Client(ClientError),
-    /// The node answered, but not with all that was asked for.
-    Incomplete(String),
-    /// The key is not there.
-    NotFound(String),
-    /// The job is not there any more.
-    Deleted(String),
-    /// Nobody has stored it.
-    NotStored,
-    /// Most nodes have not stored it, since they have another version.
-    Outdated,
-    /// The node stored the blob, but no DHT node accepted its announcement.
-    NotAnnounced,
-    /// A blob could not be fetched.
-    Fetch(FetchError),
-    /// What is asked for cannot be.
-    Invalid(String),
-    /// The API key or the certificates cannot be used.
-    Credential(String),
-    /// Standard input or output did.
-    Io(io::Error),
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        Failure::Client(error)
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Failure::Io(error)
-    }
-}
-
-/// Says that a call is still being tried, and what may help.
-fn tell_delay(error: &ClientError) {
-    let hint = match error {
-        // TLS answers a plain request with what is no HTTP.
-        error if error.to_string().contains("invalid HTTP version") => {
-            " Does the node speak TLS? Then write https:// before its address"
-        }
-        error if error.to_string().contains("InvalidContentType") => {
-            " Does the node speak plain HTTP? Then leave https:// out"
-        }
-        error if error.to_string().contains("certificate") => {
-            " --ca-file must have the node's certificate or its issuer's, and the endpoint must be a name in it"
-        }
-        ClientError::Unreachable { .. } => " Is `engine serve` running there?",
-        _ => "",
-    };
-    eprintln!("still trying: {error}.{hint}");
-}
-
-/// Tells a failure on standard error, and the exit code that goes with it.
-fn finish(result: Result<(), Failure>) -> ExitCode {
-    let (message, code) = match result {
-        Ok(()) => return ExitCode::SUCCESS,
-        // Whoever read the output has seen enough.
-        Err(Failure::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
-            return ExitCode::SUCCESS;
-        }
-        Err(Failure::Io(error)) => (error.to_string(), 1),
-        Err(Failure::Incomplete(message)) => (message, 1),
-        Err(Failure::Credential(message) | Failure::Invalid(message)) => (message, 2),
-        Err(Failure::Fetch(error)) => (error.to_string(), 1),
-        Err(Failure::NotStored) => (
-            "no node has stored it: `engine dht status` tells whom this one knows".to_owned(),
-            1,
-        ),
-        Err(Failure::Outdated) => (
-            "most nodes have another version than the one to replace: without --sequence, the newest one is replaced"
-                .to_owned(),
-            1,
-        ),
-        Err(Failure::NotAnnounced) => {
-            let message = "the node has stored the blob, but nobody in the DHT has taken its announcement: \
-                           `engine dht status` tells whom it knows, `engine dht kept` when it tries again";
-            (message.to_owned(), 1)
-        }
-        Err(Failure::NotFound(key)) => (format!("no such key: {key}"), 1),
-        Err(Failure::Deleted(job)) => (format!("the job was deleted: {job}"), 1),
-        Err(Failure::Client(error)) => {
-            let code = match &error {
-                ClientError::Refused(_) => 1,
-                ClientError::Unreachable { .. } => UNREACHABLE,
-                ClientError::Unknown(_) => UNKNOWN,
-            };
-            let hint = match error.refusal() {
-                Some(ProblemKind::Unauthenticated) => {
-                    " (--api-key-file or HOLDFAST_API_KEY say which key is sent)"
-                }
-                _ => "",
-            };
-            (format!("{error}{hint}"), code)
-        }
-    };
-    // A closed pipe must not change the exit code.
-    let _ = writeln!(io::stderr(), "error: {message}");
-    ExitCode::from(code)
-}
-
-/// Writes one JSON document and a newline to standard output.
-fn print_json(value: &impl serde::Serialize) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    serde_json::to_writer(&mut out, value)?;
-    out.write_all(b"\n")?;
-    out.flush()
-}
-
-/// Bytes for people: text as it is, everything else escaped.
-fn readable(bytes: &[u8]) -> String {
-    match std::str::from_utf8(bytes) {
-        Ok(text) if !text.chars().any(char::is_control) => text.to_owned(),
-        _ => bytes.escape_ascii().to_string(),
     }
 }

@@ -2,9 +2,12 @@ mod life;
 
 pub use life::{Launch, live, run};
 
-use super::LogFormat;
-use crate::production::{environment, exists, parse_log_filter, settings, without_parents};
+use crate::cli::process::settings;
 use clap::Args;
+use holdfast_cli::{
+    LogFormat,
+    os::{environment, exists, parse_log_filter, without_parents},
+};
 use holdfast_host::{Host, read_file};
 use holdfast_node::{
     config::{ConfigError, NodeConfig, Setting},

@@ -1,10 +1,10 @@
 //! Finds this member's id and the other members: in the data folder, or else in the `--initial-*` flags.
 
-use super::{flags::Flags, urls::Url};
 use crate::{
     config::NodeConfig,
     joining::{Remembered, Welcome, knock},
 };
+use holdfast_etcd_flags::{flags::Flags, urls::Url};
 use holdfast_host::Host;
 use holdfast_kv::member_id;
 use std::{collections::BTreeMap, time::Duration};

@@ -1,10 +1,10 @@
 //! Turns etcd's flags into a node's configuration.
 
-use super::{
+use crate::config::{NodeConfig, Setting};
+use holdfast_etcd_flags::{
     flags::{Flags, duration},
     urls::{Listening, Url},
 };
-use crate::config::{NodeConfig, Setting};
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},

@@ -1,13 +1,13 @@
-use super::{
-    file,
-    flags::{Asked, Flags, duration},
-    help, members,
-    settings::Settings,
-    table::{Class, FLAGS},
-};
+use super::{members, settings::Settings};
 use crate::{
     config::{NodeConfig, Setting},
     joining::Remembered,
+};
+use holdfast_etcd_flags::{
+    file,
+    flags::{Asked, Flags, duration},
+    help,
+    table::{Class, FLAGS},
 };
 use holdfast_kv::member_id;
 use std::{collections::BTreeSet, path::Path, time::Duration};
@@ -235,7 +235,7 @@ fn a_file_says_what_flags_say() {
 fn every_flag_is_listed_once_and_in_its_class_in_the_manual() {
     let names: BTreeSet<&str> = FLAGS.iter().map(|flag| flag.name).collect();
     assert_eq!(names.len(), FLAGS.len());
-    let (manual, help) = (include_str!("../cli/etcd/README.md"), help::help());
+    let (manual, help) = (include_str!("../../../services/kv/flags/README.md"), help());
     for flag in FLAGS {
         let heading = match flag.class {
             Class::Taken(_) => "Taken",

@@ -1,9 +1,12 @@
 //! The life of a node's process: start, reloads, and the end.
 
-use super::{LogFormat, Serve};
-use crate::production::{
-    service::{check_writable, hangups, is_public, keep_private, notify},
-    stop_signal,
+use super::Serve;
+use holdfast_cli::{
+    LogFormat,
+    os::{
+        service::{check_writable, hangups, is_public, keep_private, notify},
+        stop_signal,
+    },
 };
 use holdfast_host::{
     Host,

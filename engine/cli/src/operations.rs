@@ -1,0 +1,560 @@
+//! Commands derived from the operations of services: `engine <service> <verb>`.
+
+use super::{Connection, Failure, contents, finish, print_json};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use holdfast_api::{
+    Grant, Scope, parse_rfc3339,
+    show::items,
+    table::{Operation, Path, Service, Types, Verb, scopes},
+};
+use holdfast_client::ClientError;
+use holdfast_host::Host;
+use schemars::generate::SchemaSettings;
+use serde_json::{Map, Value, json};
+use std::{
+    io::{self, Read, Write},
+    process::ExitCode,
+};
+
+/// Largest file that a command reads.
+const MAX_FILE_BYTES: u64 = 64 << 20;
+/// The members of a request that choose a page. The command goes through all pages.
+const PAGING: [&str; 2] = ["cursor", "limit"];
+
+/// A command that was given.
+pub struct Given {
+    operation: Offered,
+    members: Map<String, Value>,
+    /// The members whose values are still the names of files.
+    files: Vec<String>,
+}
+
+/// An operation that has a command.
+#[derive(Clone, Copy)]
+struct Offered {
+    path: &'static Path,
+    operation: &'static Operation,
+    types: Types,
+    verb: Verb,
+}
+
+fn offered(service: &'static Service) -> impl Iterator<Item = Offered> {
+    let paths = service.paths.iter();
+    let all = paths.flat_map(|path| path.operations.iter().map(move |one| (path, one)));
+    all.filter_map(|(path, operation)| {
+        let types = operation.types?;
+        Some(Offered {
+            path,
+            operation,
+            types,
+            verb: types.verb?,
+        })
+    })
+}
+
+/// Adds the commands of all services.
+pub fn with_operations(mut command: Command, services: &[&'static Service]) -> Command {
+    let scopes = scopes(services);
+    for service in services {
+        let mut verbs = offered(service)
+            .map(|verb| verb.command(&scopes))
+            .peekable();
+        if verbs.peek().is_none() {
+            continue;
+        }
+        command = match command.find_subcommand(service.name) {
+            Some(_) => command.mut_subcommand(service.name, |known| known.subcommands(verbs)),
+            None => {
+                let about = service.about.split_once(". ");
+                let group = Command::new(service.name).subcommands(verbs);
+                let group = group.subcommand_required(true).arg_required_else_help(true);
+                command.subcommand(group.about(about.map_or(service.about, |(first, _)| first)))
+            }
+        };
+    }
+    command.mut_subcommands(with_synonyms)
+}
+
+/// Lets `show` stand for `get` in a group that has only one of them, and the other way round.
+fn with_synonyms(group: Command) -> Command {
+    let has = |verb| group.find_subcommand(verb).is_some();
+    let (known, synonym) = match (has("get"), has("show")) {
+        (true, false) => ("get", "show"),
+        (false, true) => ("show", "get"),
+        _ => return group,
+    };
+    group.mut_subcommands(|verb| match verb.get_name() == known {
+        true => verb.alias(synonym),
+        false => verb,
+    })
+}
+
+/// Finds the derived command in what was given, if it is one.
+///
+/// # Errors
+/// A message when the request is not as expected.
+pub fn given(matches: &ArgMatches, services: &[&'static Service]) -> Option<Result<Given, String>> {
+    let (group, matches) = matches.subcommand()?;
+    let (name, matches) = matches.subcommand()?;
+    let service = services.iter().find(|service| service.name == group)?;
+    let operation = offered(service).find(|one| one.verb.name == name)?;
+    let mut members = Map::new();
+    let mut files = Vec::new();
+    for argument in operation.arguments() {
+        match argument.value(matches) {
+            Ok(Some(value)) => {
+                // Standard input is read below.
+                if argument.item().0["format"] == "file" && value != "-" {
+                    files.push(argument.member.clone());
+                }
+                members.insert(argument.member, value);
+            }
+            Ok(None) => {}
+            Err(fault) => return Some(Err(fault)),
+        }
+    }
+    if let Err(fault) = read_input(&operation, &mut members) {
+        return Some(Err(fault));
+    }
+    let checked = (operation.types.check)(&Value::Object(members.clone()));
+    Some(checked.map(|()| Given {
+        operation,
+        members,
+        files,
+    }))
+}
+
+/// Returns the flags of a service's command, for a command that is written by hand and takes the same request.
+pub fn flags_of(service: &'static Service, verb: &str, without: &[&str]) -> Vec<Flag> {
+    let operation = offered(service).find(|one| one.verb.name == verb);
+    let all = operation
+        .expect("the service has this command")
+        .arguments()
+        .into_iter();
+    all.filter(|one| !without.contains(&one.member.as_str()))
+        .map(Flag)
+        .collect()
+}
+
+/// A flag that is derived from a member of a request.
+pub struct Flag(Argument);
+
+impl Flag {
+    /// Describes it to the parser of the command line.
+    pub fn described(self) -> Arg {
+        self.0.described(&[])
+    }
+
+    /// Reads the member, if it was given.
+    pub fn member(self, matches: &ArgMatches) -> Result<Option<(String, Value)>, String> {
+        Ok(self.0.value(matches)?.map(|value| (self.0.member, value)))
+    }
+}
+
+/// Reads standard input for a member that is given by place as `-`, such as a value or a list of events.
+fn read_input(operation: &Offered, members: &mut Map<String, Value>) -> Result<(), String> {
+    let placed = operation
+        .verb
+        .flags
+        .iter()
+        .filter(|(_, flag)| flag.is_empty());
+    for (member, _) in placed {
+        let is_dash = |value: &Value| value == "-" || *value == json!(["-"]);
+        if !members.get(*member).is_some_and(is_dash) {
+            if let Some(Value::Array(items)) = members.get_mut(*member) {
+                *items = one_by_one(std::mem::take(items), member);
+            }
+            continue;
+        }
+        let mut bytes = Vec::new();
+        let read = io::stdin().lock().read_to_end(&mut bytes);
+        read.map_err(|error| format!("standard input: {error}"))?;
+        let value = match (&members[*member], String::from_utf8(bytes)) {
+            (Value::Array(_), Ok(text)) => {
+                let text = text.trim_start_matches('\u{feff}');
+                let documents = serde_json::Deserializer::from_str(text).into_iter::<Value>();
+                let documents: Result<Vec<Value>, _> = documents.collect();
+                let documents = documents.map_err(|error| format!("standard input: {error}"))?;
+                one_by_one(documents, member).into()
+            }
+            (_, Ok(text)) => text.into(),
+            (Value::Array(_), Err(_)) => return Err("standard input is not UTF-8".to_owned()),
+            // Requests that take any bytes have this member.
+            (_, Err(error)) => {
+                members.insert("is_base64".to_owned(), true.into());
+                BASE64.encode(error.as_bytes()).into()
+            }
+        };
+        members.insert((*member).to_owned(), value);
+    }
+    Ok(())
+}
+
+/// The items of a list that people give one by one, in a JSON array, or in an object as requests have it.
+fn one_by_one(given: Vec<Value>, member: &str) -> Vec<Value> {
+    let items = given.into_iter().flat_map(|one| match one {
+        Value::Array(items) => items,
+        Value::Object(mut request)
+            if request.len() == 1 && request.get(member).is_some_and(Value::is_array) =>
+        {
+            one_by_one(vec![request[member].take()], member)
+        }
+        single => vec![single],
+    });
+    items.collect()
+}
+
+/// An argument of a command: a member of the request.
+struct Argument {
+    member: String,
+    /// Its flag; `None` when it is given by place.
+    flag: Option<String>,
+    schema: Value,
+    is_required: bool,
+}
+
+impl Offered {
+    fn arguments(self) -> Vec<Argument> {
+        let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
+        let schema = (self.types.request)(&mut settings.into_generator());
+        let required = schema.get("required").and_then(Value::as_array);
+        let is_required =
+            |name: &str| required.is_some_and(|all| all.iter().any(|one| one == name));
+        let members = schema.get("properties").and_then(Value::as_object);
+        let members = members.into_iter().flatten();
+        let members = members.filter(|(name, _)| !PAGING.contains(&name.as_str()));
+        let mut arguments: Vec<Argument> = members
+            .map(|(name, schema)| {
+                let renamed = self.verb.flags.iter().find(|(member, _)| member == name);
+                let flag = renamed.map_or(name.replace('_', "-"), |(_, flag)| (*flag).to_owned());
+                Argument {
+                    member: name.clone(),
+                    flag: Some(flag).filter(|flag| !self.path.names(name) && !flag.is_empty()),
+                    schema: schema.clone(),
+                    is_required: is_required(name),
+                }
+            })
+            .collect();
+        // By place first those of the path, then the others as they are declared.
+        let place = |argument: &Argument| {
+            let in_path = match self.path.names(&argument.member) {
+                true => self.path.template.find(&argument.member),
+                false => None,
+            };
+            let mut flags = self.verb.flags.iter();
+            let declared = flags.position(|(member, _)| *member == argument.member);
+            (in_path.is_none(), in_path, declared)
+        };
+        arguments.sort_by_key(|argument| (argument.flag.is_some(), place(argument)));
+        arguments
+    }
+
+    fn command(self, scopes: &[Scope]) -> Command {
+        let arguments = self
+            .arguments()
+            .into_iter()
+            .map(|argument| argument.described(scopes));
+        Command::new(self.verb.name)
+            .about(self.operation.summary)
+            .args(arguments)
+    }
+}
+
+impl Argument {
+    /// The schema's part that says what one value is, and whether there may be several.
+    fn item(&self) -> (&Value, bool) {
+        match self.schema.get("items") {
+            Some(items) => (items, true),
+            None => (present(&self.schema), false),
+        }
+    }
+
+    /// `scopes` are those that a key can be given.
+    fn described(self, scopes: &[Scope]) -> Arg {
+        let about = self.schema["description"].as_str().unwrap_or_default();
+        let (item, is_repeated) = self.item();
+        let format = item["format"].as_str().unwrap_or_default();
+        let mut arg = Arg::new(self.member.clone())
+            .help(about.trim_end_matches('.').to_owned())
+            .required(self.is_required);
+        if let Some(flag) = &self.flag {
+            arg = arg.long(flag.clone());
+        }
+        if kind(item) != "boolean" {
+            arg = arg.value_name(self.member.to_ascii_uppercase());
+        }
+        if is_repeated {
+            arg = arg.action(ArgAction::Append);
+            arg = match self.flag {
+                Some(_) => arg,
+                None => arg.num_args(1..),
+            };
+        }
+        let choices = choices(item);
+        match (format, kind(item)) {
+            _ if is_map(item) => {
+                let arg = arg.value_name("NAME=VALUE").action(ArgAction::Append);
+                match item["additionalProperties"] == json!({}) {
+                    true => arg.value_parser(any_pair),
+                    false => arg.value_parser(pair),
+                }
+            }
+            _ if !choices.is_empty() => arg.value_parser(choices),
+            ("date-time", _) => arg.value_name("TIME").value_parser(time),
+            ("span", _) => arg.value_name("DURATION"),
+            ("size", _) => arg.value_name("SIZE"),
+            ("file", _) => arg.value_name("FILE"),
+            ("scope", _) => {
+                let known = scopes.to_vec();
+                arg.value_name("SCOPE")
+                    .value_parser(move |text: &str| scope(text, &known))
+            }
+            (_, "boolean") => arg.action(ArgAction::SetTrue),
+            (_, "integer") => arg
+                .value_name("N")
+                .allow_negative_numbers(true)
+                .value_parser(value_parser!(i64)),
+            (_, "string") => arg.allow_negative_numbers(true),
+            _ => arg.value_name("JSON").value_parser(document),
+        }
+    }
+
+    /// Reads the argument, if it was given.
+    fn value(&self, matches: &ArgMatches) -> Result<Option<Value>, String> {
+        let (item, is_repeated) = self.item();
+        if kind(item) == "boolean" {
+            return Ok(matches.get_flag(&self.member).then_some(Value::Bool(true)));
+        }
+        if !matches.contains_id(&self.member) {
+            return Ok(None);
+        }
+        let values: Vec<Value> = match kind(item) {
+            "integer" => self.given::<i64>(matches),
+            "string" => self.given::<String>(matches),
+            _ => self.given::<Value>(matches),
+        };
+        match is_repeated {
+            true => Ok(Some(values.into())),
+            false if is_map(item) => self.joined(values).map(Some),
+            false => Ok(values.into_iter().next()),
+        }
+    }
+
+    fn given<T: Clone + Into<Value> + Send + Sync + 'static>(
+        &self,
+        matches: &ArgMatches,
+    ) -> Vec<Value> {
+        let values = matches.get_many::<T>(&self.member).into_iter().flatten();
+        values.map(|value| value.clone().into()).collect()
+    }
+
+    /// Makes one object of several.
+    fn joined(&self, objects: Vec<Value>) -> Result<Value, String> {
+        let mut all = Map::new();
+        let members = objects.into_iter().filter_map(|one| match one {
+            Value::Object(members) => Some(members),
+            _ => None,
+        });
+        for (name, value) in members.flatten() {
+            if all.contains_key(&name) {
+                return Err(format!("{}: `{name}` is given twice", self.member));
+            }
+            all.insert(name, value);
+        }
+        Ok(all.into())
+    }
+}
+
+/// The schema of a value that may be left out: the one beside null.
+fn present(schema: &Value) -> &Value {
+    let mut several = schema["anyOf"].as_array().into_iter().flatten();
+    let one = several.find(|one| one["type"] != "null");
+    one.unwrap_or(schema)
+}
+
+/// The type of a value, null aside.
+fn kind(schema: &Value) -> &str {
+    match &schema["type"] {
+        Value::String(one) => one,
+        Value::Array(several) => {
+            let mut names = several.iter().filter_map(Value::as_str);
+            names.find(|name| *name != "null").unwrap_or_default()
+        }
+        _ if !choices(schema).is_empty() => "string",
+        _ => "",
+    }
+}
+
+/// Returns true for an object whose members have any names.
+fn is_map(schema: &Value) -> bool {
+    kind(schema) == "object" && schema["additionalProperties"].is_object()
+}
+
+/// Reads a member of an object, `NAME=VALUE`, or a whole object.
+fn pair(text: &str) -> Result<Value, String> {
+    if text.starts_with('{') {
+        return document(text);
+    }
+    let (name, value) = text.split_once('=').ok_or("write it as NAME=VALUE")?;
+    Ok(json!({name: value}))
+}
+
+/// The member that names a user in an evaluation: always a text, also if it is all digits.
+const TARGETING_KEY: &str = "targetingKey";
+
+/// Reads a member of an object whose values may have any type. A value that is no JSON is a text, and so is a number that is not
+/// written as numbers are, such as the version 1.10.
+fn any_pair(text: &str) -> Result<Value, String> {
+    let mut read = pair(text)?;
+    if text.starts_with('{') {
+        return Ok(read);
+    }
+    let members = read.as_object_mut().into_iter().flatten();
+    for (_, value) in members.filter(|(name, _)| *name != TARGETING_KEY) {
+        let text = value.as_str().unwrap_or_default();
+        let plain = serde_json::from_str::<Value>(text).ok();
+        let is_meant = |plain: &Value| match plain {
+            Value::Null => false,
+            Value::Number(number) => number.to_string() == text,
+            _ => true,
+        };
+        if let Some(plain) = plain.filter(is_meant) {
+            *value = plain;
+        }
+    }
+    Ok(read)
+}
+
+/// The values that a text may have, if the schema lists them.
+fn choices(schema: &Value) -> Vec<String> {
+    let plain = schema["enum"].as_array().into_iter().flatten();
+    let described = schema["oneOf"].as_array().into_iter().flatten();
+    let all = plain.chain(described.flat_map(|one| match &one["enum"] {
+        Value::Array(several) => several.iter().collect(),
+        _ => vec![&one["const"]],
+    }));
+    all.filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+/// Reads a time of the command line: as RFC 3339 writes it, or a date, or a date and a time in UTC.
+pub fn time(text: &str) -> Result<String, String> {
+    let (date, clock) = text.split_at_checked(10).unwrap_or((text, ""));
+    let clock = clock.trim_start_matches(['T', 't', ' ']);
+    let full = [
+        text.to_owned(),
+        format!("{date}T{clock}"),
+        format!("{date}T{clock}Z"),
+        format!("{date}T{clock}:00Z"),
+        format!("{text}T00:00:00Z"),
+    ];
+    let full = full.into_iter().find(|text| parse_rfc3339(text).is_some());
+    full.ok_or_else(|| {
+        "write a time between 1970 and 2554, such as 2027-01-31 or 2027-01-31T12:00:00Z".to_owned()
+    })
+}
+
+fn scope(text: &str, known: &[Scope]) -> Result<String, String> {
+    let grant = Grant::parse_known(text, known).map_err(|error| error.to_string());
+    grant.map(|grant| grant.to_string())
+}
+
+fn document(text: &str) -> Result<Value, String> {
+    if text == "-" {
+        return Ok("-".into());
+    }
+    serde_json::from_str(text).map_err(|error| format!("not JSON: {error}"))
+}
+
+/// Asks a node, and prints its reply.
+pub async fn run(host: Host, given: Given, connection: Connection) -> ExitCode {
+    finish(given.run(&host, &connection).await)
+}
+
+impl Given {
+    async fn run(mut self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        for member in std::mem::take(&mut self.files) {
+            let name = self.members[&member].as_str().unwrap_or_default();
+            let read = contents(host, name.as_ref(), MAX_FILE_BYTES).await;
+            let read = read.and_then(|bytes| match bytes.is_empty() {
+                true => Err(format!(
+                    "{name} is empty, or a pipe; `-` reads standard input"
+                )),
+                false => String::from_utf8(bytes).map_err(|_| format!("{name}: is not UTF-8")),
+            });
+            let text = read.map_err(Failure::Invalid)?;
+            self.members.insert(member, text.into());
+        }
+        let client = connection.client(host).await?;
+        let Offered {
+            path,
+            operation,
+            types,
+            ..
+        } = self.operation;
+        loop {
+            let asked = client.ask_at(path.template, operation, self.members.clone());
+            let reply: Value = asked.await.map_err(|error| self.worded(error))?;
+            let printed = match items(&reply) {
+                Some(items) if connection.json => items.iter().try_for_each(print_json),
+                _ if connection.json && reply.is_null() => print_json(&self.done()),
+                _ if connection.json => print_json(&reply),
+                _ => print(&(types.show)(&reply)),
+            };
+            // The verdict counts even if nobody reads the output.
+            if let Some(fault) = (types.fault)(&reply) {
+                return Err(Failure::Incomplete(fault));
+            }
+            printed?;
+            match reply.get("next").filter(|next| next.is_string()) {
+                Some(next) => drop(self.members.insert("cursor".to_owned(), next.clone())),
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Names flags in a refusal where it names members of the request.
+    fn worded(&self, error: ClientError) -> ClientError {
+        let ClientError::Refused(mut problem) = error else {
+            return error;
+        };
+        for argument in self.operation.arguments() {
+            if let Some(flag) = argument.flag {
+                let (member, flag) = (format!("`{}`", argument.member), format!("`--{flag}`"));
+                problem.detail = problem.detail.replace(&member, &flag);
+            }
+        }
+        ClientError::Refused(problem)
+    }
+
+    /// The JSON that a command without a reply prints, such as `{"revoked": "…"}`.
+    fn done(&self) -> Value {
+        let Offered { path, types, .. } = self.operation;
+        let done = (types.show)(&Value::Null);
+        let named = self.members.iter().filter(|(name, _)| path.names(name));
+        let last = named.max_by_key(|(name, _)| path.template.find(&***name));
+        json!({done.trim_end(): last.map(|(_, value)| value)})
+    }
+}
+
+fn print(text: &str) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    out.write_all(text.as_bytes())?;
+    out.flush()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_a_number_only_if_it_is_written_as_one() {
+        let read = |text: &str| any_pair(text).expect("a member");
+        assert_eq!(read("age=30"), json!({"age": 30}));
+        assert_eq!(read("beta=true"), json!({"beta": true}));
+        assert_eq!(read("version=1.10"), json!({"version": "1.10"}));
+        assert_eq!(read("zip=01067"), json!({"zip": "01067"}));
+        assert_eq!(read("plan=\"10\""), json!({"plan": "10"}));
+        assert_eq!(read("targetingKey=1001"), json!({"targetingKey": "1001"}));
+    }
+}

@@ -1,0 +1,185 @@
+use super::{
+    Connection, Failure,
+    backup::{describe, warn_of_gaps},
+    finish, print_json,
+};
+use crate::os::{
+    exists,
+    files::real_path,
+    service::{give_to_owner, keep_private},
+    without_parents,
+};
+use clap::Args;
+use holdfast_cluster::{
+    Catalog,
+    backup::{BackupError, Head, Target, check, restore},
+    config::ClusterSection,
+};
+use holdfast_host::{Host, tokio_host::make_files_private};
+use rand_chacha::rand_core::RngCore;
+use std::{path::PathBuf, process::ExitCode};
+
+/// Make the data folder of a new cluster from a backup
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The new cluster has one member. Start it, then start the others with empty folders, and say `engine cluster add` for each.
+Restore only once: two restored folders are two clusters. The whole backup is checked before anything is written.")]
+pub struct Restore {
+    /// The file that `engine backup` has saved, or `etcdctl snapshot save` from a Holdfast node
+    file: PathBuf,
+    /// The folder to fill; it must be missing or empty
+    #[arg(long, value_name = "DIR", required_unless_present = "check")]
+    data: Option<PathBuf>,
+    /// The node's number in the new cluster
+    #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
+    id: u64,
+    /// For `engine etcd`: the node's peer URL, such as http://10.0.0.1:2380. Its number follows from that, as members that join expect
+    #[arg(long, value_name = "URL", conflicts_with_all = ["id", "check"], value_parser = parse_peer_url)]
+    peer_url: Option<(u64, String)>,
+    /// The new cluster's name [default: that of the cluster in the backup]
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    cluster_name: Option<String>,
+    /// Add so much to the revision of the keys, and forget their history. Clients that have seen later revisions than the
+    /// backup's then read again, instead of waiting for changes in vain
+    #[arg(long, value_name = "NUMBER", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 48))]
+    skip_revisions: u64,
+    /// Only check the backup, and say what it has
+    #[arg(long, conflicts_with_all = ["data", "cluster_name"])]
+    check: bool,
+}
+
+/// A peer URL, and the number of the member that has it.
+fn parse_peer_url(url: &str) -> Result<(u64, String), &'static str> {
+    let address =
+        holdfast_kv::peer_address(url).ok_or("write http://HOST:PORT or https://HOST:PORT")?;
+    Ok((holdfast_kv::member_id(&address), url.to_owned()))
+}
+
+/// Restores a backup, or checks it.
+pub async fn run(
+    host: Host,
+    restore: Restore,
+    connection: Connection,
+    catalog: &'static Catalog,
+) -> ExitCode {
+    finish(restore.run(&host, &connection, catalog).await)
+}
+
+impl Restore {
+    async fn run(
+        self,
+        host: &Host,
+        connection: &Connection,
+        catalog: &'static Catalog,
+    ) -> Result<(), Failure> {
+        let name = self.file.display();
+        let Some(file) = real_path(&self.file) else {
+            return Err(Failure::Invalid(
+                match exists(&self.file) || self.file.as_os_str() == "-" {
+                    true => format!(
+                        "{name}: a backup is read twice, so it must be a file, not a pipe or a folder"
+                    ),
+                    false => format!("{name}: there is no such file"),
+                },
+            ));
+        };
+        let target = self.target(host)?;
+        make_files_private();
+        let done = host.blocking(move |disk| match &target {
+            None => check(disk, &file),
+            Some(target) => restore(disk, &file, target, catalog),
+        });
+        let head = done.await.map_err(|error| {
+            Failure::Incomplete(match error {
+                BackupError::Write { .. } => format!("{error}. Mend that, and restore again"),
+                BackupError::NotEmpty(_) => format!("{error}. Nothing was changed"),
+                _ if self.check => format!("{name}: {error}"),
+                _ => format!("{name}: {error}. Nothing was changed"),
+            })
+        })?;
+        if let Some(folder) = &self.data {
+            keep_private(folder);
+            // Only root can, and others mean to run the node themselves.
+            let _ = give_to_owner(folder, folder);
+        }
+        warn_of_gaps(&head);
+        match connection.json {
+            true => print_json(&serde_json::json!({"backup": head, "data": self.data}))?,
+            false => self.tell(&head),
+        }
+        Ok(())
+    }
+
+    fn target(&self, host: &Host) -> Result<Option<Target>, Failure> {
+        let Some(folder) = &self.data else {
+            return Ok(None);
+        };
+        Ok(Some(Target {
+            folder: without_parents(folder)?,
+            node: self.peer_url.as_ref().map_or(self.id, |(id, _)| *id),
+            cluster: self
+                .cluster_name
+                .as_deref()
+                .map(|name| (name.to_owned(), identity_of(name))),
+            skipped_revisions: self.skip_revisions,
+            birth: host.rng("birth").next_u64(),
+            mutant: None,
+        }))
+    }
+
+    fn tell(&self, head: &Head) {
+        let Some(folder) = &self.data else {
+            return println!("the backup is whole: {}", describe(head));
+        };
+        let name = self.cluster_name.as_ref().unwrap_or(&head.cluster);
+        let (data, cluster) = (quoted(&folder.to_string_lossy()), quoted(name));
+        let mut command = format!(
+            "engine serve --data {data} --id {} --cluster-name {cluster}",
+            self.id
+        );
+        let id = u64::from_str_radix(&head.cluster_id, 16).unwrap_or_default();
+        if self.cluster_name.is_none() && id != identity_of(name) {
+            command += &format!(" --set cluster.id={id}");
+        }
+        if head.groups.contains_key("ledger") {
+            command += " --set ledger.enabled=true";
+        }
+        if head.has_blobs {
+            command += " --set blobs.enabled=true";
+        }
+        if let Some((_, url)) = &self.peer_url {
+            command = format!(
+                "engine etcd --data-dir {data} --initial-advertise-peer-urls {url} [your other flags]"
+            );
+        }
+        println!("restored {}", describe(head));
+        println!(
+            "stop what is left of the old cluster, then start this as a cluster of one:\n  {command}"
+        );
+        if head.has_auth {
+            println!(
+                "the old cluster asked for API keys: add its [auth] with --config, or this one is open to everybody who reaches it"
+            );
+        }
+    }
+}
+
+/// A word as a shell reads it.
+fn quoted(word: &str) -> String {
+    match word
+        .chars()
+        .all(|letter| letter.is_alphanumeric() || "/._-".contains(letter))
+    {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
+fn identity_of(name: &str) -> u64 {
+    let name = name.to_owned();
+    ClusterSection {
+        name,
+        ..ClusterSection::default()
+    }
+    .identity()
+}

@@ -1,0 +1,223 @@
+use super::{Connection, Failure, finish, print_json};
+use clap::Args;
+use holdfast_client::{Client, ClientError, wire::StatusReply};
+use holdfast_host::Host;
+use std::{
+    io::{self, Write},
+    process::ExitCode,
+};
+
+/// Show what nodes say of themselves.
+#[derive(Debug, Args)]
+pub struct Status {
+    /// Include hashes over the keys and the tables: nodes that applied the same entries have the same
+    #[arg(long)]
+    digest: bool,
+    /// First wait until each of these nodes is ready, for up to --timeout; fails if one is not
+    #[arg(long)]
+    ready: bool,
+    /// Fail if a node has an alarm
+    #[arg(long)]
+    healthy: bool,
+}
+
+/// Asks every endpoint once; fails when one does not answer.
+pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode {
+    let client = match connection.client(&host).await {
+        Ok(client) => client,
+        Err(failure) => return finish(Err(failure)),
+    };
+    for endpoint in client.endpoints().iter().filter(|_| status.ready) {
+        let mut config = client.config().clone();
+        config.endpoints = vec![endpoint.clone()];
+        if let Err(error) = Client::new(&host, config).ready().await {
+            return finish(Err(error.into()));
+        }
+    }
+    let mut answers = Vec::new();
+    for endpoint in client.endpoints() {
+        let answer = if status.digest {
+            client.status_with_digest(endpoint).await
+        } else {
+            client.status(endpoint).await
+        };
+        answers.push((endpoint.clone(), answer));
+    }
+    let printed = if connection.json {
+        print_as_json(&answers)
+    } else {
+        print_table(&answers).and_then(|()| print_alarms(&answers))
+    };
+    if let Err(error) = printed {
+        return finish(Err(Failure::Io(error)));
+    }
+    finish(status.judge(answers))
+}
+
+impl Status {
+    fn judge(
+        &self,
+        answers: Vec<(String, Result<StatusReply, ClientError>)>,
+    ) -> Result<(), Failure> {
+        let all: Vec<StatusReply> = answers
+            .into_iter()
+            .map(|(_, answer)| answer)
+            .collect::<Result<_, _>>()?;
+        // A cluster that has always had one member has no mark.
+        let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
+        let known = || {
+            all.iter()
+                .filter(|status| !status.data_id.is_empty() || is_alone(status))
+        };
+        let is_split = |one: &StatusReply| {
+            known().any(|other| other.cluster_id == one.cluster_id && other.data_id != one.data_id)
+        };
+        if known().any(is_split) {
+            let why = "these nodes belong to different clusters of the same name, which do not see each other's writes. After a restore, \
+                       stop the members of the old one";
+            if self.ready || self.healthy {
+                return Err(Failure::Incomplete(why.to_owned()));
+            }
+            eprintln!("warning: {why}");
+        }
+        match all
+            .iter()
+            .find(|status| self.healthy && !status.alarms.is_empty())
+        {
+            Some(status) => Err(Failure::Incomplete(format!(
+                "node {} has an alarm",
+                status.node
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+type Answers = [(String, Result<StatusReply, ClientError>)];
+
+fn print_as_json(answers: &Answers) -> io::Result<()> {
+    for (endpoint, answer) in answers {
+        match answer {
+            Ok(status) => print_json(&serde_json::json!({"endpoint": endpoint, "status": status}))?,
+            Err(error) => {
+                print_json(&serde_json::json!({"endpoint": endpoint, "error": error.to_string()}))?
+            }
+        }
+    }
+    Ok(())
+}
+
+fn print_table(answers: &Answers) -> io::Result<()> {
+    let header = [
+        "ENDPOINT", "NODE", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "REVISION", "KEYS",
+        "DIGEST",
+    ];
+    let mut rows = vec![header.map(str::to_owned)];
+    for (endpoint, answer) in answers {
+        let status = match answer {
+            Ok(status) => status,
+            Err(error) => {
+                let mut row = [const { String::new() }; 10];
+                row[0].clone_from(endpoint);
+                row[2] = match error.refusal() {
+                    Some(_) => "refused".to_owned(),
+                    None => "no answer".to_owned(),
+                };
+                rows.push(row);
+                continue;
+            }
+        };
+        rows.push([
+            endpoint.clone(),
+            status.node.to_string(),
+            status
+                .failed
+                .as_ref()
+                .map_or(status.role.clone(), |_| "failed".to_owned()),
+            status.term.to_string(),
+            leader(status.leader),
+            status.commit.to_string(),
+            status.applied.to_string(),
+            status.revision.to_string(),
+            status.keys.to_string(),
+            [&status.digest, &status.tables_digest]
+                .map(|digest| digest.as_deref().unwrap_or_default())
+                .concat(),
+        ]);
+    }
+    print_rows(&rows)?;
+    let groups: Vec<_> = answers
+        .iter()
+        .filter_map(|(_, answer)| answer.as_ref().ok())
+        .flat_map(|status| status.groups.iter().map(|group| (status.node, group)))
+        .collect();
+    if groups.is_empty() {
+        return Ok(());
+    }
+    println!();
+    let header = [
+        "GROUP", "NODE", "ROLE", "TERM", "LEADER", "COMMIT", "APPLIED", "RESTS",
+    ];
+    let mut rows = vec![header.map(str::to_owned)];
+    rows.extend(groups.iter().map(|(node, group)| {
+        [
+            group.name.clone(),
+            node.to_string(),
+            group.role.clone(),
+            group.term.to_string(),
+            leader(group.leader),
+            group.commit.to_string(),
+            group.applied.to_string(),
+            if group.rests { "yes" } else { "no" }.to_owned(),
+        ]
+    }));
+    print_rows(&rows)?;
+    for (node, group) in groups {
+        if let Some(fault) = &group.fault {
+            println!("group {} on node {node}: {fault}", group.name);
+        }
+    }
+    Ok(())
+}
+
+fn print_alarms(answers: &Answers) -> io::Result<()> {
+    for status in answers
+        .iter()
+        .filter_map(|(_, answer)| answer.as_ref().ok())
+    {
+        for alarm in &status.alarms {
+            writeln!(
+                io::stdout(),
+                "alarm {} on node {}: {}",
+                alarm.name,
+                status.node,
+                alarm.detail
+            )?;
+        }
+    }
+    Ok(())
+}
+
+fn leader(known: Option<u64>) -> String {
+    known.map_or("-".to_owned(), |leader| leader.to_string())
+}
+
+/// Prints cells in columns as wide as they need to be.
+fn print_rows<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> io::Result<()> {
+    let mut widths = [0; COLUMNS];
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = (*width).max(cell.chars().count());
+        }
+    }
+    let mut out = io::stdout().lock();
+    for row in rows {
+        let cells: Vec<String> = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| format!("{cell:width$}"))
+            .collect();
+        writeln!(out, "{}", cells.join("  ").trim_end())?;
+    }
+    out.flush()
+}

@@ -1,0 +1,61 @@
+//! Sends a file as the body of a request.
+
+use super::{Connection, Failure};
+use crate::os::files::read_input;
+use bytes::Bytes;
+use holdfast_api::{client::decode, percent_encode};
+use holdfast_client::{Call, Effect};
+use holdfast_host::Host;
+use http::Method;
+use serde::de::DeserializeOwned;
+use std::{path::Path, time::Duration};
+
+/// The most bytes of a file that a command reads.
+const MAX_FILE_BYTES: u64 = 512 << 20;
+/// The longest time that a node may take for a file.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// Returns a failure that names its file.
+pub fn about(file: &Path, why: impl std::fmt::Display) -> Failure {
+    Failure::Incomplete(format!("{}: {why}", file.display()))
+}
+
+/// Posts a file with those parameters that have a value. Sending it again has no second effect.
+pub async fn upload<T: DeserializeOwned>(
+    host: &Host,
+    connection: &Connection,
+    file: &Path,
+    path: &str,
+    parameters: &[(&str, Option<&str>)],
+) -> Result<T, Failure> {
+    let bytes = read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))?;
+    post(host, connection, (bytes, None), path, parameters).await
+}
+
+/// The same for bytes, which may have a media type.
+pub async fn post<T: DeserializeOwned>(
+    host: &Host,
+    connection: &Connection,
+    (bytes, media_type): (Vec<u8>, Option<&str>),
+    path: &str,
+    parameters: &[(&str, Option<&str>)],
+) -> Result<T, Failure> {
+    let given = parameters.iter().filter_map(|(name, value)| {
+        Some(format!("{name}={}", percent_encode((*value)?.as_bytes())))
+    });
+    let target = format!("{path}?{}", given.collect::<Vec<_>>().join("&"));
+    let call = Call {
+        body: Bytes::from(bytes).into(),
+        headers: Vec::from_iter(
+            media_type.map(|text| (http::header::CONTENT_TYPE, text.to_owned())),
+        ),
+        ..Call::new(Method::POST, target.trim_end_matches('?'), Effect::Command)
+    };
+    Ok(decode(
+        &connection
+            .client_for(host, Some(PATIENCE))
+            .await?
+            .once(call)
+            .await?,
+    )?)
+}

@@ -1,0 +1,126 @@
+//! Fetches a backup.
+
+use super::{Call, Client, ClientError, Effect, Retries};
+use crate::wire::Consistency;
+use holdfast_api::ProblemKind;
+use holdfast_cluster::backup::{Decoder, Frame, Head};
+use http::Method;
+use http_body_util::BodyExt;
+use std::io;
+
+/// The number of times that a backup is begun again after it broke off.
+const AGAIN: u32 = 3;
+
+/// The options of a backup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BackupQuery {
+    /// Include the blobs of the node that answers.
+    pub blobs: bool,
+    /// A stale backup needs no majority, and may lack acknowledged writes.
+    pub consistency: Consistency,
+}
+
+/// Takes the bytes of a backup.
+pub trait BackupSink {
+    /// Takes the next bytes.
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()>;
+
+    /// Forgets what it has taken, since the backup begins again. Returns false if it cannot.
+    fn begin_again(&mut self, why: &str) -> io::Result<bool>;
+}
+
+impl BackupSink for Vec<u8> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn begin_again(&mut self, _: &str) -> io::Result<bool> {
+        self.clear();
+        Ok(true)
+    }
+}
+
+impl Client {
+    /// Fetches a backup into `sink`, and checks it on the way. Returns its head and its length. The outer error is the sink's.
+    pub async fn backup(
+        &self,
+        query: BackupQuery,
+        sink: &mut (dyn BackupSink + Send),
+    ) -> io::Result<Result<(Head, u64), ClientError>> {
+        let target = format!(
+            "/v1/backup?blobs={}&consistency={}",
+            query.blobs,
+            query.consistency.as_str()
+        );
+        let call = Call::new(Method::GET, target, Effect::Read);
+        let (mut retries, mut again) = (Retries::new(self), 0);
+        let mut too_old = 0;
+        loop {
+            let error = match self.open(&call).await {
+                // During an upgrade, another endpoint may run a version that takes backups.
+                Err(error)
+                    if error.refusal() == Some(ProblemKind::UnknownRoute)
+                        && too_old + 1 < self.endpoints().len() =>
+                {
+                    too_old += 1;
+                    self.go_on();
+                    continue;
+                }
+                Err(error) => error,
+                Ok(mut opened) => match self.receive(&mut opened.body, sink).await? {
+                    Ok(done) => return Ok(Ok(done)),
+                    Err(why) => {
+                        let error = ClientError::Unreachable {
+                            endpoint: "a node to the end of its backup".to_owned(),
+                            detail: why.clone(),
+                        };
+                        again += 1;
+                        if again > AGAIN || !sink.begin_again(&why)? {
+                            return Ok(Err(error));
+                        }
+                        retries = Retries::new(self);
+                        error
+                    }
+                },
+            };
+            too_old = 0;
+            if let Err(error) = retries.after(error).await {
+                return Ok(Err(error));
+            }
+        }
+    }
+
+    async fn receive(
+        &self,
+        body: &mut hyper::body::Incoming,
+        sink: &mut (dyn BackupSink + Send),
+    ) -> io::Result<Result<(Head, u64), String>> {
+        let (mut decoder, mut head) = (Decoder::default(), None);
+        loop {
+            let piece = match self
+                .host()
+                .timeout(self.config().attempt_timeout, body.frame())
+                .await
+            {
+                Err(_) => return Ok(Err("it fell silent".to_owned())),
+                Ok(Some(Err(_))) => return Ok(Err("it broke off; its log may say why".to_owned())),
+                Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
+                Ok(None) => {
+                    let whole = decoder.finish().ok().and_then(|bytes| Some((head?, bytes)));
+                    return Ok(whole.ok_or_else(|| "it ended too early".to_owned()));
+                }
+            };
+            decoder.feed(&piece);
+            loop {
+                match decoder.frame() {
+                    Ok(None) => break,
+                    Ok(Some(Frame::Head(told))) => head = Some(*told),
+                    Ok(Some(_)) => {}
+                    Err(error) => return Ok(Err(error.to_string())),
+                }
+            }
+            sink.write(&piece)?;
+        }
+    }
+}

@@ -1,0 +1,337 @@
+//! A client of the REST interface, over a [`Host`].
+
+mod backup;
+mod blobs;
+mod cluster;
+mod dht;
+mod keys;
+mod links;
+mod watch;
+pub mod wire;
+
+pub use backup::{BackupQuery, BackupSink};
+pub use links::{JobEvents, LinksReport};
+pub use watch::{Watch, WatchItem};
+
+pub use holdfast_api::client::{
+    Call, ClientConfig, ClientError, Effect, FileContent, Retry, Sessions,
+};
+
+use crate::wire::{
+    CompactReply, CompactRequest, Consistency, DeleteReply, GetReply, KeySet, PutReply, RangeReply,
+    StatusReply, TransferRequest, TxnReply, TxnRequest,
+};
+use bytes::Bytes;
+use holdfast_api::{
+    ProblemKind,
+    client::{self, Content, Opened, Retries, decode},
+    percent_encode,
+};
+use holdfast_host::Host;
+use http::Method;
+use std::{fmt::Write, ops::Deref};
+
+/// Most keys in one piece of a large deletion.
+const DELETED_AT_ONCE: u64 = 10_000;
+
+/// What must hold for a put or a deletion to happen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Condition {
+    /// Nothing.
+    #[default]
+    None,
+    /// The key was last changed at this revision.
+    ModRevision(u64),
+    /// The key is there.
+    Exists,
+    /// The key is not there.
+    Absent,
+}
+
+/// Which keys to read, and how.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RangeQuery {
+    /// Which keys.
+    pub keys: KeySet,
+    /// At most so many; `None` for as many as the node allows.
+    pub limit: Option<u64>,
+    /// As of this revision; the present one when `None`.
+    pub revision: Option<u64>,
+    /// Go on from there: the `next` of the page before.
+    pub cursor: Option<String>,
+    /// Leave the values out.
+    pub keys_only: bool,
+    /// Only count.
+    pub count_only: bool,
+    /// How much the read asks for.
+    pub consistency: Consistency,
+}
+
+/// A client of a cluster, with a method for each operation. Clones share connections and the session.
+#[derive(Clone)]
+pub struct Client(client::Client);
+
+/// Gives access to the client core, which can call any operation.
+impl Deref for Client {
+    type Target = client::Client;
+
+    fn deref(&self) -> &client::Client {
+        &self.0
+    }
+}
+
+/// Adds the headers of a condition.
+fn under(mut call: Call, condition: Condition) -> Call {
+    let header = match condition {
+        Condition::None => return call,
+        Condition::ModRevision(revision) => (http::header::IF_MATCH, format!("\"{revision}\"")),
+        Condition::Exists => (http::header::IF_MATCH, "*".to_owned()),
+        Condition::Absent => (http::header::IF_NONE_MATCH, "*".to_owned()),
+    };
+    call.headers.push(header);
+    call
+}
+
+impl Client {
+    /// A client that has not connected yet.
+    ///
+    /// # Panics
+    /// When there is no endpoint.
+    pub fn new(host: &Host, config: ClientConfig) -> Self {
+        Client(client::Client::new(host, config))
+    }
+
+    /// Puts a key.
+    pub async fn put(
+        &self,
+        key: &[u8],
+        value: impl Into<Bytes>,
+        condition: Condition,
+    ) -> Result<PutReply, ClientError> {
+        let mut call = Call::new(Method::PUT, key_target(key), Effect::Command);
+        call.body = Content::Bytes(value.into());
+        self.call(under(call, condition)).await
+    }
+
+    /// Puts a key that is deleted when a lease ends.
+    pub async fn put_leased(
+        &self,
+        key: &[u8],
+        value: impl Into<Bytes>,
+        condition: Condition,
+        lease: &str,
+    ) -> Result<PutReply, ClientError> {
+        let lease = holdfast_api::percent_encode(lease.as_bytes());
+        let target = format!("{}?lease={lease}", key_target(key));
+        let mut call = Call::new(Method::PUT, target, Effect::Command);
+        call.body = Content::Bytes(value.into());
+        self.call(under(call, condition)).await
+    }
+
+    /// Reads a key; `None` when it is not there. As of `revision`, or now.
+    pub async fn get(
+        &self,
+        key: &[u8],
+        revision: Option<u64>,
+        consistency: Consistency,
+    ) -> Result<Option<GetReply>, ClientError> {
+        let mut target = format!("{}?consistency={}", key_target(key), consistency.as_str());
+        if let Some(revision) = revision {
+            write!(target, "&revision={revision}").expect("a string takes what is written");
+        }
+        match self
+            .call(Call::new(Method::GET, target, Effect::Read))
+            .await
+        {
+            Ok(reply) => Ok(Some(reply)),
+            Err(error) if error.refusal() == Some(ProblemKind::KeyNotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Deletes a key; not an error when it is not there.
+    pub async fn delete(
+        &self,
+        key: &[u8],
+        condition: Condition,
+    ) -> Result<DeleteReply, ClientError> {
+        let call = Call::new(Method::DELETE, key_target(key), Effect::Command);
+        self.call(under(call, condition)).await
+    }
+
+    /// Deletes many keys at once.
+    pub async fn delete_range(&self, keys: &KeySet) -> Result<DeleteReply, ClientError> {
+        let target = format!("/v1/kv/range?{}", key_set_query(keys));
+        self.call(Call::new(Method::DELETE, target, Effect::Command))
+            .await
+    }
+
+    /// Deletes any number of keys that begin with `prefix`: at once if the cluster allows that, otherwise in pieces, each at a revision
+    /// of its own. `tell` is called after each piece, with what is deleted so far.
+    pub async fn delete_prefix(
+        &self,
+        prefix: &[u8],
+        mut tell: impl FnMut(u64),
+    ) -> Result<DeleteReply, ClientError> {
+        let is_too_much = |error: &ClientError| error.refusal() == Some(ProblemKind::TooLarge);
+        let mut query = RangeQuery {
+            keys: KeySet::prefix(prefix.to_vec()),
+            keys_only: true,
+            ..RangeQuery::default()
+        };
+        match self.delete_range(&query.keys).await {
+            Err(error) if is_too_much(&error) => {}
+            done => return done,
+        }
+        let (mut deleted, mut most) = (0, DELETED_AT_ONCE);
+        loop {
+            query.limit = Some(most);
+            let page = self.range(&query).await?;
+            let (Some(first), Some(last)) = (page.kvs.first(), page.kvs.last()) else {
+                let (revision, prev_kvs) = (page.revision, Vec::new());
+                return Ok(DeleteReply {
+                    revision,
+                    deleted,
+                    prev_kvs,
+                });
+            };
+            let after = [&last.key.0[..], &[0]].concat();
+            let piece = KeySet {
+                start: Some(first.key.clone()),
+                end: Some(after.clone().into()),
+                ..KeySet::default()
+            };
+            match self.delete_range(&piece).await {
+                // The keys are long, or many deleted ones are still kept between them.
+                Err(error) if is_too_much(&error) && page.kvs.len() > 1 => {
+                    most = page.kvs.len() as u64 / 2
+                }
+                done => {
+                    deleted += done?.deleted;
+                    most = (most * 2).min(DELETED_AT_ONCE);
+                    tell(deleted);
+                    query.keys = KeySet {
+                        start: Some(after.into()),
+                        end: after_prefix(prefix).map(Into::into),
+                        ..KeySet::default()
+                    };
+                }
+            }
+        }
+    }
+
+    /// Reads many keys.
+    pub async fn range(&self, query: &RangeQuery) -> Result<RangeReply, ClientError> {
+        let mut target = format!(
+            "/v1/kv/range?{}&consistency={}",
+            key_set_query(&query.keys),
+            query.consistency.as_str()
+        );
+        let numbers = [("limit", query.limit), ("revision", query.revision)];
+        for (name, number) in numbers {
+            if let Some(number) = number {
+                write!(target, "&{name}={number}").expect("a string takes what is written");
+            }
+        }
+        if let Some(cursor) = &query.cursor {
+            write!(target, "&cursor={cursor}").expect("a string takes what is written");
+        }
+        let switches = [
+            ("keys_only", query.keys_only),
+            ("count_only", query.count_only),
+        ];
+        for (name, _) in switches.into_iter().filter(|(_, on)| *on) {
+            write!(target, "&{name}=true").expect("a string takes what is written");
+        }
+        self.call(Call::new(Method::GET, target, Effect::Read))
+            .await
+    }
+
+    /// Carries out a transaction.
+    pub async fn txn(&self, request: &TxnRequest) -> Result<TxnReply, ClientError> {
+        let call = Call::new(Method::POST, "/v1/kv/txn", Effect::Command);
+        self.call(call.json(request)).await
+    }
+
+    /// Forgets what was before `revision`.
+    pub async fn compact(&self, revision: u64) -> Result<CompactReply, ClientError> {
+        let call = Call::new(Method::POST, "/v1/kv/compact", Effect::Command);
+        self.call(call.json(&CompactRequest { revision })).await
+    }
+
+    /// Watches keys from `from` on, or from now on.
+    pub fn watch(&self, keys: KeySet, from: Option<u64>) -> Watch {
+        Watch::new(self.clone(), keys, from)
+    }
+
+    /// A look at the node at `endpoint`; one attempt, whatever [`ClientConfig::retry`] says.
+    pub async fn status(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
+        self.ask_one(endpoint, "/v1/status").await
+    }
+
+    /// The same with a digest of the whole replicated state, which takes time in proportion to it.
+    pub async fn status_with_digest(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
+        self.ask_one(endpoint, "/v1/status?digest=true").await
+    }
+
+    /// Succeeds when a node says that it is ready.
+    pub async fn ready(&self) -> Result<(), ClientError> {
+        let call = Call::new(Method::GET, "/readyz", Effect::Read);
+        self.send(&call).await.map(drop)
+    }
+
+    /// Asks the leader to hand its office to node `to`; whether it happens is seen in the status.
+    pub async fn transfer_leader(&self, to: u64) -> Result<(), ClientError> {
+        let call = Call::new(Method::POST, "/v1/cluster/transfer", Effect::Read);
+        self.send(&call.json(&TransferRequest { to }))
+            .await
+            .map(|_| ())
+    }
+}
+
+fn key_target(key: &[u8]) -> String {
+    format!("/v1/kv/keys/{}", percent_encode(key))
+}
+
+fn key_set_query(keys: &KeySet) -> String {
+    let mut query = String::new();
+    let parameters = [
+        ("key", &keys.key),
+        ("prefix", &keys.prefix),
+        ("start", &keys.start),
+        ("end", &keys.end),
+    ];
+    for (name, key) in parameters {
+        if let Some(key) = key {
+            let separator = if query.is_empty() { "" } else { "&" };
+            let key = percent_encode(&key.0);
+            write!(query, "{separator}{name}={key}").expect("a string takes what is written");
+        }
+    }
+    query
+}
+
+/// The first key behind all that begin with `prefix`; `None` when there is none.
+pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
+    let mut end = prefix.to_vec();
+    while let Some(last) = end.pop() {
+        if last < 0xff {
+            end.push(last + 1);
+            return Some(end);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_prefix_is_behind_all_its_keys() {
+        assert_eq!(after_prefix(b"ab"), Some(b"ac".to_vec()));
+        assert_eq!(after_prefix(b"a\xff\xff"), Some(b"b".to_vec()));
+        assert_eq!(after_prefix(b"\xff"), None);
+        assert_eq!(after_prefix(b""), None);
+    }
+}

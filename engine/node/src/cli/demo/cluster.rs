@@ -1,0 +1,138 @@
+//! Nodes of this program as processes on loopback, for `engine demo`.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types)]
+
+use holdfast_cli::os::{child::Child, environment, scratch_folder, variables};
+use std::{
+    fs::{self, File},
+    io::{self, IsTerminal},
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+/// The number of nodes.
+pub const NODES: usize = 3;
+
+/// Nodes with their data in a temporary folder. They are killed when this is dropped, and when this process dies.
+pub struct LocalCluster {
+    /// Dropped before their folder.
+    nodes: [Option<Child>; NODES],
+    folder: tempfile::TempDir,
+    first_port: u16,
+}
+
+impl LocalCluster {
+    /// The number of ports that it takes: those for clients, and then those for peers.
+    pub const PORTS: u16 = 2 * NODES as u16;
+
+    /// Starts all nodes. They may not serve yet.
+    pub fn start(first_port: u16) -> io::Result<LocalCluster> {
+        for port in first_port..first_port + Self::PORTS {
+            TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+                .map_err(|error| io::Error::new(error.kind(), format!("port {port}: {error}")))?;
+        }
+        let mut cluster = LocalCluster {
+            nodes: Default::default(),
+            folder: scratch_folder()?,
+            first_port,
+        };
+        (1..=NODES).try_for_each(|node| cluster.start_node(node))?;
+        Ok(cluster)
+    }
+
+    /// Returns the address of a node for clients. Nodes count from 1.
+    pub fn address(&self, node: usize) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.first_port + node as u16 - 1).into()
+    }
+
+    fn peer_address(&self, node: usize) -> SocketAddr {
+        self.address(NODES + node)
+    }
+
+    /// Returns the folder with the data and logs of all nodes.
+    pub fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    fn log(&self, node: usize) -> PathBuf {
+        self.folder().join(format!("node-{node}.log"))
+    }
+
+    /// Returns the id of a node's process, unless it was killed.
+    pub fn process(&self, node: usize) -> Option<u32> {
+        self.nodes[node - 1].as_ref().map(Child::id)
+    }
+
+    pub fn start_node(&mut self, node: usize) -> io::Result<()> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(["serve", "--id", &node.to_string(), "--data"]);
+        command.arg(self.folder().join(format!("node-{node}")));
+        command.args(["--listen", &self.address(node).to_string()]);
+        command.args(["--peer-listen", &self.peer_address(node).to_string()]);
+        for peer in 1..=NODES {
+            command.args(["--peer", &format!("{peer}={}", self.peer_address(peer))]);
+        }
+        command.args(["--cluster-name", "demo", "--set", "ledger.enabled=true"]);
+        // Settings that are meant for the user's own nodes, such as an outbox or a mail server, must not reach these.
+        let names = variables().into_iter().map(|(name, _)| name);
+        for name in names.filter(|name| name.starts_with("HOLDFAST_")) {
+            command.env_remove(name);
+        }
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(self.log(node))?;
+        command.stdin(Stdio::null()).stderr(log);
+        self.nodes[node - 1] = Some(Child::spawn(command)?);
+        Ok(())
+    }
+
+    /// Kills a node with SIGKILL.
+    pub fn kill(&mut self, node: usize) {
+        self.nodes[node - 1] = None;
+    }
+
+    /// Finds a node that has ended by itself. Each is found once.
+    pub fn casualty(&mut self) -> Option<Casualty> {
+        let mut nodes = (1..).zip(&mut self.nodes);
+        let (node, code) =
+            nodes.find_map(|(node, child)| Some((node, child.as_mut()?.ended().ok()??)))?;
+        self.kill(node);
+        let log = fs::read_to_string(self.log(node)).unwrap_or_default();
+        let last_words = log.lines().last().unwrap_or_default().to_owned();
+        Some(Casualty {
+            node,
+            code,
+            last_words,
+        })
+    }
+}
+
+/// A node that has ended by itself.
+pub struct Casualty {
+    pub node: usize,
+    /// Its exit code as a shell tells it.
+    pub code: u8,
+    /// The last line of its log.
+    pub last_words: String,
+}
+
+/// Opens a URL in the user's browser, if a person with a desktop or a `BROWSER` is there.
+pub fn open_in_browser(url: &str) {
+    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"]
+        .iter()
+        .any(|name| environment(name).is_some());
+    let program = match environment("BROWSER") {
+        Some(browser) => browser,
+        None if has_desktop && io::stdout().is_terminal() => "xdg-open".to_owned(),
+        None => return,
+    };
+    let mut command = Command::new(program);
+    command
+        .arg(url)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    // The URL is printed, too, so a missing browser does no harm.
+    let _ = command.spawn();
+}

@@ -1,0 +1,73 @@
+//! Gives the commands that work without a server a node of their own.
+
+use holdfast_crawl::Worker;
+use holdfast_crawl_cli::{LocalCrawler, StartCrawler};
+use holdfast_host::BoxFuture;
+use holdfast_links_cli::{LocalChecker, StartChecker};
+use holdfast_node::{
+    Embedded, LoneCrawler,
+    config::{LinksSection, NodeConfig},
+};
+use holdfast_tables::TablesHandle;
+use std::path::PathBuf;
+
+pub const START_CHECKER: StartChecker = |host, data, links| {
+    Box::pin(async move {
+        let node = Embedded::start(host, config(data, links)).await?;
+        Ok(Box::new(Checker(node)) as Box<dyn LocalChecker>)
+    })
+};
+
+pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
+    let mut config = config(data, links);
+    // The cluster's name keeps a crawl from opening the data directory of a node.
+    config.cluster.name = "crawl".to_owned();
+    Box::pin(async move {
+        let crawler = LoneCrawler::start(host, config, archives).await?;
+        Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
+    })
+};
+
+/// Configures a cluster of one node on free loopback ports.
+fn config(data: PathBuf, links: LinksSection) -> NodeConfig {
+    let mut config = NodeConfig {
+        links,
+        ..NodeConfig::default()
+    };
+    config.node.data = data;
+    config.node.listen.set_port(0);
+    config.node.peer_listen.set_port(0);
+    config
+}
+
+struct Checker(Embedded);
+
+impl LocalChecker for Checker {
+    fn tables(&self) -> &TablesHandle {
+        self.0.tables()
+    }
+
+    fn failed(&self) -> BoxFuture<'_, String> {
+        Box::pin(self.0.failed())
+    }
+
+    fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()> {
+        self.0.shutdown()
+    }
+}
+
+struct Crawler(LoneCrawler);
+
+impl LocalCrawler for Crawler {
+    fn tables(&self) -> &TablesHandle {
+        &self.0.tables
+    }
+
+    fn worker(&self) -> &Worker {
+        &self.0.worker
+    }
+
+    fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()> {
+        self.0.shutdown()
+    }
+}

@@ -1,0 +1,237 @@
+//! `engine etcd`: a node that is started like etcd. `README.md` is its manual.
+
+use super::serve::{Launch, live, resolve_paths};
+use clap::Args;
+use holdfast_cli::{
+    LogFormat, finish,
+    os::{self, LogOutput, exists, files::read_input},
+};
+use holdfast_host::Host;
+use holdfast_kv_cli::records::text_of;
+use holdfast_node::{
+    Node,
+    config::NodeConfig,
+    etcd_flags::{Asked, Flags, Settings, help, members, version},
+    joining::Remembered,
+};
+use std::{
+    ffi::OsString,
+    io::{self, Write},
+    path::Path,
+    process::ExitCode,
+    time::Duration,
+};
+
+/// How long requests under way may take to finish when the node is told to stop.
+const DRAIN: Duration = Duration::from_secs(10);
+/// Largest configuration file that is read.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// Words in the node's messages, and etcd's flags that stand for them.
+const WORDS: [(&str, &str); 12] = [
+    ("--listen, node.listen", "--listen-client-urls"),
+    ("--peer-listen, node.peer_listen", "--listen-peer-urls"),
+    ("etcd.listen_metrics", "--listen-metrics-urls"),
+    ("etcd.listen", "--listen-client-urls"),
+    ("(--data)", "(--data-dir)"),
+    ("raft.heartbeat_interval", "--heartbeat-interval"),
+    ("raft.election_timeout", "--election-timeout"),
+    ("the --peer list", "--initial-cluster"),
+    ("http.origins", "--cors"),
+    ("etcd.max_txn_ops", "--max-txn-ops"),
+    ("etcd.request_bytes", "--max-request-bytes"),
+    (
+        "etcd.password_rounds",
+        "the number of rounds for --bcrypt-cost",
+    ),
+];
+
+/// Run a node with etcd's flags and ETCD_* variables; `engine etcd --help` lists them
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true)]
+pub struct Etcd {
+    /// etcd's flags
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    flags: Vec<OsString>,
+}
+
+impl Etcd {
+    /// Recognises `engine etcd ...`, and a program that is called `etcd`. Their flags follow Go's rules, not clap's.
+    pub fn called(line: &[OsString]) -> Option<Etcd> {
+        let flags = match line {
+            [program, flags @ ..] if Path::new(program).file_name()? == "etcd" => flags,
+            [_, command, flags @ ..] if command == "etcd" => flags,
+            _ => return None,
+        };
+        let flags = flags.to_vec();
+        Some(Etcd { flags })
+    }
+
+    pub fn run(self) -> ExitCode {
+        let print =
+            |text: String| finish(io::stdout().write_all(text.as_bytes()).map_err(Into::into));
+        let launcher = match self.read() {
+            Ok(Asked::Help) => return print(help()),
+            Ok(Asked::Version) => return print(version()),
+            Ok(Asked::Run(flags)) => Launcher::with_logs(&flags),
+            Err(fault) => Err(fault),
+        };
+        match launcher {
+            Ok(launcher) => {
+                crate::cli::process::run_node(launcher.log_format, |host| live(host, launcher))
+            }
+            Err(faults) => {
+                faults.lines().for_each(|fault| eprintln!("error: {fault}"));
+                ExitCode::from(2)
+            }
+        }
+    }
+
+    fn read(self) -> Result<Asked, String> {
+        let words = self.flags.into_iter().map(OsString::into_string);
+        let words: Result<Vec<String>, _> = words.collect();
+        let words = words.map_err(|word| format!("{} is not UTF-8", word.display()))?;
+        Asked::read(&words, &os::variables())
+    }
+}
+
+struct Launcher {
+    flags: Flags,
+    is_joining: bool,
+    log_format: LogFormat,
+}
+
+impl Launcher {
+    /// Starts the log as the flags say.
+    fn with_logs(given: &Flags) -> Result<Launcher, String> {
+        let flags = given.effective(read_file)?;
+        let is_joining = members::is_joining(&flags)?;
+        let (level, log_format, output) = logs(&flags)?;
+        os::start_logs_to(level, log_format, &output)
+            .map_err(|error| flags.fault("log-outputs", &error.to_string()))?;
+        let idle = flags.idle();
+        if !idle.is_empty() {
+            tracing::info!("these flags have no meaning here: --{}", idle.join(" --"));
+        }
+        Ok(Launcher {
+            flags,
+            is_joining,
+            log_format,
+        })
+    }
+}
+
+fn logs(flags: &Flags) -> Result<(&str, LogFormat, LogOutput), String> {
+    let level = match flags.text("log-level").unwrap_or("info") {
+        level @ ("debug" | "info" | "warn" | "error") => level,
+        "dpanic" | "panic" | "fatal" => "error",
+        _ => {
+            return Err(flags.fault(
+                "log-level",
+                "write debug, info, warn, error, panic or fatal",
+            ));
+        }
+    };
+    let format = match flags.text("log-format") {
+        None | Some("console") => LogFormat::Text,
+        Some("json") => LogFormat::Json,
+        Some(_) => return Err(flags.fault("log-format", "write console or json")),
+    };
+    let output = match flags.list("log-outputs")[..] {
+        [] | ["default" | "stderr" | "systemd/journal"] => LogOutput::Stderr,
+        ["stdout"] => LogOutput::Stdout,
+        [file] => LogOutput::File(file.into()),
+        _ => return Err(flags.fault("log-outputs", "the log goes to one place")),
+    };
+    Ok((level, format, output))
+}
+
+fn read_file(path: &str) -> Result<String, String> {
+    text_of(read_input(Path::new(path), MAX_FILE_BYTES).map_err(|error| error.to_string())?)
+}
+
+/// Refuses a folder that etcd itself has written.
+fn refuse_foreign(folder: &Path) -> Result<(), String> {
+    let parts = ["member/snap", "member/wal"];
+    match parts.iter().any(|part| exists(&folder.join(part))) {
+        false => Ok(()),
+        true => Err(format!(
+            "{} is a data folder of etcd itself, which Holdfast cannot read. Nothing was changed. To move the keys, run \
+             `etcdctl get \"\" --prefix -w json > keys.json` against etcd, start this member with another --data-dir, and \
+             run `engine kv import keys.json --endpoint HOST:PORT`",
+            folder.display()
+        )),
+    }
+}
+
+async fn remembered(host: &Host, config: &NodeConfig) -> Result<Option<Remembered>, String> {
+    let found = Remembered::find(host, &config.node.data).await;
+    found.map_err(|error| match error.advice() {
+        Some(advice) => format!("{error}. {advice}"),
+        None => error.to_string(),
+    })
+}
+
+impl Launch for Launcher {
+    async fn load(&self, host: &Host) -> Result<NodeConfig, String> {
+        let flags = &self.flags;
+        let variables = crate::cli::process::settings(|warning| self.warn(warning));
+        let Settings {
+            mut config,
+            warnings,
+        } = Settings::of(flags, &variables)?;
+        resolve_paths(&mut config).map_err(|error| error.to_string())?;
+        match remembered(host, &config).await? {
+            Some(folder) => members::resume(flags, &mut config, folder)?,
+            None => {
+                refuse_foreign(&config.node.data)?;
+                members::begin(flags, &mut config)?;
+            }
+        }
+        config.validate().map_err(|error| error.to_string())?;
+        warnings.iter().for_each(|warning| self.warn(warning));
+        Ok(config)
+    }
+
+    async fn prepare(&self, host: &Host, config: &NodeConfig) -> Result<(), String> {
+        match self.is_joining && remembered(host, config).await?.is_none() {
+            true => members::find_cluster(host, config).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Logs the lines of etcd 3.3 to 3.5 that wrappers wait for.
+    async fn announce(&self, node: &Node, config: &NodeConfig) {
+        let addresses = node.addresses();
+        // Before there is a leader: pifpaf starts the second member when the first has said this.
+        for address in &addresses {
+            tracing::info!("listening for client requests on {address}");
+        }
+        node.etcd_ready().await;
+        tracing::info!("ready to serve client requests");
+        for address in addresses {
+            if config.tls.is_on() {
+                tracing::info!(%address, "serving client traffic securely");
+                tracing::info!("serving client requests on {address}");
+            } else {
+                tracing::info!(%address, "serving client traffic insecurely; this is strongly discouraged!");
+                tracing::info!(
+                    "serving insecure client requests on {address}, this is strongly discouraged!"
+                );
+            }
+        }
+    }
+
+    fn reword(&self, message: String) -> String {
+        let reword = |message: String, (ours, etcds): &(&str, &str)| message.replace(ours, etcds);
+        WORDS.iter().fold(message, reword)
+    }
+
+    fn log_format(&self) -> LogFormat {
+        self.log_format
+    }
+
+    fn drain(&self) -> Duration {
+        DRAIN
+    }
+}

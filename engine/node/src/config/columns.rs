@@ -1,0 +1,68 @@
+//! The column store's section, which is read also by a program that was built without it.
+
+use crate::http::units;
+use serde::Deserialize;
+use std::net::SocketAddr;
+
+/// `[columns]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ColumnsSection {
+    /// Turns the column store on. All members of the cluster need the same.
+    pub enabled: bool,
+    /// The address for PostgreSQL's clients.
+    pub postgres_listen: Option<SocketAddr>,
+    /// The address for ClickHouse's clients over HTTP.
+    pub clickhouse_listen: Option<SocketAddr>,
+    /// The memory that all running queries share.
+    #[serde(deserialize_with = "units::bytes")]
+    pub query_bytes: u64,
+    /// The memory that the rows of one file take, which are sorted and merged together.
+    #[serde(deserialize_with = "units::bytes")]
+    pub part_bytes: u64,
+    /// The most bytes that one statement may be sent, or write.
+    #[serde(deserialize_with = "units::bytes")]
+    pub upload_bytes: u64,
+}
+
+impl Default for ColumnsSection {
+    fn default() -> Self {
+        ColumnsSection {
+            enabled: true,
+            postgres_listen: None,
+            clickhouse_listen: None,
+            query_bytes: 1 << 30,
+            part_bytes: 48 << 20,
+            upload_bytes: 16 << 30,
+        }
+    }
+}
+
+impl ColumnsSection {
+    /// The addresses that are set, each with its key.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
+        let all = [
+            ("columns.postgres_listen", self.postgres_listen),
+            ("columns.clickhouse_listen", self.clickhouse_listen),
+        ];
+        all.into_iter()
+            .filter_map(|(key, address)| Some((key, address?)))
+    }
+
+    /// Tells what cannot work, naming the key. `is_guarded`: clients need keys, or the network is trusted.
+    pub(crate) fn fault(&self, is_guarded: bool) -> Option<String> {
+        if !(4 << 10..=1 << 30).contains(&self.part_bytes) || self.query_bytes < 2 * self.part_bytes
+        {
+            return Some("columns.part_bytes must be between 4 KiB and 1 GiB, and at most half of columns.query_bytes".into());
+        }
+        self.addresses().find_map(|(key, address)| match address.ip().is_loopback() || is_guarded {
+            _ if !self.enabled => Some(format!("{key} is set, but columns.enabled is false")),
+            true => None,
+            false => Some(format!(
+                "{key} is {address}, which other machines can reach, and clients need no keys: whoever reaches it can read and change all \
+                 tables. Set auth.mode = \"keys\", listen on 127.0.0.1, or say --insecure (node.insecure = true) when the network itself \
+                 keeps strangers out"
+            )),
+        })
+    }
+}

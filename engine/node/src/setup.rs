@@ -1,0 +1,106 @@
+//! Turns the configuration into the settings of the first group, its tables, and the web client.
+
+use crate::{config::NodeConfig, error::NodeError, rig::Rig};
+use holdfast_cluster::{folder::DataFolder, replica::MAX_COMMAND_BYTES};
+use holdfast_host::{Host, read_file};
+use holdfast_links::LinksSettings;
+use holdfast_raft::{Config, Membership};
+use holdfast_replica::{Mutant, ReplicaConfig, Settings};
+use holdfast_tables::{Tables, TablesOptions};
+use std::{io, time::Duration};
+
+/// Largest page cache of the tables, KiB.
+const TABLES_CACHE_KIB: u32 = 16 << 10;
+/// Largest file of trusted certificates.
+const MAX_ROOTS_BYTES: u64 = 16 << 20;
+/// How long an unanswered piece of a snapshot is waited for before it is sent again.
+const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
+/// For a follower that it hears from, a leader keeps log of as many bytes as it takes so many snapshots after.
+const SNAPSHOTS_HELD: u64 = 4;
+
+/// The service's settings, with the certificates that it is to trust.
+pub(crate) async fn links_settings(
+    host: &Host,
+    config: &NodeConfig,
+) -> Result<LinksSettings, NodeError> {
+    let Some(path) = config.links.roots.clone() else {
+        return Ok(config.links.settings(None));
+    };
+    let shown = path.display().to_string();
+    let read = host
+        .blocking(move |disk| read_file(disk, &path, MAX_ROOTS_BYTES))
+        .await;
+    let text = read.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
+    let text = text.map_err(|error| NodeError::Links(format!("links.roots, {shown}: {error}")))?;
+    Ok(config.links.settings(Some(text)))
+}
+
+pub(crate) async fn open_tables(
+    host: &Host,
+    folder: &DataFolder,
+    rig: &Rig,
+) -> Result<Tables, NodeError> {
+    let options = TablesOptions {
+        path: folder.tables(),
+        cache_kib: TABLES_CACHE_KIB,
+        mutant: rig.tables_mutant,
+        witness: rig.witness.clone(),
+    };
+    let path = options.path.display().to_string();
+    let (now, rng) = (host.unix_time(), host.rng("tables"));
+    let services = crate::services::in_tables(&rig.planted).supervised_by(host.supervisor());
+    let opened = host.blocking(move |disk| Tables::open(disk, now, services, options, rng));
+    opened
+        .await
+        .map_err(|error| NodeError::Tables { path, error })
+}
+
+pub(crate) fn replica_config(config: &NodeConfig, folder: &DataFolder, rig: &Rig) -> ReplicaConfig {
+    ReplicaConfig {
+        cluster: config.group_of(folder.members()),
+        listen: config.node.peer_listen,
+        peers: config.members(),
+        directory: folder.replica(),
+        segment_bytes: config.raft.segment_bytes,
+        snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
+        settings: replica_settings(config, folder.members(), rig),
+    }
+}
+
+/// The timing and limits of a node's replica, in a cluster of these founders.
+pub fn replica_settings(config: &NodeConfig, founders: &[u64], rig: &Rig) -> Settings {
+    let nanos = |duration: Duration| duration.as_nanos() as u64;
+    let (raft, limits) = (&config.raft, &config.limits);
+    Settings {
+        raft: Config {
+            id: config.node.id,
+            membership: Membership {
+                voters: founders.to_vec(),
+                learners: Vec::new(),
+            },
+            election_timeout: nanos(raft.election_timeout),
+            heartbeat_interval: nanos(raft.heartbeat_interval),
+            max_inflight_messages: 128,
+            max_inflight_bytes: 16 << 20,
+            max_append_bytes: 1 << 20,
+            max_uncommitted_bytes: 64 << 20,
+            max_apply_bytes: 4 << 20,
+            max_pending_reads: limits.pending_requests,
+            pre_vote: raft.pre_vote,
+            check_quorum: raft.check_quorum,
+            lease_reads: raft.lease_reads,
+            max_clock_drift_ppm: raft.max_clock_drift_ppm,
+            mutant: rig.mutant.and_then(Mutant::raft),
+        },
+        max_command_bytes: MAX_COMMAND_BYTES,
+        max_pending: limits.pending_requests,
+        request_timeout: nanos(limits.request_timeout),
+        snapshot_entries: raft.snapshot_entries,
+        snapshot_bytes: raft.snapshot_bytes,
+        keep_entries: raft.keep_entries,
+        hold_bytes: raft.snapshot_bytes.saturating_mul(SNAPSHOTS_HELD),
+        snapshot_retry: nanos(SNAPSHOT_RETRY),
+        snapshot_window: rig.snapshot_window,
+        mutant: rig.mutant,
+    }
+}

@@ -1,0 +1,228 @@
+//! `engine columns import`.
+
+use super::{Connection, Failure, PATIENCE, change, decoded, rows};
+use clap::Args;
+use holdfast_api::{
+    client::{ClientError, Content, FileContent},
+    percent_encode,
+};
+use holdfast_cli::os::files::{read_input, regular_file};
+use holdfast_columns::api::{IMPORT_PATH, ImportReply};
+use holdfast_host::Host;
+use indicatif::ProgressBar;
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// The most bytes from a pipe, which are held in memory so that they can be sent again.
+const MAX_PIPED_BYTES: u64 = 2 << 30;
+
+/// Add the rows of CSV, JSON, Parquet or Arrow files to a table, which is made if there is none
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each file is one transaction: the table gets all its rows or none. Separator, encoding, header and types are found out, and gzip, zstd
+and LZ4 are unpacked.
+
+Examples:
+  engine columns import sales.csv
+  engine columns import 2026-*.csv --table sales --order-by day --type zip=text --on-error skip")]
+pub struct Import {
+    /// The files; - is standard input
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// The table [default: the name of each file]
+    #[arg(long, short)]
+    table: Option<String>,
+    /// A row that does not fit refuses its file, is skipped, or gets null for the bad value [default: refuse]
+    #[arg(long, value_parser = ["refuse", "skip", "null"])]
+    on_error: Option<String>,
+    /// Drop the table, and make it anew of these files
+    #[arg(long)]
+    replace: bool,
+    /// Sort a new table by these columns, so that queries on them skip most rows
+    #[arg(long, value_name = "COLUMN,...")]
+    order_by: Option<String>,
+    /// The type of a column of a new table, such as zip=text; may be repeated
+    #[arg(long = "type", value_name = "COLUMN=TYPE")]
+    types: Vec<String>,
+    /// Say whether 1/2/2027 is in February or in January, where no date proves it
+    #[arg(long, value_parser = ["dmy", "mdy"])]
+    dates: Option<String>,
+    /// Say whether the first line has the names of the columns, where it is guessed wrongly
+    #[arg(long, value_parser = ["true", "false"])]
+    header: Option<String>,
+    /// The character between two values, where it is guessed wrongly
+    #[arg(long, value_name = "CHARACTER")]
+    delimiter: Option<String>,
+    /// The format, where the content does not tell it
+    #[arg(long, value_parser = ["csv", "jsonl", "parquet", "arrow"])]
+    format: Option<String>,
+    /// A name for this import: run again with the same name within a day, it adds nothing
+    #[arg(long, value_name = "NAME")]
+    idempotency_key: Option<String>,
+}
+
+/// The table for a file, such as `sales_2026` for `Sales 2026.csv.gz`.
+fn table_of(file: &Path) -> Result<String, Failure> {
+    let name = file
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
+    let words: Vec<&str> = name
+        .split('.')
+        .next()
+        .unwrap_or_default()
+        .split(|letter: char| !letter.is_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
+    match words.join("_") {
+        name if name.is_empty() => Err(Failure::Invalid(
+            "say with --table where the rows go".into(),
+        )),
+        name if name.starts_with(|first: char| first.is_ascii_digit()) => Ok(format!("t_{name}")),
+        name => Ok(name),
+    }
+}
+
+/// Rewrites the API's parameters in a message as this command's flags.
+fn in_flags(message: &str) -> String {
+    let flags = [
+        ("dates=", "--dates "),
+        ("header=", "--header "),
+        (
+            "give its type, or say what happens to bad rows",
+            "see --type and --on-error",
+        ),
+    ];
+    flags
+        .into_iter()
+        .fold(message.to_owned(), |message, (parameter, flag)| {
+            message.replace(parameter, flag)
+        })
+}
+
+impl Import {
+    fn target(&self, table: &str, is_first: bool) -> String {
+        let (types, replace) = (
+            Some(self.types.join(";")).filter(|types| !types.is_empty()),
+            (self.replace && is_first).then(|| "true".to_owned()),
+        );
+        let wishes = [
+            ("on_error", &self.on_error),
+            ("order_by", &self.order_by),
+            ("dates", &self.dates),
+            ("header", &self.header),
+            ("delimiter", &self.delimiter),
+            ("format", &self.format),
+            ("types", &types),
+            ("replace", &replace),
+        ];
+        let query: Vec<String> = wishes
+            .into_iter()
+            .filter_map(|(name, value)| {
+                Some(format!(
+                    "{name}={}",
+                    percent_encode(value.as_ref()?.as_bytes())
+                ))
+            })
+            .collect();
+        format!(
+            "{}?{}",
+            IMPORT_PATH.replace("{table}", &percent_encode(table.as_bytes())),
+            query.join("&")
+        )
+    }
+
+    pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let (client, mut tables) = (
+            connection.client_for(host, Some(PATIENCE)).await?,
+            Vec::new(),
+        );
+        for (number, file) in self.files.iter().enumerate() {
+            let table = self.table.clone().map_or_else(|| table_of(file), Ok)?;
+            let key = self
+                .idempotency_key
+                .as_ref()
+                .map(|key| format!("{key}/{number}"));
+            let mut call = change(
+                host,
+                self.target(&table, !tables.contains(&table)),
+                key.as_ref(),
+            );
+            call.body = match regular_file(file) {
+                Some((path, bytes)) => Content::File(FileContent { path, bytes }),
+                None => bytes::Bytes::from(read_input(file, MAX_PIPED_BYTES).map_err(|error| {
+                    Failure::Incomplete(format!("{}: {error}", file.display()))
+                })?)
+                .into(),
+            };
+            let spinner =
+                ProgressBar::new_spinner().with_message(format!("importing {}", file.display()));
+            spinner.enable_steady_tick(Duration::from_millis(200));
+            let answer = client.send(&call).await;
+            spinner.finish_and_clear();
+            let answer = answer.map_err(|error| match error {
+                ClientError::Refused(problem)
+                    if problem.kind == holdfast_api::ProblemKind::BadRequest =>
+                {
+                    let advice = if problem.detail.starts_with("line ") && self.on_error.is_none() {
+                        "; --on-error skip or --on-error null imports the rest"
+                    } else {
+                        ""
+                    };
+                    Failure::Incomplete(format!(
+                        "{}: {}. Nothing of this file was imported{advice}",
+                        file.display(),
+                        in_flags(&problem.detail)
+                    ))
+                }
+                other => other.into(),
+            })?;
+            match connection.json {
+                true => writeln!(io::stdout(), "{}", String::from_utf8_lossy(&answer.body))?,
+                false => tell(file, &table, &decoded(&answer.body)?)?,
+            }
+            tables.push(table);
+        }
+        Ok(())
+    }
+}
+
+fn tell(file: &Path, table: &str, reply: &ImportReply) -> io::Result<()> {
+    reply
+        .notes
+        .iter()
+        .for_each(|note| eprintln!("note: {}", in_flags(note)));
+    let mut out = io::stdout();
+    if !reply.created.is_empty() {
+        let columns: Vec<String> = reply
+            .created
+            .iter()
+            .map(|column| format!("{} {}", column.name, column.ty))
+            .collect();
+        writeln!(out, "created {table} ({})", columns.join(", "))?;
+    }
+    let counts = [
+        (reply.skipped, "rows left out"),
+        (reply.nulled, "values set to null"),
+    ]
+    .into_iter()
+    .filter(|(count, _)| *count > 0);
+    let counts: String = counts
+        .map(|(count, what)| format!(", {what}: {count}"))
+        .collect();
+    writeln!(
+        out,
+        "{}: {} {} {table}{counts}",
+        file.display(),
+        rows(reply.rows),
+        if reply.replayed {
+            "were added before to"
+        } else {
+            "added to"
+        }
+    )
+}

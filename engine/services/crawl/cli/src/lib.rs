@@ -1,0 +1,140 @@
+//! `engine crawl URL`, a crawl without a server; `engine sitemap`; `engine warc`.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+mod local;
+pub mod sitemap;
+pub mod warc;
+
+pub use local::{Local, LocalCrawler, StartCrawler, Stopped};
+
+use clap::Args;
+use holdfast_api::Typed;
+use holdfast_cli::{
+    Connection,
+    os::{absolute, files},
+    print_json,
+};
+use holdfast_crawl::{
+    CrawlJob,
+    api::{Pages, PagesReply},
+    pages_after,
+};
+use holdfast_host::Host;
+use holdfast_replica::Consistency;
+use holdfast_web::sitemap::read_list;
+use std::{
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+/// The pages that are read from the tables at once.
+const PAGES: usize = 1000;
+
+/// Crawl sites now, without a server; or manage the jobs of a server.
+///
+/// It follows the links on the start URLs' hosts, obeys robots.txt, and lists each URL with its status. With --warc it archives the
+/// pages instead. --timeout limits one request [default: 30s]; --json writes a JSON object for each URL.
+#[derive(Debug, Args)]
+#[command(
+    subcommand_negates_reqs = true,
+    after_help = "Exit codes: 0 done, 1 no page could be read, 2 bad usage, 130 interrupted"
+)]
+pub struct Crawl {
+    /// The pages, sitemaps or feeds to start from; a missing scheme means https://, or http:// for localhost and IP addresses
+    #[arg(required_unless_present = "list", value_name = "URL")]
+    urls: Vec<String>,
+    /// A file with further start URLs: one in each line, CSV or JSON; `-` reads standard input
+    #[arg(long, value_name = "FILE")]
+    list: Option<PathBuf>,
+    /// Write all requests and responses into this web archive; it is compressed unless its name ends in .warc
+    #[arg(long, value_name = "FILE")]
+    warc: Option<PathBuf>,
+    /// List the URLs also with --warc
+    #[arg(long)]
+    pages: bool,
+    #[command(flatten)]
+    pub local: Local,
+}
+
+impl Crawl {
+    pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
+        Stopped::exit(self.crawl(&host, &connection, start).await)
+    }
+
+    async fn crawl(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        start: StartCrawler,
+    ) -> Result<(), Stopped> {
+        let mut urls = self.urls.clone();
+        if let Some(list) = &self.list {
+            let mut add = |listed: holdfast_web::sitemap::Listing| {
+                urls.push(listed.url);
+                Ok(())
+            };
+            let read = files::open_input(list)
+                .and_then(|mut input| read_list(&list.to_string_lossy(), &mut input, &mut add));
+            read.map_err(|error| Stopped::Usage(format!("{}: {error}", list.display())))?;
+        }
+        let warc = self.warc.as_deref().map(absolute).transpose()?;
+        if let Some(warc) = &warc
+            && (warc.ends_with("-") || files::is_folder(warc) || !is_archive_or_new(warc))
+        {
+            return Err(Stopped::Usage(format!(
+                "--warc needs a new file or an earlier archive, and {} is neither",
+                warc.display()
+            )));
+        }
+        let tell = async |crawler: &dyn LocalCrawler, job: &CrawlJob| match self.warc.is_none()
+            || self.pages
+        {
+            true => list(crawler, job, connection).await,
+            false if connection.json => Ok(print_json(job)?),
+            false => Ok(()),
+        };
+        self.local
+            .crawl(host, connection, start, urls, warc, tell)
+            .await
+    }
+}
+
+async fn list(
+    crawler: &dyn LocalCrawler,
+    job: &CrawlJob,
+    connection: &Connection,
+) -> Result<(), Stopped> {
+    let mut after = 0;
+    loop {
+        let id = job.id.clone();
+        let read = crawler.tables().read(Consistency::Stale, move |reader| {
+            pages_after(reader, &id, after, PAGES)
+        });
+        let pages = read.await?;
+        let Some(last) = pages.last() else {
+            return Ok(());
+        };
+        after = last.number;
+        match connection.json {
+            true => pages.iter().try_for_each(print_json)?,
+            false => {
+                io::stdout().write_all(Pages::show(&PagesReply { pages, next: None }).as_bytes())?
+            }
+        }
+    }
+}
+
+/// Returns true unless a file is there that has something else than the beginning of an archive, compressed or not.
+fn is_archive_or_new(path: &Path) -> bool {
+    const BEGINNING: u64 = 64 << 10;
+    const MAGIC: &[u8] = b"WARC/";
+    let mut begin = Vec::new();
+    let read =
+        files::open_input(path).and_then(|file| file.take(BEGINNING).read_to_end(&mut begin));
+    read.is_err()
+        || MAGIC.starts_with(&begin)
+        || holdfast_web::gzip::unzipped(&begin, MAGIC.len() as u64)
+            .0
+            .starts_with(MAGIC)
+}

@@ -1,0 +1,301 @@
+//! Runs a crawl job in this process, for `engine crawl` and `engine sitemap`.
+
+use clap::{ArgMatches, Args, FromArgMatches, error::ErrorKind};
+use holdfast_cli::{
+    Connection,
+    operations::flags_of,
+    os::{self, absolute, stop_signal},
+    progress::Progress,
+};
+use holdfast_crawl::{
+    Archives, Command, CrawlJob, Crawls, Options, Status, Worker, api::SERVICE, newest_jobs,
+};
+use holdfast_host::{
+    BoxFuture, Host,
+    race::{First, first},
+};
+use holdfast_links::{LinksSection, SiteSection};
+use holdfast_links_cli::credentials::Credentials;
+use holdfast_replica::Consistency;
+use holdfast_tables::{CallError, TablesHandle};
+use serde_json::{Map, json};
+use std::{error::Error, io, path::PathBuf, pin::pin, process::ExitCode, time::Duration};
+
+/// The members of a job's options that have no flag here.
+const OF_SERVERS: &[&str] = &["urls", "archive", "index", "priority", "publish_sitemap"];
+/// The pause between two looks at the job, and between two lines of progress.
+const LOOK: Duration = Duration::from_millis(25);
+const TELL: Duration = Duration::from_secs(2);
+
+/// The options of a job, by the flags of `engine crawl start`.
+#[derive(Debug)]
+pub struct JobFlags(pub Options);
+
+impl Args for JobFlags {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        let flags = flags_of(&SERVICE, "start", OF_SERVERS).into_iter();
+        let command = command.args(flags.map(|flag| flag.described().help_heading("Crawling")));
+        command.mut_arg("max_depth", |flag| flag.alias("depth"))
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        JobFlags::augment_args(command)
+    }
+}
+
+impl FromArgMatches for JobFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let invalid = |why: String| clap::Error::raw(ErrorKind::InvalidValue, why);
+        let mut members = Map::from_iter([("urls".to_owned(), json!([]))]);
+        for flag in flags_of(&SERVICE, "start", OF_SERVERS) {
+            members.extend(flag.member(matches).map_err(invalid)?);
+        }
+        let options = serde_json::from_value(members.into());
+        options
+            .map(JobFlags)
+            .map_err(|error| invalid(error.to_string()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        JobFlags::from_arg_matches(matches).map(|read| *self = read)
+    }
+}
+
+/// The flags of a crawl in this process.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Crawling")]
+pub struct Local {
+    /// Keep the crawl in this folder. The same command then goes on after an interruption, and later fetches only what has changed
+    #[arg(long, value_name = "DIR")]
+    pub state: Option<PathBuf>,
+    #[command(flatten)]
+    pub job: JobFlags,
+    #[command(flatten)]
+    credentials: Credentials,
+    /// The User-Agent header
+    #[arg(long, value_name = "TEXT")]
+    user_agent: Option<String>,
+    /// A PEM file of certificates that are trusted instead of the bundled ones [default: SSL_CERT_FILE of the environment]
+    #[arg(long, value_name = "FILE")]
+    roots: Option<PathBuf>,
+    /// Show no progress and no report
+    #[arg(short, long)]
+    pub quiet: bool,
+}
+
+/// The reason why a command has not done all its work.
+#[derive(Debug, thiserror::Error)]
+pub enum Stopped {
+    #[error("{0}")]
+    Usage(String),
+    #[error("{0}")]
+    Failed(String),
+    #[error("{0}")]
+    Interrupted(&'static str),
+    #[error(transparent)]
+    Node(Box<dyn Error + Send + Sync>),
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// A crawler inside this process.
+pub trait LocalCrawler: Send + Sync {
+    fn tables(&self) -> &TablesHandle;
+
+    fn worker(&self) -> &Worker;
+
+    fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()>;
+}
+
+/// Starts a [`LocalCrawler`] in a data directory.
+pub type StartCrawler =
+    fn(
+        Host,
+        PathBuf,
+        LinksSection,
+        Archives,
+    ) -> BoxFuture<'static, Result<Box<dyn LocalCrawler>, Box<dyn Error + Send + Sync>>>;
+
+impl Stopped {
+    /// Tells a failure, and returns the exit code.
+    pub fn exit(result: Result<(), Stopped>) -> ExitCode {
+        let code = match &result {
+            Ok(()) => return ExitCode::SUCCESS,
+            Err(Stopped::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
+                return ExitCode::SUCCESS;
+            }
+            Err(Stopped::Usage(_) | Stopped::Node(_)) => 2,
+            Err(Stopped::Interrupted(_)) => 130,
+            Err(_) => 1,
+        };
+        result.unwrap_or_else(|why| eprintln!("error: {why}"));
+        ExitCode::from(code)
+    }
+}
+
+impl Local {
+    /// Crawls, tells the report, and lets `finish` use the results. That happens also after an interruption.
+    pub async fn crawl(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        start: StartCrawler,
+        urls: Vec<String>,
+        warc: Option<PathBuf>,
+        finish: impl AsyncFnOnce(&dyn LocalCrawler, &CrawlJob) -> Result<(), Stopped>,
+    ) -> Result<(), Stopped> {
+        let options = Options {
+            urls,
+            archive: warc.is_some(),
+            ..self.job.0.clone()
+        };
+        let options = options.checked().map_err(Stopped::Usage)?;
+        let scratch = os::scratch_folder()?;
+        let data = self
+            .state
+            .as_deref()
+            .map_or(Ok(scratch.path().join("data")), absolute)?;
+        let links = self.config(connection, &options.urls)?;
+        let archives = Archives::File(warc.unwrap_or_default());
+        let crawler = start(host.clone(), data, links, archives)
+            .await
+            .map_err(Stopped::Node)?;
+        let result = async {
+            // The signals are caught before there is a job to pause.
+            let stop = stop_signal();
+            let id = self.begin(crawler.as_ref(), &options).await?;
+            let watched = first(
+                self.watch(host, crawler.as_ref(), &id, stop),
+                crawler.worker().run(crawler.tables().clone()),
+            );
+            let First::One(job) = watched.await else {
+                return Err(Stopped::Failed(
+                    "the crawl's own files cannot be written".to_owned(),
+                ));
+            };
+            let job = job?;
+            let reason = job.reason.clone().unwrap_or_default();
+            if job.status == Status::Failed {
+                return Err(Stopped::Failed(reason));
+            }
+            let finished = finish(crawler.as_ref(), &job).await;
+            if !self.quiet {
+                eprint!("{}", job.report());
+                eprintln!(
+                    "{}: {}{}",
+                    job.status,
+                    job.totals(),
+                    job.reason
+                        .as_ref()
+                        .map_or(String::new(), |why| format!("; {why}"))
+                );
+            }
+            finished.and(match job.status {
+                Status::Paused if reason != INTERRUPTED => Err(Stopped::Failed(reason)),
+                Status::Paused if self.state.is_some() => Err(Stopped::Interrupted(
+                    "the crawl is not complete; the same command goes on",
+                )),
+                Status::Paused => Err(Stopped::Interrupted(
+                    "the crawl is not complete; with --state DIR one can go on later",
+                )),
+                _ => Ok(()),
+            })
+        };
+        let result = result.await;
+        crawler.shutdown().await;
+        result
+    }
+
+    fn config(&self, connection: &Connection, urls: &[String]) -> Result<LinksSection, Stopped> {
+        let mut links = LinksSection::default();
+        links.timeout = connection.timeout.unwrap_or(links.timeout);
+        links.connect_timeout = links.connect_timeout.min(links.timeout);
+        links.user_agent = self.user_agent.clone().unwrap_or_default();
+        links.roots = os::roots_file(self.roots.as_deref())?;
+        self.credentials
+            .tell(SiteSection::default(), &mut links, urls)
+            .map_err(Stopped::Usage)?;
+        Ok(links)
+    }
+
+    /// Starts the job, or resumes the one in the state folder. Returns its id.
+    async fn begin(
+        &self,
+        crawler: &dyn LocalCrawler,
+        options: &Options,
+    ) -> Result<String, Stopped> {
+        let json = serde_json::to_string(options).expect("options encode");
+        let command = match newest(crawler).await? {
+            None => Command::Start(json),
+            Some(job) if job.url == options.urls[0] => Command::Resume {
+                job: job.id,
+                options: Some(json),
+            },
+            Some(job) => {
+                return Err(Stopped::Usage(format!(
+                    "the state folder has the crawl of {}: name another folder",
+                    job.url
+                )));
+            }
+        };
+        let done = crawler
+            .tables()
+            .propose::<Crawls>(None, &command)
+            .await?
+            .outcome;
+        Ok(done
+            .map_err(|refusal| Stopped::Failed(refusal.to_string()))?
+            .job()
+            .unwrap_or_default()
+            .id)
+    }
+
+    /// Waits for the job's end, and pauses it at a signal.
+    async fn watch(
+        &self,
+        host: &Host,
+        crawler: &dyn LocalCrawler,
+        id: &str,
+        stop: impl Future,
+    ) -> Result<CrawlJob, Stopped> {
+        let (mut progress, mut stop) = (Progress::every(host, TELL), pin!(stop));
+        loop {
+            let job = newest(crawler).await?.unwrap_or_default();
+            if job.status != Status::Running {
+                break;
+            }
+            if !self.quiet {
+                let waits = job
+                    .waits
+                    .as_ref()
+                    .map_or(String::new(), |waits| format!("{waits}; "));
+                progress.tell(waits + &job.totals());
+            }
+            if host.timeout(LOOK, &mut stop).await.is_ok() {
+                eprintln!("waiting for the requests under way; another signal stops at once");
+                let pause = Command::Pause {
+                    job: id.to_owned(),
+                    reason: Some(INTERRUPTED.to_owned()),
+                };
+                // It is refused if the job has just ended.
+                let _ = crawler.tables().propose::<Crawls>(None, &pause).await?;
+                break;
+            }
+        }
+        first(crawler.worker().rested(), stop_signal()).await;
+        Ok(newest(crawler).await?.unwrap_or_default())
+    }
+}
+
+/// The reason of a job that a signal has paused.
+const INTERRUPTED: &str = "interrupted";
+
+async fn newest(crawler: &dyn LocalCrawler) -> Result<Option<CrawlJob>, CallError> {
+    Ok(crawler
+        .tables()
+        .read(Consistency::Stale, |reader| newest_jobs(reader, None, 1))
+        .await?
+        .pop())
+}

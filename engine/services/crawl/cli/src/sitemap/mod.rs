@@ -1,0 +1,500 @@
+//! `engine sitemap`: writes and checks sitemaps.
+
+mod out;
+mod pages;
+
+use crate::{Local, LocalCrawler, StartCrawler, Stopped};
+use clap::Args;
+use holdfast_api::{
+    Typed,
+    client::{Call, Effect, decode},
+    typed::{members, request},
+};
+use holdfast_cli::{
+    Connection, Failure, finish,
+    os::{
+        exists,
+        files::{is_folder, read_input, real_path},
+    },
+    print_json,
+};
+use holdfast_crawl::{
+    CrawlJob, Status,
+    api::{
+        FileRequest, JobRequest, Pages, PagesRequest, Show, SitemapFile, SitemapRequest, Sitemaps,
+    },
+    pages_after,
+    sitemap::of_job,
+};
+use holdfast_host::{Host, race::both};
+use holdfast_replica::Consistency;
+use holdfast_web::{
+    address::whole,
+    sitemap::{self, BYTE_LIMIT, File, Gzip, Listing, Omission, Summary, Writer},
+};
+use out::Out;
+use serde_json::json;
+use std::{
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+    sync::mpsc,
+};
+use url::Url;
+
+/// The number of visited pages that are read at once.
+const PAGES: usize = 1000;
+
+/// Write a sitemap from a site, a folder, a list of URLs, a web archive or a crawl job.
+///
+/// It writes sitemap.xml. Above 50,000 URLs or 50 MiB, that is an index of the files sitemap-1.xml.gz, sitemap-2.xml.gz and so on.
+/// Redirects, copies, and pages that are marked noindex or name another canonical URL are left out.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit codes: 0 done, 1 failed, the crawl is too incomplete to replace the sitemap, or a checked file has faults, 2 bad usage, 130 interrupted"
+)]
+pub struct Sitemap {
+    /// A site's URL; a folder of HTML files; a WARC file; or a file with a URL in each line, CSV or JSON, `-` for standard input
+    #[arg(required_unless_present = "job", value_name = "SOURCE")]
+    sources: Vec<String>,
+    /// The folder to write into; its sitemap.xml is replaced, with the parts that an earlier run has listed there
+    #[arg(short, long, value_name = "DIR", default_value = ".")]
+    out: PathBuf,
+    /// The URL of the folder where the sitemap is published; only URLs below it are listed [default: the root of the first URL]
+    #[arg(long, value_name = "URL")]
+    site: Option<String>,
+    /// Take the pages of this crawl job of a server
+    #[arg(long, value_name = "JOB", conflicts_with_all = ["sources", "gzip", "no_gzip"])]
+    job: Option<String>,
+    /// Write an index and compressed files, also for a small site
+    #[arg(long)]
+    gzip: bool,
+    /// Compress nothing
+    #[arg(long, conflicts_with = "gzip")]
+    no_gzip: bool,
+    /// For a folder: list `about.html` as `about`
+    #[arg(long)]
+    clean_urls: bool,
+    /// For a folder: take lastmod from the files' times, unless a page names its own
+    #[arg(long)]
+    mtime: bool,
+    /// Replace the sitemap even if the crawl is incomplete and loses published URLs
+    #[arg(long, conflicts_with = "check")]
+    force: bool,
+    /// Check these sitemap files against the schemas and limits, and write nothing
+    #[arg(long, conflicts_with = "job")]
+    check: bool,
+    #[command(flatten)]
+    pub local: Local,
+}
+
+fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// The totals of a sitemap that is written.
+struct Written {
+    site: String,
+    urls: u64,
+    omitted: String,
+}
+
+impl Written {
+    fn new(base: &Url, summary: &Summary) -> Written {
+        Written {
+            site: base.to_string(),
+            urls: summary.urls,
+            omitted: summary.to_string(),
+        }
+    }
+}
+
+impl Sitemap {
+    pub async fn run(self, host: Host, connection: Connection, start: StartCrawler) -> ExitCode {
+        let site = self.site.as_deref().map(|site| {
+            let url = whole(site).and_then(|site| {
+                Url::parse(&site).map_err(|error| format!("`{site}` is no URL: {error}"))
+            });
+            url.map_err(|why| Stopped::Usage(format!("--site: {why}")))
+        });
+        let is_file = |source: &&String| *source == "-" || exists(source.as_ref());
+        let files = self.sources.iter().filter(is_file).count();
+
+        // A list or a folder states which pages exist. A crawl may have missed some.
+        let is_crawl = files == 0
+            || self
+                .sources
+                .iter()
+                .any(|source| pages::is_archive(source.as_ref()));
+        let mut out = Out::new(&self.out);
+        if is_crawl && !self.force {
+            out.protect();
+        }
+
+        let result = match (site.transpose(), &self.job) {
+            (Err(usage), _) => Err(usage),
+            _ if self
+                .out
+                .extension()
+                .is_some_and(|ending| ending == "xml" || ending == "gz")
+                && !is_folder(&self.out) =>
+            {
+                Err(Stopped::Usage(
+                    "--out names a folder; the file in it is always sitemap.xml".to_owned(),
+                ))
+            }
+            (Ok(site), Some(job)) => {
+                return finish(self.of_server(&host, &connection, job, site, out).await);
+            }
+            _ if connection.names_nodes() => {
+                Err(Stopped::Usage("only --job asks a node".to_owned()))
+            }
+            _ if self.local.job.0.revisit.is_some() => Err(Stopped::Usage(
+                "--revisit never ends: run this again with --state, or use `engine crawl start --publish-sitemap`".to_owned(),
+            )),
+            _ if self.check => self.check_files(),
+            (Ok(site), _) if files == 0 => self.of_site(&host, &connection, start, site, out).await,
+            (Ok(site), _) if files == self.sources.len() => {
+                self.of_files(&host, &connection, site, out).await
+            }
+            _ => Err(Stopped::Usage(
+                "some sources are files and some are not: is a name mistyped?".to_owned(),
+            )),
+        };
+        Stopped::exit(result)
+    }
+
+    fn gzip(&self) -> Gzip {
+        match (self.gzip, self.no_gzip) {
+            (true, _) => Gzip::Always,
+            (_, true) => Gzip::Never,
+            _ => Gzip::Parts,
+        }
+    }
+
+    /// Publishes the staged files, and prints the result.
+    fn conclude(&self, connection: &Connection, out: &Out, written: &Written) -> io::Result<()> {
+        let Written {
+            site,
+            urls,
+            omitted,
+        } = written;
+        if !self.local.quiet || *urls == 0 {
+            eprint!("{omitted}");
+        }
+        if *urls == 0 {
+            return Err(io::Error::other(format!(
+                "there is no page to list below {site}, so nothing was written"
+            )));
+        }
+        out.publish(*urls)?;
+        if connection.json {
+            return print_json(&json!({"site": site, "urls": urls, "files": out.names}));
+        }
+        let parts = match out.names.len() {
+            1 => String::new(),
+            files => format!(" in {} files, with the index", files - 1),
+        };
+        let (path, site) = (out.folder.join("sitemap.xml"), site.trim_end_matches('/'));
+        writeln!(
+            io::stdout(),
+            "{urls} URLs{parts}: {}\nfor robots.txt: Sitemap: {site}/sitemap.xml",
+            path.display()
+        )
+    }
+
+    async fn of_site(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        start: StartCrawler,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Stopped> {
+        let is_list = |source: &&String| {
+            [".csv", ".tsv", ".json", ".jsonl", ".warc", ".warc.gz"]
+                .iter()
+                .any(|end| source.ends_with(end))
+        };
+        if let Some(missing) = self
+            .sources
+            .iter()
+            .filter(|source| !source.contains("://"))
+            .find(is_list)
+        {
+            return Err(Stopped::Usage(format!("there is no file `{missing}`")));
+        }
+        let write = async |crawler: &dyn LocalCrawler, job: &CrawlJob| {
+            // A part of a site must not replace its whole sitemap.
+            if job.status == Status::Finished {
+                if job.waiting > 0 {
+                    out.replacement.mark_unfinished();
+                    eprintln!(
+                        "warning: the sitemap is not complete: a budget has left {} URLs unread",
+                        job.waiting
+                    );
+                }
+                let made = of_job(host, crawler.tables(), &job.id, site, self.gzip()).await;
+                let made = made.map_err(|problem| Stopped::Failed(problem.detail))?;
+                made.files
+                    .iter()
+                    .try_for_each(|(name, bytes)| out.stage(name, bytes))?;
+                add_local_visits(crawler, job, &mut out).await?;
+                self.conclude(connection, &out, &Written::new(&made.base, &made.summary))?;
+            }
+            Ok(())
+        };
+        self.local
+            .crawl(host, connection, start, self.sources.clone(), None, write)
+            .await
+    }
+
+    async fn of_server(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        job: &str,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Failure> {
+        let client = connection
+            .client_for(host, Some(std::time::Duration::from_secs(600)))
+            .await?;
+        let asked = SitemapRequest {
+            job: job.to_owned(),
+            site: site.map(String::from),
+        };
+        let listed = client.ask::<Sitemaps>(&asked).await?;
+        for file in listed.files {
+            let wanted = FileRequest {
+                job: asked.job.clone(),
+                name: file.name,
+                site: asked.site.clone(),
+            };
+            let (target, _) = request(SitemapFile::PATH, &SitemapFile::OPERATION, members(&wanted));
+            let answer = client
+                .send(&Call::new(http::Method::GET, target, Effect::Read))
+                .await?;
+            if !answer.status.is_success() {
+                decode::<()>(&answer)?;
+            }
+            out.stage(&wanted.name, &answer.body)?;
+        }
+
+        let shown = client
+            .ask::<Show>(&JobRequest {
+                job: job.to_owned(),
+            })
+            .await?;
+        if shown.waiting > 0 {
+            out.replacement.mark_unfinished();
+        }
+        let mut visits = PagesRequest {
+            job: shown.id,
+            ..PagesRequest::default()
+        };
+        while out.replacement.has_missing() {
+            let response = client.ask::<Pages>(&visits).await?;
+            out.add_visits(&response.pages);
+            visits.cursor = response.next;
+            if visits.cursor.is_none() {
+                break;
+            }
+        }
+
+        Ok(self.conclude(
+            connection,
+            &out,
+            &Written {
+                site: listed.site,
+                urls: listed.urls,
+                omitted: listed.omitted,
+            },
+        )?)
+    }
+
+    /// Reads on one thread, and compresses and writes on another.
+    async fn of_files(
+        &self,
+        host: &Host,
+        connection: &Connection,
+        site: Option<Url>,
+        mut out: Out,
+    ) -> Result<(), Stopped> {
+        let (full, waiting) = mpsc::sync_channel::<File>(2);
+        let source = pages::Source {
+            paths: self.sources.iter().map(PathBuf::from).collect(),
+            clean_urls: self.clean_urls,
+            mtime: self.mtime,
+            news: self.local.job.0.news.clone(),
+        };
+        let filter = self.local.job.0.url_filter().map_err(Stopped::Usage)?;
+        let mut filling = Filling {
+            site,
+            gzip: self.gzip(),
+            writer: None,
+            full,
+            filter: Box::new(filter),
+            ignored: self.local.job.0.ignore_parameters.clone(),
+        };
+        let (mut read, mut stored) = (None, None);
+        let reading = host.blocking(move |_| {
+            let statuses = source.read(&mut filling)?;
+            filling.finish().map(|written| (written, statuses))
+        });
+        let storing = host.blocking(move |_| {
+            let all = waiting
+                .into_iter()
+                .try_for_each(|file| out.stage(&file.name.clone(), &file.into_bytes()));
+            all.map(|()| out)
+        });
+        both(async { read = Some(reading.await) }, async {
+            stored = Some(storing.await)
+        })
+        .await;
+        let mut out = stored.expect("it has ended")?;
+        let (written, statuses) = read.expect("it has ended")?;
+        for (url, status) in statuses {
+            out.replacement.add_response(&url, Some(status));
+        }
+        Ok(self.conclude(connection, &out, &written)?)
+    }
+
+    /// Checks the files, and the parts of an index that lie beside it.
+    fn check_files(&self) -> Result<(), Stopped> {
+        let mut faulty = 0;
+        for source in &self.sources {
+            if source.contains("://") {
+                return Err(Stopped::Usage(format!(
+                    "--check reads files: download {source} first"
+                )));
+            }
+            for part in check_file(source.as_ref(), &mut faulty)? {
+                let path = Path::new(source).with_file_name(&part);
+                match real_path(&path).is_some() {
+                    true => drop(check_file(&path, &mut faulty)?),
+                    false => writeln!(
+                        io::stdout(),
+                        "{source}: {part} is not beside it, and was not checked"
+                    )?,
+                }
+            }
+        }
+        match faulty {
+            0 => Ok(()),
+            _ => Err(Stopped::Failed(format!("files with faults: {faulty}"))),
+        }
+    }
+}
+
+/// Reads the results of a crawl in this process, as far as they are needed to account for published URLs.
+async fn add_local_visits(
+    crawler: &dyn LocalCrawler,
+    job: &CrawlJob,
+    out: &mut Out,
+) -> Result<(), Stopped> {
+    let mut after = 0;
+    while out.replacement.has_missing() {
+        let id = job.id.clone();
+        let read = crawler.tables().read(Consistency::Stale, move |reader| {
+            pages_after(reader, &id, after, PAGES)
+        });
+        let pages = read.await?;
+        let Some(last) = pages.last() else { break };
+        after = last.number;
+        out.add_visits(&pages);
+    }
+    Ok(())
+}
+
+/// Prints the verdict on a file, and counts it if it has faults. Returns the names of its parts if it is an index.
+fn check_file(path: &Path, faulty: &mut usize) -> io::Result<Vec<String>> {
+    let (name, mut out) = (path.display(), io::stdout().lock());
+    let mut bytes = read_input(path, 2 * BYTE_LIMIT as u64).map_err(in_file(path))?;
+    if bytes.starts_with(&holdfast_web::gzip::MAGIC) {
+        let packed = std::mem::take(&mut bytes);
+        let mut unpacked =
+            flate2::read::MultiGzDecoder::new(&packed[..]).take(BYTE_LIMIT as u64 + 1);
+        unpacked.read_to_end(&mut bytes).map_err(in_file(path))?;
+    }
+    let checked = sitemap::check(&bytes);
+    for fault in &checked.faults {
+        writeln!(out, "{name}:{}: {}", fault.line, fault.message)?;
+    }
+    match checked.faults.is_empty() {
+        true => writeln!(out, "{name}: valid, {} entries", checked.entries)?,
+        false => *faulty += 1,
+    }
+    Ok(checked
+        .parts
+        .iter()
+        .filter_map(|url| url.rsplit('/').next())
+        .map(str::to_owned)
+        .collect())
+}
+
+/// A sitemap that is filled from files. Unless its site was named, the first URL decides it.
+struct Filling {
+    site: Option<Url>,
+    gzip: Gzip,
+    writer: Option<Writer>,
+    full: mpsc::SyncSender<File>,
+    filter: Box<dyn Fn(&str) -> bool + Send>,
+    /// Parameters that are removed from URLs.
+    ignored: Vec<String>,
+}
+
+impl Filling {
+    fn add(&mut self, page: Result<Listing, (Omission, String)>) -> io::Result<()> {
+        let url = page.as_ref().map_or_else(|(_, url)| url, |page| &page.url);
+        if !(self.filter)(url) {
+            return Ok(());
+        }
+        if self.site.is_none() {
+            // A title may stand above the first URL.
+            if !url.contains(['/', '.']) || url.trim().contains(' ') && !url.contains("://") {
+                return Ok(());
+            }
+            let root = whole(url)
+                .ok()
+                .and_then(|url| Url::parse(&url).and_then(|url| url.join("/")).ok());
+            let unknown = || {
+                io::Error::other(format!(
+                    "`{url}` does not name its site: say it with --site https://example.com/"
+                ))
+            };
+            self.site = Some(root.ok_or_else(unknown)?);
+        }
+        let site = self.site.as_ref().expect("it was set");
+        let writer = self
+            .writer
+            .get_or_insert_with(|| Writer::new(site, self.gzip));
+        match page {
+            Ok(mut page) => {
+                if !self.ignored.is_empty()
+                    && let Ok(url) = site.join(&page.url)
+                    && url.query().is_some()
+                {
+                    page.url = holdfast_web::urls::canonical(&url, &self.ignored);
+                }
+                writer.add(page).map_or(Ok(()), |file| {
+                    self.full.send(file).map_err(io::Error::other)
+                })
+            }
+            Err((why, url)) => {
+                writer.omit(why, &url);
+                Ok(())
+            }
+        }
+    }
+
+    fn finish(self) -> Result<Written, Stopped> {
+        let nothing = || Stopped::Failed("no page was found, so nothing was written".to_owned());
+        let (site, writer) = self.site.zip(self.writer).ok_or_else(nothing)?;
+        let (files, summary) = writer.finish();
+        files
+            .into_iter()
+            .try_for_each(|file| self.full.send(file).map_err(io::Error::other))?;
+        Ok(Written::new(&site, &summary))
+    }
+}

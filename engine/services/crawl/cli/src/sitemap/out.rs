@@ -1,0 +1,103 @@
+//! The folder that a sitemap is written into. Its files change only when the whole new sitemap is ready.
+
+use super::in_file;
+use holdfast_cli::os::files::{create_folder, read_input, remove_file, replace_file};
+use holdfast_crawl::{CrawledPage, Outcome};
+use holdfast_web::sitemap::{BYTE_LIMIT, File, Replacement};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+pub(super) struct Out {
+    pub folder: PathBuf,
+    /// The names of the new files.
+    pub names: Vec<String>,
+    /// Accepts any new sitemap until [`Out::protect`] is called.
+    pub replacement: Replacement,
+    /// The `sitemap.xml` that was there before.
+    earlier: String,
+}
+
+fn read_if_present(path: &Path) -> Vec<u8> {
+    read_input(path, BYTE_LIMIT as u64).unwrap_or_default()
+}
+
+impl Out {
+    pub fn new(folder: &Path) -> Out {
+        let earlier = read_if_present(&folder.join("sitemap.xml"));
+        Out {
+            folder: folder.to_owned(),
+            names: Vec::new(),
+            replacement: Replacement::default(),
+            earlier: String::from_utf8(earlier).unwrap_or_default(),
+        }
+    }
+
+    /// Reads the published sitemap, so that an incomplete crawl cannot replace it.
+    pub fn protect(&mut self) {
+        self.replacement.add_published(self.earlier.as_bytes());
+        for name in File::parts_of(&self.earlier) {
+            self.replacement
+                .add_published(&read_if_present(&self.folder.join(name)));
+        }
+    }
+
+    /// Writes a file under a temporary name.
+    pub fn stage(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        if name != "sitemap.xml" && !File::is_part(name) {
+            return Err(io::Error::other(format!(
+                "`{name}` is no name of a sitemap's file"
+            )));
+        }
+        create_folder(&self.folder).map_err(in_file(&self.folder))?;
+        self.names.push(name.to_owned());
+        self.replacement.add_new(bytes);
+
+        let path = self.staged(name);
+        replace_file(&path, bytes).map_err(in_file(&path))
+    }
+
+    fn staged(&self, name: &str) -> PathBuf {
+        self.folder.join(format!("{name}.new"))
+    }
+
+    /// Records the results of a crawl, after all files are staged.
+    pub fn add_visits(&mut self, pages: &[CrawledPage]) {
+        for page in pages {
+            match page.outcome {
+                Outcome::Forbidden | Outcome::Excluded => self.replacement.exclude(&page.url),
+                _ => self.replacement.add_response(&page.url, page.status),
+            }
+        }
+    }
+
+    /// Replaces the files that have changed, and removes the parts that the index no longer names.
+    pub fn publish(&self, urls: u64) -> io::Result<()> {
+        self.replacement.check(urls).map_err(|incomplete| {
+            io::Error::other(format!(
+                "{} is unchanged: {incomplete}. Try again later, or replace it with --force",
+                self.folder.join("sitemap.xml").display()
+            ))
+        })?;
+
+        for name in &self.names {
+            let path = self.folder.join(name);
+            read_input(&self.staged(name), BYTE_LIMIT as u64)
+                .and_then(|bytes| replace_file(&path, &bytes))
+                .map_err(in_file(&path))?;
+        }
+        File::parts_of(&self.earlier)
+            .filter(|name| !self.names.iter().any(|own| own == name))
+            .try_for_each(|name| remove_file(&self.folder.join(name)))
+    }
+}
+
+impl Drop for Out {
+    fn drop(&mut self) {
+        for name in &self.names {
+            // A leftover is harmless: no index names it, and the next run replaces it.
+            let _ = remove_file(&self.staged(name));
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! `engine warc`: reads web archives.
+
+use crate::Stopped;
+use clap::Args;
+use holdfast_cli::{Connection, os::files::open_input, print_json};
+use holdfast_http::Decoder;
+use holdfast_web::warc::{Message, Reader, Record};
+use http::{HeaderMap, HeaderValue, header};
+use serde_json::json;
+use std::{
+    io::{self, Write},
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+/// The most bytes of a body once it is decoded.
+const BODY_BYTES: usize = 512 << 20;
+
+/// List and check the records of web archives (WARC), or print one page.
+///
+/// Each line has a record's date, type, HTTP status and URL. Digests are checked.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit codes: 0 all records are whole, 1 one is not, or the page is not there"
+)]
+pub struct Warc {
+    /// Files of any WARC version, compressed or not; `-` reads standard input
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Print the body of the last response for this URL
+    #[arg(long, value_name = "URL")]
+    get: Option<String>,
+}
+
+/// Passes on the records of an archive.
+pub fn read(path: &Path, mut each: impl FnMut(Record) -> io::Result<()>) -> Result<(), Stopped> {
+    let failed =
+        |why: &dyn std::fmt::Display| Stopped::Failed(format!("{}: {why}", path.display()));
+    let mut records = open_input(path)
+        .and_then(Reader::new)
+        .map_err(|error| failed(&error))?
+        .peekable();
+    records.peek().ok_or_else(|| failed(&"it is empty"))?;
+    records.try_for_each(|record| Ok(each(record.map_err(|error| failed(&error))?)?))
+}
+
+/// Returns the body of a response without its codings.
+pub fn body(message: &Message<'_>) -> io::Result<Vec<u8>> {
+    let coding = message
+        .header("Content-Encoding")
+        .and_then(|coding| HeaderValue::from_str(coding).ok());
+    let headers = HeaderMap::from_iter(coding.map(|coding| (header::CONTENT_ENCODING, coding)));
+    let (mut decoder, mut body) = (
+        Decoder::for_headers(&headers).map_err(io::Error::other)?,
+        Vec::new(),
+    );
+    let mut keep = |piece: &[u8]| {
+        body.extend_from_slice(piece);
+        if body.len() > BODY_BYTES {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    };
+    match decoder
+        .push(&message.unchunked(), &mut keep)
+        .map_err(io::Error::other)?
+    {
+        ControlFlow::Continue(()) => Ok(body),
+        ControlFlow::Break(()) => Err(io::Error::other("the body has more than 512 MiB")),
+    }
+}
+
+impl Warc {
+    pub fn run(self, connection: &Connection) -> ExitCode {
+        Stopped::exit(match &self.get {
+            Some(url) => self.get(url),
+            None => self.list(connection),
+        })
+    }
+
+    fn get(&self, url: &str) -> Result<(), Stopped> {
+        let (wanted, mut found) = (
+            url::Url::parse(url).map_or(url.to_owned(), String::from),
+            None,
+        );
+        for path in &self.files {
+            read(path, |record| {
+                if matches!(record.kind(), "response" | "resource")
+                    && record
+                        .target()
+                        .is_some_and(|own| own == wanted || own == url)
+                {
+                    found = Some(record);
+                }
+                Ok(())
+            })?;
+        }
+        let record =
+            found.ok_or_else(|| Stopped::Failed(format!("there is no response for {wanted}")))?;
+        if let Some(fault) = record.fault() {
+            return Err(Stopped::Failed(format!(
+                "the record of {wanted} is damaged: {fault}"
+            )));
+        }
+        if let Some(target) = record
+            .message()
+            .as_ref()
+            .and_then(|message| message.header("Location"))
+        {
+            eprintln!("it redirects to {target}");
+        }
+        let decoded = record.message().map(|message| body(&message)).transpose()?;
+        io::stdout().write_all(decoded.as_ref().unwrap_or(&record.block))?;
+        match record.field("WARC-Truncated") {
+            Some(why) => Err(Stopped::Failed(format!(
+                "the archive has only the beginning of this body: it is truncated ({why})"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn list(&self, connection: &Connection) -> Result<(), Stopped> {
+        let mut faults = 0;
+        for path in &self.files {
+            let mut number = 0;
+            read(path, |record| {
+                number += 1;
+                if let Some(fault) = record.fault() {
+                    eprintln!("{}: record {number}: {fault}", path.display());
+                    faults += 1;
+                }
+                let (date, kind, url) = (record.field("WARC-Date"), record.kind(), record.target());
+                let status = record.message().and_then(|message| message.status);
+                let is_cut = record.field("WARC-Truncated").is_some();
+                if connection.json {
+                    return print_json(
+                        &json!({"date": date, "type": kind, "status": status, "url": url, "bytes": record.block.len(), "truncated": is_cut}),
+                    );
+                }
+                let status = status.map_or("-".to_owned(), |status| status.to_string());
+                writeln!(
+                    io::stdout(),
+                    "{}\t{kind}\t{status}\t{}{}",
+                    date.unwrap_or("-"),
+                    url.unwrap_or("-"),
+                    if is_cut { "\ttruncated" } else { "" }
+                )
+            })?;
+        }
+        match faults {
+            0 => Ok(()),
+            _ => Err(Stopped::Failed(format!("damaged records: {faults}"))),
+        }
+    }
+}

@@ -1,0 +1,379 @@
+//! The commands of `engine experiments` that read or write files. The others are derived from the operations.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+use clap::{Args, Subcommand};
+use holdfast_api::{client::decode, percent_encode};
+use holdfast_cli::{
+    Connection, Failure, finish,
+    os::{
+        Output,
+        files::{files_within, is_folder, open_input, read_input},
+    },
+    print_json,
+    upload::{about, upload},
+};
+use holdfast_client::{Call, ClientError, Effect};
+use holdfast_experiment::{
+    Design, Exposed, Horizon, Report, Sizing,
+    events::{self, Kind, Options, Row},
+};
+use holdfast_experiments::api::{EVENTS_PATH, EXPOSURES_PATH, Taken};
+use holdfast_host::Host;
+use http::Method;
+use std::{
+    io::{self, Read, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+    sync::Arc,
+    time::Duration,
+};
+
+/// The longest time that a node may take for a report.
+const PATIENCE: Duration = Duration::from_secs(900);
+const MAX_PLAN_BYTES: u64 = 1 << 20;
+const SAMPLE: &str = r#"A plan, in JSON or YAML:
+  {"id": "checkout", "variants": ["control", "treatment"], "window": "7d",
+   "metrics": [{"name": "converted", "kind": "proportion", "event": "purchase"}]}
+Exposures have the columns time, unit and variant. Events have time, unit and event, and may have value and id."#;
+
+#[derive(Debug, Subcommand)]
+pub enum Experiments {
+    /// Analyse the files in a folder, without a server
+    #[command(alias = "analyze", after_help = SAMPLE)]
+    Analyse {
+        /// A folder with plan.json or plan.yaml, and files or folders whose names begin with `exposures` and `events`
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+        /// The plan, if it is not in the folder
+        #[arg(long, value_name = "FILE")]
+        plan: Option<PathBuf>,
+        /// The time at which the files end, if the experiment still runs [default: the files are complete]
+        #[arg(long, value_name = "TIME")]
+        as_of: Option<String>,
+        #[command(flatten)]
+        choices: Choices,
+        #[command(flatten)]
+        form: Form,
+    },
+    /// Check a plan, and tell the units and days that it needs, without a server
+    #[command(after_help = SAMPLE)]
+    Power {
+        /// The plan. Its metrics need `baseline` and `effect`
+        plan: PathBuf,
+    },
+    /// Tell whether the split is healthy, what changed, how sure that is, and what to do next
+    Report {
+        /// The experiment
+        id: String,
+        #[command(flatten)]
+        form: Form,
+    },
+    /// Store exposures: time, unit and variant. A unit counts from its first one
+    Exposures {
+        /// The experiment, if the files have no such column
+        #[arg(long, value_name = "ID")]
+        experiment: Option<String>,
+        #[command(flatten)]
+        files: Files,
+    },
+    /// Store events: time, unit, event, and perhaps value and id. An event that comes again counts once
+    Events(Files),
+}
+
+#[derive(Debug, Args)]
+pub struct Files {
+    /// CSV, JSON lines or a JSON array; `-` reads standard input
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    #[command(flatten)]
+    choices: Choices,
+}
+
+#[derive(Debug, Args)]
+pub struct Choices {
+    /// The zone of times that name none, such as Europe/Paris [default: UTC]
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
+    /// The order of day and month, where no date proves it
+    #[arg(long, value_parser = ["dmy", "mdy"])]
+    dates: Option<String>,
+    /// The decimal mark, where no number proves it
+    #[arg(long, value_parser = ["point", "comma"])]
+    decimal: Option<String>,
+    /// The names of columns that are not guessed, such as unit=customer,value=total
+    #[arg(long, value_name = "FIELD=NAME", value_delimiter = ',')]
+    columns: Vec<String>,
+    /// A faulty row refuses the whole file, or is left out [default: refuse]
+    #[arg(long, value_parser = ["refuse", "skip"])]
+    on_error: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Form {
+    /// Also write the report as a page with plots; `-` prints only that
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+    /// Print only the queries that give the metrics in Spark or Trino
+    #[arg(long)]
+    sql: bool,
+}
+
+impl Choices {
+    fn words(&self) -> [(&'static str, Option<&str>); 4] {
+        let all = [
+            ("time_zone", &self.time_zone),
+            ("dates", &self.dates),
+            ("decimal", &self.decimal),
+            ("on_error", &self.on_error),
+        ];
+        all.map(|(name, value)| (name, value.as_deref()))
+    }
+
+    /// Returns a plan's options with these choices.
+    fn over(&self, options: &Options) -> Result<Options, Failure> {
+        let mut all = serde_json::to_value(options).expect("options encode");
+        for (name, value) in self.words() {
+            value.into_iter().for_each(|value| all[name] = value.into());
+        }
+        let mut options: Options =
+            serde_json::from_value(all).expect("the command line was checked");
+        for pair in &self.columns {
+            let wrong = || {
+                Failure::Invalid("--columns: write FIELD=NAME, such as unit=customer".to_owned())
+            };
+            let (field, name) = pair.split_once('=').ok_or_else(wrong)?;
+            options
+                .columns
+                .insert(field.trim().to_owned(), name.trim().to_owned());
+        }
+        options.check().map(|()| options).map_err(Failure::Invalid)
+    }
+}
+
+impl Form {
+    /// Prints a report. `json` is the report in that form, if it was asked for.
+    fn print(&self, report: &Report, json: Option<&[u8]>) -> Result<(), Failure> {
+        let mut out = io::stdout();
+        match self.html.as_deref() {
+            Some(file) if file == Path::new("-") => {
+                return Ok(out.write_all(report.html().as_bytes())?);
+            }
+            Some(file) => {
+                let mut page = Output::open(Some(file))?;
+                page.write_all(report.html().as_bytes())?;
+                page.finish()?;
+            }
+            None => {}
+        }
+        Ok(match json {
+            _ if self.sql => out.write_all(report.sql().as_bytes()),
+            Some(json) => out.write_all(&[json.trim_ascii_end(), b"\n"].concat()),
+            None => out.write_all(report.text().as_bytes()),
+        }?)
+    }
+}
+
+impl Experiments {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        let (host, connection) = (&host, &connection);
+        finish(match self {
+            Experiments::Analyse {
+                folder,
+                plan,
+                as_of,
+                choices,
+                form,
+            } => analyse(&folder, plan.as_deref(), as_of.as_deref(), &choices).and_then(|report| {
+                let json = connection
+                    .json
+                    .then(|| serde_json::to_vec(&report).expect("a report encodes"));
+                form.print(&report, json.as_deref())
+            }),
+            Experiments::Power { plan } => power(&plan, connection),
+            Experiments::Report { id, form } => report(&id, &form, host, connection).await,
+            Experiments::Exposures { experiment, files } => {
+                files
+                    .send(EXPOSURES_PATH, experiment.as_deref(), host, connection)
+                    .await
+            }
+            Experiments::Events(files) => files.send(EVENTS_PATH, None, host, connection).await,
+        })
+    }
+}
+
+fn design(file: &Path) -> Result<Design, Failure> {
+    let bytes = read_input(file, MAX_PLAN_BYTES).map_err(|error| about(file, error))?;
+    Design::read(&holdfast_money::text::decode(&bytes)).map_err(|why| about(file, why))
+}
+
+fn power(plan: &Path, connection: &Connection) -> Result<(), Failure> {
+    let sizing = Sizing::of(&design(plan)?).map_err(|why| about(plan, why))?;
+    Ok(match connection.json {
+        true => print_json(&sizing),
+        false => io::stdout().write_all(sizing.text().as_bytes()),
+    }?)
+}
+
+async fn report(
+    id: &str,
+    form: &Form,
+    host: &Host,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    let target = format!(
+        "/v1/experiments/{}/report",
+        percent_encode(id.as_bytes()).replace('/', "%2F")
+    );
+    let client = connection.client_for(host, Some(PATIENCE)).await?;
+    let reply = client
+        .send(&Call::new(Method::GET, target, Effect::Read))
+        .await?;
+    form.print(&decode(&reply)?, connection.json.then_some(&reply.body[..]))
+}
+
+impl Files {
+    async fn send(
+        &self,
+        path: &str,
+        experiment: Option<&str>,
+        host: &Host,
+        connection: &Connection,
+    ) -> Result<(), Failure> {
+        let columns = Some(self.choices.columns.join(",")).filter(|list| !list.is_empty());
+        let parameters = [
+            &self.choices.words()[..],
+            &[("columns", columns.as_deref()), ("experiment", experiment)],
+        ]
+        .concat();
+        for file in &self.files {
+            let taken: Taken = upload(host, connection, file, path, &parameters)
+                .await
+                .map_err(|failure| match failure {
+                    Failure::Client(error @ ClientError::Refused(_)) => about(file, error),
+                    other => other,
+                })?;
+            if connection.json {
+                print_json(&taken)?;
+                continue;
+            }
+            taken
+                .notes
+                .iter()
+                .for_each(|note| eprintln!("{}: {note}", file.display()));
+            writeln!(
+                io::stdout(),
+                "{}: {} rows are stored, {} left out",
+                file.display(),
+                taken.rows,
+                taken.skipped
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads a file, which may be packed with gzip. Returns its notes.
+fn read(
+    file: &Path,
+    kind: Kind,
+    options: &Options,
+    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+) -> Result<Vec<String>, Failure> {
+    let mut source: Box<dyn Read> = open_input(file).map_err(|error| about(file, error))?;
+    if file
+        .extension()
+        .is_some_and(|ending| ending.eq_ignore_ascii_case("gz"))
+    {
+        source = Box::new(flate2::read::MultiGzDecoder::new(source));
+    }
+    let summary =
+        events::read(kind, &mut source, options, each).map_err(|fault| about(file, fault))?;
+    summary
+        .notes
+        .iter()
+        .for_each(|note| eprintln!("{}: {note}", file.display()));
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    Ok(Vec::from_iter((summary.skipped > 0).then(|| {
+        format!("{} faulty rows of {name} are left out.", summary.skipped)
+    })))
+}
+
+fn analyse(
+    folder: &Path,
+    plan: Option<&Path>,
+    as_of: Option<&str>,
+    choices: &Choices,
+) -> Result<Report, Failure> {
+    if !is_folder(folder) {
+        return Err(about(
+            folder,
+            "is no folder. Give one with a plan, exposures and events: --help has a sample",
+        ));
+    }
+    let all = files_within(folder).map_err(|error| about(folder, error))?;
+    let named = |begin: &str, sample: &str| {
+        let is_named = |file: &&PathBuf| {
+            let inner = file.strip_prefix(folder).unwrap_or(file);
+            let is_hidden = file
+                .file_name()
+                .is_some_and(|name| name.to_string_lossy().starts_with(['.', '_', '~']));
+            inner.to_string_lossy().to_lowercase().starts_with(begin) && !is_hidden
+        };
+        let found: Vec<&PathBuf> = all.iter().filter(is_named).collect();
+        (!found.is_empty())
+            .then_some(found)
+            .ok_or_else(|| about(folder, format!("has no {sample}: --help has a sample")))
+    };
+    let design = design(plan.map_or_else(
+        || named("plan.", "plan.json").map(|found| found[0].as_path()),
+        Ok,
+    )?)?;
+    let (exposures, events) = (
+        named("exposure", "exposures.csv")?,
+        named("event", "events.csv")?,
+    );
+    let mut options = choices.over(&design.plan.files)?;
+    if let Some(attribute) = &design.plan.cluster {
+        options
+            .columns
+            .entry("cluster".to_owned())
+            .or_insert(attribute.clone());
+    }
+    let as_of = as_of
+        .map(|time| events::parse_time(time, &options))
+        .transpose()
+        .map_err(|why| Failure::Invalid(format!("--as-of: {why}")))?;
+    let (mut exposed, mut warnings) = (
+        Exposed::new(
+            Arc::new(design),
+            as_of.map_or(Horizon::Whole, Horizon::Running),
+        ),
+        Vec::new(),
+    );
+    for file in exposures {
+        warnings.extend(read(file, Kind::Exposures, &options, &mut |row| {
+            exposed.take(row)
+        })?);
+    }
+    let mut join = exposed.join();
+    loop {
+        for file in &events {
+            let mut take = |row: &Row<'_>| {
+                join.take(row);
+                Ok(())
+            };
+            warnings.extend(
+                read(file, Kind::Events, &options, &mut take)?
+                    .into_iter()
+                    .filter(|new| !warnings.contains(new))
+                    .collect::<Vec<_>>(),
+            );
+        }
+        if !join.end_pass() {
+            break;
+        }
+    }
+    let mut report = join.report();
+    report.warnings.extend(warnings);
+    Ok(report)
+}

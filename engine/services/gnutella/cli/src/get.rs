@@ -1,0 +1,279 @@
+//! `engine gnutella get` and `engine gnutella downloads`.
+
+use super::{Failure, Node, counted, word};
+use clap::Args;
+use holdfast_api::units::{format_bytes, format_duration, parse_duration};
+use holdfast_cli::os::files::{Draft, is_folder, is_taken, real_path};
+use holdfast_client::{Call, Effect};
+use holdfast_gnutella_service::{
+    DownloadState, DownloadStatus, Magnet, Sha1, SourceState,
+    api::{
+        self, DownloadName, DownloadQuery, DownloadRequest, GetDownload, RemoveDownload,
+        StartDownload,
+    },
+    file_name,
+};
+use http::Method;
+use http_body_util::BodyExt;
+use serde::Serialize;
+use sha1::Digest;
+use std::{
+    io::{self, IsTerminal},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// Download a file by its hash
+///
+/// The node fetches and verifies the file, and keeps it. This command then copies it here, and checks the hash again.
+#[derive(Debug, Args)]
+pub struct Get {
+    /// The SHA-1 that a search printed, or a magnet link
+    #[arg(value_name = "HASH")]
+    file: Magnet,
+    /// The file to write, or the folder to put it into [default: the file's own name]
+    #[arg(short, long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Replace a file of that name
+    #[arg(long)]
+    force: bool,
+    /// The longest time to wait while no source sends anything
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
+    wait: Duration,
+}
+
+#[derive(Serialize)]
+struct Got {
+    hash: String,
+    bytes: u64,
+    file: PathBuf,
+}
+
+impl Get {
+    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+        let (hash, out) = (self.file.hash, self.out.clone().unwrap_or_default());
+        let named = self.out.clone().filter(|out| !is_folder(out));
+        match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
+            Some(b"-") => {
+                return Err(Failure::Invalid(
+                    "-o needs a file, since the bytes are checked only at their end".to_owned(),
+                ));
+            }
+            Some([.., b'/']) => {
+                return Err(Failure::Invalid(format!(
+                    "there is no folder {}",
+                    out.display()
+                )));
+            }
+            _ => {}
+        }
+        // A wrong path shows before the download, not after it.
+        named.as_deref().map(|file| self.draft(file)).transpose()?;
+        let request = DownloadRequest {
+            hash: hash.to_string(),
+            name: self.file.name.clone(),
+        };
+        let status = node.client.ask::<StartDownload>(&request).await?;
+        let status = self.follow(node, status).await?;
+        for source in status
+            .sources
+            .iter()
+            .filter(|source| source.state == SourceState::Lied)
+        {
+            eprintln!(
+                "warning: {} sent wrong bytes, which were replaced",
+                source.address
+            );
+        }
+        let name = [self.file.name.as_deref(), Some(&status.name)]
+            .into_iter()
+            .flatten()
+            .find_map(file_name);
+        let file = named.unwrap_or_else(|| out.join(name.unwrap_or_else(|| hash.to_string())));
+        let mut draft = self.draft(&file)?;
+        let bytes = copy(node, hash, &mut draft).await?;
+        self.check(&file)?;
+        draft.finish()?;
+        let got = Got {
+            hash: hash.to_string(),
+            bytes,
+            file,
+        };
+        Ok(node.print(&got, |got| {
+            format!(
+                "{}\t{}\t{}",
+                got.file.display(),
+                format_bytes(got.bytes),
+                got.hash
+            )
+        })?)
+    }
+
+    fn check(&self, file: &Path) -> Result<(), Failure> {
+        let fault = match is_taken(file) {
+            true if real_path(file).is_none() => "is not a regular file: name another with -o",
+            true if !self.force => "exists: name another file with -o, or replace it with --force",
+            _ => return Ok(()),
+        };
+        Err(Failure::Incomplete(format!("{} {fault}", file.display())))
+    }
+
+    fn draft(&self, file: &Path) -> Result<Draft, Failure> {
+        self.check(file)?;
+        Draft::begin_public(file)
+            .map_err(|error| Failure::Incomplete(format!("{}: {error}", file.display())))
+    }
+
+    /// Waits until the node has the file.
+    async fn follow(
+        &self,
+        node: &Node,
+        mut status: DownloadStatus,
+    ) -> Result<DownloadStatus, Failure> {
+        let (host, is_watched) = (node.client.host(), io::stderr().is_terminal());
+        let query = DownloadQuery {
+            hash: status.hash.clone(),
+            wait: true,
+        };
+        let (mut active_at, mut has_told) = (host.now(), false);
+        while !status.state.is_over() && host.now().since(active_at) < self.wait {
+            if is_watched {
+                eprint!("\r\x1b[K{}", progress(&status));
+            }
+            let before = received(&status);
+            status = node.client.ask::<GetDownload>(&query).await?;
+            if status.state == DownloadState::Queued
+                && !is_watched
+                && !std::mem::replace(&mut has_told, true)
+            {
+                eprintln!("waiting for other downloads of the node");
+            }
+            if received(&status) != before
+                || matches!(
+                    status.state,
+                    DownloadState::Queued | DownloadState::Checking
+                )
+            {
+                active_at = host.now();
+            }
+        }
+        if is_watched {
+            eprint!("\r\x1b[K");
+        }
+        if status.state == DownloadState::Done {
+            return Ok(status);
+        }
+        let notes = status.sources.iter().filter_map(|source| {
+            Some(format!("\n  {}: {}", source.address, source.note.as_ref()?))
+        });
+        let notes = String::from_iter(notes.take(10));
+        let what = match status.sources.is_empty() {
+            true if node
+                .client
+                .ask::<api::Peers>(&api::Nothing {})
+                .await?
+                .links
+                .is_empty() =>
+            {
+                "the node has no peer, so no source was found"
+            }
+            true => "no source was found",
+            false => "no source has sent anything",
+        };
+        Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
+            let (wait, hash) = (format_duration(self.wait), &status.hash);
+            format!("{what} in {wait}. The node keeps trying: run this command again, or `engine gnutella downloads --remove {hash}`{notes}")
+        })))
+    }
+}
+
+fn received(status: &DownloadStatus) -> u64 {
+    status.sources.iter().map(|source| source.bytes).sum()
+}
+
+/// Copies a finished download from the node, and checks its hash. Returns its length.
+async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure> {
+    let client = &node.client;
+    let mut opened = client
+        .open(&Call::new(Method::GET, api::file_path(hash), Effect::Read))
+        .await?;
+    let broken = || {
+        Failure::Incomplete("the copy from the node broke off: run the command again".to_owned())
+    };
+    let (mut hasher, mut bytes) = (sha1::Sha1::new(), 0);
+    let silence = client.config().attempt_timeout;
+    while let Some(frame) = client
+        .host()
+        .timeout(silence, opened.body.frame())
+        .await
+        .map_err(|_| broken())?
+    {
+        let piece = frame.map_err(|_| broken())?.into_data().unwrap_or_default();
+        hasher.update(&piece);
+        draft.write(&piece)?;
+        bytes += piece.len() as u64;
+    }
+    if Sha1(hasher.finalize().into()) != hash {
+        let remedy = format!("run `engine gnutella downloads --remove {hash}`, and get it again");
+        return Err(Failure::Incomplete(format!(
+            "the node's copy of the file has changed: {remedy}"
+        )));
+    }
+    Ok(bytes)
+}
+
+fn progress(status: &DownloadStatus) -> String {
+    let amount = match status.size {
+        Some(size) if status.state == DownloadState::Done => format_bytes(size),
+        Some(size) => format!("{} of {}", format_bytes(status.bytes), format_bytes(size)),
+        None => "size unknown".to_owned(),
+    };
+    match status
+        .sources
+        .iter()
+        .filter(|source| source.state == SourceState::Ready)
+        .count()
+    {
+        _ if status.state.is_over() => format!("{}\t{amount}", word(status.state)),
+        ready => format!(
+            "{}\t{amount}, {}",
+            word(status.state),
+            counted(ready as u64, "source")
+        ),
+    }
+}
+
+/// List the node's downloads, or remove one
+#[derive(Debug, Args)]
+pub struct Downloads {
+    /// Stop this download, and delete its file on the node
+    #[arg(long, value_name = "HASH")]
+    remove: Option<Magnet>,
+}
+
+impl Downloads {
+    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+        if let Some(Magnet { hash, .. }) = self.remove {
+            return Ok(node
+                .client
+                .ask::<RemoveDownload>(&DownloadName {
+                    hash: hash.to_string(),
+                })
+                .await?);
+        }
+        let line = |status: &DownloadStatus| {
+            let error = status
+                .error
+                .as_ref()
+                .map(|error| format!("\t{error}"))
+                .unwrap_or_default();
+            format!(
+                "{}\t{}\t{}{error}",
+                status.name,
+                progress(status),
+                status.hash
+            )
+        };
+        node.print_all::<api::Downloads, _>(line).await
+    }
+}

@@ -1,0 +1,98 @@
+//! `engine gnutella`.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+mod get;
+mod peers;
+mod search;
+mod share;
+
+use clap::Subcommand;
+use holdfast_api::{
+    Typed,
+    page::{ListRequest, Page},
+};
+use holdfast_cli::{Connection, Failure, finish, print_json};
+use holdfast_client::Client;
+use holdfast_host::Host;
+use serde::Serialize;
+use std::{
+    io::{self, Write},
+    process::ExitCode,
+    time::Duration,
+};
+
+/// The longest time that one request may take. Some wait a second for news.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Subcommand)]
+pub enum Gnutella {
+    Share(share::Share),
+    Search(search::Search),
+    Get(get::Get),
+    Peers(peers::Peers),
+    Downloads(get::Downloads),
+}
+
+impl Gnutella {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        let run = async {
+            let client = connection.client_for(&host, Some(PATIENCE)).await?;
+            let node = Node { client, connection };
+            match self {
+                Gnutella::Share(command) => command.run(&node).await,
+                Gnutella::Search(command) => command.run(&node).await,
+                Gnutella::Get(command) => command.run(&node).await,
+                Gnutella::Peers(command) => command.run(&node).await,
+                Gnutella::Downloads(command) => command.run(&node).await,
+            }
+        };
+        finish(run.await)
+    }
+}
+
+/// The node that a command asks, and the way it prints.
+struct Node {
+    client: Client,
+    connection: Connection,
+}
+
+impl Node {
+    /// Prints a value as a line of JSON, or as `text` writes it.
+    fn print<T: Serialize>(&self, value: &T, text: impl FnOnce(&T) -> String) -> io::Result<()> {
+        if self.connection.json {
+            return print_json(value);
+        }
+        let mut out = io::stdout().lock();
+        writeln!(out, "{}", text(value))?;
+        out.flush()
+    }
+
+    /// Prints the items of all pages of a list.
+    async fn print_all<L, T>(&self, text: fn(&T) -> String) -> Result<(), Failure>
+    where
+        L: Typed<Request = ListRequest, Reply = Page<T>>,
+        T: Serialize,
+    {
+        let mut request = ListRequest::default();
+        loop {
+            let page = self.client.ask::<L>(&request).await?;
+            page.items
+                .iter()
+                .try_for_each(|item| self.print(item, text))?;
+            request.cursor = page.next;
+            if request.cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Writes a number with its noun: `1 file`, `2 files`.
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The name of a state or a role, as JSON has it.
+fn word(state: impl std::fmt::Debug) -> String {
+    format!("{state:?}").to_lowercase()
+}

@@ -1,0 +1,137 @@
+//! `engine gnutella share`.
+
+use super::{Failure, Node, counted};
+use clap::Args;
+use holdfast_api::units::format_bytes;
+use holdfast_blobs::BlobId;
+use holdfast_cli::{os::files::absolute, progress::Progress};
+use holdfast_gnutella_service::{
+    ShareStatus, SharedEntry,
+    api::{
+        BlobRequest, Files, Nothing, PathRequest, ShareBlob, SharePath, Shares, Unshare,
+        UnshareRequest,
+    },
+};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+const TELL_EVERY: Duration = Duration::from_secs(5);
+
+/// Share a folder, a file or a blob with everybody in the network, or list the shares
+#[derive(Debug, Args)]
+pub struct Share {
+    /// A folder or a file on the node's machine
+    #[arg(value_name = "PATH", group = "what")]
+    path: Option<PathBuf>,
+    /// Share this blob of the node
+    #[arg(long, value_name = "ID", group = "what")]
+    blob: Option<BlobId>,
+    /// The file name under which searches find the blob
+    #[arg(long, requires = "blob", conflicts_with_all = ["remove", "path"])]
+    name: Option<String>,
+    /// Stop sharing it
+    #[arg(long, requires = "what")]
+    remove: bool,
+    /// List the shared files with their hashes and indexes
+    #[arg(long, conflicts_with = "what")]
+    files: bool,
+}
+
+impl Share {
+    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+        let client = &node.client;
+        let path = self.path.as_deref().map(text_of).transpose()?;
+        let status = match (path, self.blob.map(|id| id.to_string())) {
+            (path, blob) if self.remove => {
+                return Ok(client
+                    .ask::<Unshare>(&UnshareRequest { path, blob })
+                    .await?);
+            }
+            (Some(path), _) => client.ask::<SharePath>(&PathRequest { path }).await?,
+            (None, Some(blob)) => {
+                let unnamed = || {
+                    Failure::Invalid(
+                        "give the blob a --name, by whose words searches find it".to_owned(),
+                    )
+                };
+                let name = self.name.ok_or_else(unnamed)?;
+                client.ask::<ShareBlob>(&BlobRequest { blob, name }).await?
+            }
+            (None, None) if self.files => {
+                let line = |file: &SharedEntry| {
+                    format!(
+                        "{}\t{}\t{}\t{}",
+                        file.name,
+                        format_bytes(file.size),
+                        file.hash,
+                        file.index
+                    )
+                };
+                return node.print_all::<Files, _>(line).await;
+            }
+            (None, None) => {
+                let all = client.ask::<Shares>(&Nothing {}).await?.items;
+                return Ok(all
+                    .iter()
+                    .try_for_each(|status| node.print(status, lines))?);
+            }
+        };
+        Ok(node.print(&scanned(node, status).await?, lines)?)
+    }
+}
+
+fn text_of(path: &Path) -> Result<String, Failure> {
+    let text = absolute(path)?.into_os_string().into_string();
+    text.map_err(|_| Failure::Invalid(format!("the path {} is not UTF-8", path.display())))
+}
+
+/// Waits until the node has hashed the files of a share.
+async fn scanned(node: &Node, mut status: ShareStatus) -> Result<ShareStatus, Failure> {
+    let host = node.client.host();
+    let mut progress = Progress::every(host, TELL_EVERY);
+    while status.is_scanning {
+        host.sleep(LOOK_EVERY).await;
+        let all = node.client.ask::<Shares>(&Nothing {}).await?.items;
+        let same = all
+            .into_iter()
+            .find(|one| (&one.path, &one.blob) == (&status.path, &status.blob));
+        status =
+            same.ok_or_else(|| Failure::Incomplete("the share was removed meanwhile".to_owned()))?;
+        progress.tell(format_args!(
+            "{} to hash",
+            format_bytes(status.unhashed_bytes)
+        ));
+    }
+    Ok(status)
+}
+
+fn lines(status: &ShareStatus) -> String {
+    let mut text = match (&status.blob, &status.name) {
+        (Some(blob), Some(name)) => format!("blob {blob} as {name}"),
+        _ => status.path.clone().unwrap_or_default(),
+    };
+    text += &format!(
+        "\t{}\t{}",
+        counted(status.files, "file"),
+        format_bytes(status.bytes)
+    );
+    if status.is_scanning {
+        text += &format!(
+            "\tscanning, {} to hash",
+            format_bytes(status.unhashed_bytes)
+        );
+    }
+    if status.skipped > 0 {
+        text += &format!("\t{} skipped", status.skipped);
+    }
+    text.extend(
+        status
+            .reasons
+            .iter()
+            .map(|reason| format!("\n  skipped {reason}")),
+    );
+    text
+}

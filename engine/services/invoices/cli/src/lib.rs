@@ -1,0 +1,287 @@
+//! The commands of `engine invoices` that read or write files. The others are derived from the operations.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+mod create;
+
+use clap::{Args, Subcommand};
+use holdfast_api::{client::decode, percent_encode};
+use holdfast_cli::{
+    Connection, Failure, finish,
+    os::{Output, exists, files::read_input},
+    print_json,
+};
+use holdfast_client::{Call, Effect};
+use holdfast_host::Host;
+use holdfast_invoices::{
+    api::{GetInvoice, ImportStatement, InvoiceRequest, LOGO_PATH, MAX_LOGO_BYTES, StatementReply},
+    render::{self, Format},
+};
+use http::Method;
+use serde_json::json;
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
+
+/// The most bytes of a file that a command reads.
+const MAX_FILE_BYTES: u64 = 64 << 20;
+/// The longest time that a node may take for a bank statement.
+const STATEMENT_PATIENCE: Duration = Duration::from_secs(120);
+
+#[derive(Debug, Subcommand)]
+pub enum Invoices {
+    Create(create::Create),
+    /// Write an invoice as a PDF with its e-invoice attached (Factur-X, ZUGFeRD)
+    Pdf(Target),
+    /// Write an invoice as UBL, CII, HTML or text
+    Export {
+        #[command(flatten)]
+        target: Target,
+        /// The format
+        #[arg(long, value_parser = Format::NAMES, default_value = "ubl")]
+        format: String,
+    },
+    /// Check e-invoices against the rules of EN 16931, without a node
+    ///
+    /// Each broken rule has a line that begins with its official id. The XML Schemas and national rules are not checked.
+    #[command(
+        after_help = "Exit codes: 0 all are valid, 1 a fatal rule is broken or a file is no e-invoice"
+    )]
+    Validate {
+        /// UBL, CII, or PDFs with Factur-X; `-` reads standard input
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
+    /// Print an e-invoice that somebody else has written, without a node
+    Read {
+        /// UBL, CII, or a PDF with Factur-X; `-` reads standard input
+        file: PathBuf,
+    },
+    /// Match the lines of a bank statement to invoices; a line that comes again counts once
+    Statement {
+        /// camt.053, camt.054, MT940 or CSV; `-` reads standard input
+        file: PathBuf,
+    },
+    /// Set the logo of later invoices
+    SetLogo {
+        /// PNG or JPEG, of at most 512 KiB
+        #[arg(required_unless_present = "none")]
+        file: Option<PathBuf>,
+        /// Remove the logo
+        #[arg(long, conflicts_with = "file")]
+        none: bool,
+    },
+}
+
+/// An invoice to write, and its file.
+#[derive(Debug, Args)]
+pub struct Target {
+    /// Its id or its number; or a file with an e-invoice, which needs no node and gets no attachment
+    invoice: String,
+    /// The file to write, or `-` for standard output [default: for a PDF, the number and .pdf; else standard output]
+    #[arg(long, short, value_name = "FILE", alias = "output")]
+    out: Option<PathBuf>,
+}
+
+/// Names the file in an error of reading it.
+fn about<E: ToString>(file: &Path) -> impl Fn(E) -> Failure {
+    move |why| Failure::Incomplete(format!("{}: {}", file.display(), why.to_string()))
+}
+
+fn contents(file: &Path) -> Result<Vec<u8>, Failure> {
+    read_input(file, MAX_FILE_BYTES).map_err(about(file))
+}
+
+/// A request with a file. Sending it again has no second effect.
+fn upload(method: Method, path: &str, bytes: Vec<u8>) -> Call {
+    Call {
+        body: bytes::Bytes::from(bytes).into(),
+        ..Call::new(method, path, Effect::Command)
+    }
+}
+
+impl Invoices {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        let (host, connection) = (&host, &connection);
+        finish(match self {
+            Invoices::Create(create) => create.run(host, connection).await,
+            Invoices::Pdf(target) => target.write(Format::Pdf, host, connection).await,
+            Invoices::Export { target, format } => {
+                target
+                    .write(
+                        Format::named(&format).expect("it is one of the names"),
+                        host,
+                        connection,
+                    )
+                    .await
+            }
+            Invoices::Validate { files } => validate(&files, connection),
+            Invoices::Read { file } => read(&file, connection),
+            Invoices::Statement { file } => import(&file, host, connection).await,
+            Invoices::SetLogo { file, .. } => set_logo(file.as_deref(), host, connection).await,
+        })
+    }
+}
+
+impl Target {
+    async fn write(
+        self,
+        format: Format,
+        host: &Host,
+        connection: &Connection,
+    ) -> Result<(), Failure> {
+        let source = Path::new(&self.invoice);
+        let is_file = source
+            .extension()
+            .is_some_and(|end| end.eq_ignore_ascii_case("xml") || end.eq_ignore_ascii_case("pdf"));
+        let (bytes, name) = match is_file {
+            true => (
+                render::convert(&contents(source)?, format).map_err(about(source))?,
+                source.with_extension("pdf"),
+            ),
+            false => self.fetch(format, host, connection).await?,
+        };
+        let file = match self.out {
+            Some(file) => Some(file).filter(|file| file != Path::new("-")),
+            None if format != Format::Pdf => None,
+            // It may be the original, or its copy for people.
+            None if is_file && exists(&name) => {
+                return Err(about(&name)(
+                    "it is there already. --out names a file to replace",
+                ));
+            }
+            None => Some(name),
+        };
+        let mut out = Output::open(file.as_deref())?;
+        out.write_all(&bytes)?;
+        out.finish()?;
+        match file {
+            Some(file) if connection.json => {
+                Ok(print_json(&json!({"file": file, "bytes": bytes.len()}))?)
+            }
+            Some(file) => Ok(writeln!(io::stdout(), "{}", file.display())?),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the file from a node, and its usual name.
+    async fn fetch(
+        &self,
+        format: Format,
+        host: &Host,
+        connection: &Connection,
+    ) -> Result<(Vec<u8>, PathBuf), Failure> {
+        let client = connection.client(host).await?;
+        let found = client
+            .ask::<GetInvoice>(&InvoiceRequest {
+                invoice: self.invoice.clone(),
+                ..InvoiceRequest::default()
+            })
+            .await?;
+        let id = percent_encode(found.summary.id.as_bytes()).replace('/', "%2F");
+        let target = format!(
+            "/v1/invoices/id:{id}/file?format={}",
+            Format::NAMES[format as usize]
+        );
+        let answer = client
+            .send(&Call::new(Method::GET, target, Effect::Read))
+            .await?;
+        Ok((
+            answer.body.into(),
+            render::file_name(found.summary.name(), format).into(),
+        ))
+    }
+}
+
+fn validate(files: &[PathBuf], connection: &Connection) -> Result<(), Failure> {
+    let mut invalid = 0;
+    for file in files {
+        let checked = read_input(file, MAX_FILE_BYTES)
+            .map_err(|error| error.to_string())
+            .and_then(|bytes| render::validate(&bytes));
+        invalid += usize::from(!checked.as_ref().is_ok_and(|checked| checked.is_valid));
+        match checked {
+            Ok(it) if connection.json => print_json(
+                &json!({"file": file, "is_valid": it.is_valid, "syntax": it.syntax, "findings": it.findings}),
+            )?,
+            Err(why) if connection.json => {
+                print_json(&json!({"file": file, "is_valid": false, "error": why}))?
+            }
+            Err(why) => eprintln!("{}: {why}", file.display()),
+            Ok(it) => {
+                for one in &it.findings {
+                    let flag = if one.is_fatal { "fatal" } else { "warning" };
+                    writeln!(
+                        io::stdout(),
+                        "{} {flag} {}:{} {}: {}",
+                        one.rule,
+                        file.display(),
+                        one.line,
+                        one.path,
+                        one.message
+                    )?;
+                }
+                if it.is_valid {
+                    eprintln!("{}: valid {}", file.display(), it.syntax);
+                }
+            }
+        }
+    }
+    match (invalid, files) {
+        (0, _) => Ok(()),
+        (_, [file]) => Err(Failure::Incomplete(format!(
+            "{} is no valid e-invoice",
+            file.display()
+        ))),
+        _ => Err(Failure::Incomplete(format!(
+            "{invalid} of {} files are no valid e-invoices",
+            files.len()
+        ))),
+    }
+}
+
+fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
+    let bytes = contents(file)?;
+    Ok(match connection.json {
+        true => print_json(&render::read(&bytes).map_err(about(file))?),
+        false => {
+            io::stdout().write_all(&render::convert(&bytes, Format::Text).map_err(about(file))?)
+        }
+    }?)
+}
+
+async fn import(file: &Path, host: &Host, connection: &Connection) -> Result<(), Failure> {
+    let call = upload(Method::POST, ImportStatement::PATH, contents(file)?);
+    let client = connection
+        .client_for(host, Some(STATEMENT_PATIENCE))
+        .await?;
+    let reply: StatementReply = decode(&client.once(call).await?)?;
+    Ok(match connection.json {
+        true => print_json(&reply),
+        false => io::stdout().write_all(reply.text().as_bytes()),
+    }?)
+}
+
+async fn set_logo(
+    file: Option<&Path>,
+    host: &Host,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    let bytes = file.map(contents).transpose()?.unwrap_or_default();
+    if let Some(file) = file.filter(|_| !(1..=MAX_LOGO_BYTES).contains(&bytes.len())) {
+        return Err(about(file)(
+            "a logo has 1 byte to 512 KiB, since every PDF holds it. About 800 pixels across are enough",
+        ));
+    }
+    connection
+        .client(host)
+        .await?
+        .once(upload(Method::PUT, LOGO_PATH, bytes))
+        .await?;
+    Ok(match connection.json {
+        true => print_json(&json!({"logo": file})),
+        false => writeln!(io::stdout(), "done"),
+    }?)
+}

@@ -1,0 +1,194 @@
+//! Keys as JSON lines, out of the store and into it.
+
+use super::{
+    TELL, all_pages,
+    records::{Pair, Parsed, parse, text_of},
+};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use clap::Args;
+use holdfast_api::ProblemKind;
+use holdfast_cli::{Connection, Failure, os::files::read_input, print_json, progress::Progress};
+use holdfast_client::{
+    Client, ClientError, Condition, RangeQuery,
+    wire::{KeySet, TxnOp, TxnPut, TxnRequest},
+};
+use holdfast_host::Host;
+use serde_json::{Map, Value};
+use std::{
+    collections::BTreeSet,
+    io::{self, BufWriter, Write},
+    path::PathBuf,
+};
+
+/// Largest file that is imported. All of it is checked in memory first.
+const MAX_FILE_BYTES: u64 = 4 << 30;
+/// Most keys, and about the most bytes, that are put at one revision.
+const BATCH_KEYS: usize = 1000;
+const BATCH_BYTES: usize = 512 << 10;
+const KEYS_ONLY: &str = "no key in this export of etcd has a value, so the import would empty the values here. Export again without \
+                         --keys-only, or say --empty-values if they are meant to be empty";
+
+/// Print keys and their values as JSON lines, all as of one revision
+#[derive(Debug, Args)]
+#[command(after_help = "\
+A line is {\"key\":\"a\",\"value\":\"text\"}. What is not UTF-8 stands in key_base64 or value_base64 instead.")]
+pub struct Export {
+    /// Only keys that begin with this
+    #[arg(default_value = "")]
+    prefix: String,
+}
+
+/// Put the keys of a file that `kv export` has written
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Also reads what `etcdctl get --prefix '' -w json` and `consul kv export` print. A value that is JSON but no string is stored
+as it is written. The whole file is read first, and its largest key and value are checked at the node.
+Then up to 1,000 keys are put at each revision; other keys stay.")]
+pub struct Import {
+    /// The file; `-` is standard input
+    file: PathBuf,
+    /// Take an export of etcd in which every value is empty; it may have been made with --keys-only
+    #[arg(long)]
+    empty_values: bool,
+}
+
+impl Export {
+    pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let query = RangeQuery {
+            keys: KeySet::prefix(self.prefix.into_bytes()),
+            ..RangeQuery::default()
+        };
+        all_pages(&connection.client(host).await?, query, |page| {
+            let mut out = BufWriter::new(io::stdout().lock());
+            for pair in &page.kvs {
+                let value = pair.value.as_ref().map_or(&b""[..], |value| &value.0);
+                let line = Map::from_iter([field("key", &pair.key.0), field("value", value)]);
+                serde_json::to_writer(&mut out, &line)?;
+                out.write_all(b"\n")?;
+            }
+            out.flush()
+        })
+        .await
+    }
+}
+
+fn field(name: &str, bytes: &[u8]) -> (String, Value) {
+    match std::str::from_utf8(bytes) {
+        Ok(text) => (name.to_owned(), text.into()),
+        Err(_) => (format!("{name}_base64"), BASE64.encode(bytes).into()),
+    }
+}
+
+impl Import {
+    pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let wrong = |why: String| {
+            Failure::Invalid(format!(
+                "{}: {why}. Nothing was changed",
+                self.file.display()
+            ))
+        };
+        let bytes =
+            read_input(&self.file, MAX_FILE_BYTES).map_err(|error| wrong(error.to_string()))?;
+        let Parsed {
+            pairs,
+            dropped,
+            lacks_values,
+        } = parse(&text_of(bytes).map_err(wrong)?).map_err(wrong)?;
+        for (what, count) in dropped {
+            eprintln!("warning: {count} of the keys have {what}");
+        }
+        if lacks_values && !self.empty_values {
+            return Err(wrong(KEYS_ONLY.to_owned()));
+        }
+        let client = connection.client(host).await?;
+        try_extremes(&client, &pairs).await?;
+        let mut most_bytes = BATCH_BYTES;
+        let (mut done, mut revision, mut progress) = (0, None, Progress::every(host, TELL));
+        while done < pairs.len() {
+            let batch = batch_of(&pairs[done..], most_bytes);
+            match put(&client, batch).await {
+                Ok(at) => revision = Some(at),
+                // The node's limits are lower than the usual ones.
+                Err(error) if error.refusal() == Some(ProblemKind::TooLarge) && batch.len() > 1 => {
+                    most_bytes = batch.iter().map(weight).sum::<usize>() / 2;
+                    continue;
+                }
+                Err(error) => {
+                    let key = holdfast_cli::readable(&batch[0].0);
+                    eprintln!(
+                        "the first {done} of {} keys are imported, those before `{key}`; importing again is harmless",
+                        pairs.len()
+                    );
+                    return Err(error.into());
+                }
+            }
+            done += batch.len();
+            progress.tell(format_args!("imported {done} of {}", pairs.len()));
+        }
+        match (connection.json, revision) {
+            (true, _) => print_json(&serde_json::json!({"imported": done, "revision": revision}))?,
+            (false, Some(revision)) => println!("imported {done}, revision {revision}"),
+            (false, None) => println!("imported 0: the file has no keys"),
+        }
+        Ok(())
+    }
+}
+
+/// Asks whether the node would take the longest key, the largest value, and the first and last key, under a condition that never holds.
+async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
+    let extremes = [
+        pairs.iter().max_by_key(|(key, _)| key.len()),
+        pairs.iter().max_by_key(|(_, value)| value.len()),
+        pairs.iter().min_by_key(|(key, _)| key),
+        pairs.iter().max_by_key(|(key, _)| key),
+    ];
+    for (key, value) in extremes.into_iter().flatten() {
+        let tried = client
+            .put(key, value.clone(), Condition::ModRevision(u64::MAX))
+            .await;
+        if let Err(error) = tried
+            && error.refusal() != Some(ProblemKind::PreconditionFailed)
+        {
+            let key = holdfast_cli::readable(&key[..key.len().min(60)]);
+            eprintln!("nothing is imported: the key `{key}` cannot be put");
+            return Err(error.into());
+        }
+    }
+    Ok(())
+}
+
+/// The pairs at the beginning that one transaction can put: it takes each key once.
+fn batch_of(pairs: &[Pair], most_bytes: usize) -> &[Pair] {
+    let (mut keys, mut bytes) = (BTreeSet::new(), 0);
+    let fitting = pairs.iter().take(BATCH_KEYS).take_while(|pair| {
+        bytes += weight(pair);
+        (keys.is_empty() || bytes <= most_bytes) && keys.insert(&pair.0)
+    });
+    &pairs[..fitting.count()]
+}
+
+fn weight((key, value): &Pair) -> usize {
+    key.len() + value.len()
+}
+
+async fn put(client: &Client, pairs: &[Pair]) -> Result<u64, ClientError> {
+    if let [(key, value)] = pairs {
+        // The largest values do not fit into JSON.
+        return Ok(client
+            .put(key, value.clone(), Condition::None)
+            .await?
+            .revision);
+    }
+    let step = |(key, value): &Pair| {
+        TxnOp::Put(TxnPut {
+            key: key.clone().into(),
+            value: value.clone().into(),
+            prev_kv: false,
+        })
+    };
+    let request = TxnRequest {
+        success: pairs.iter().map(step).collect(),
+        ..TxnRequest::default()
+    };
+    Ok(client.txn(&request).await?.revision)
+}

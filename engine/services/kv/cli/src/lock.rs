@@ -1,0 +1,205 @@
+//! `engine kv lock`: holds a lock while a command runs.
+
+use super::{Connection, Failure};
+use clap::Args;
+use holdfast_api::{ProblemKind, units::parse_duration};
+use holdfast_cli::os::{child::Child, stop_signal};
+use holdfast_client::{Client, Condition, wire::Consistency};
+use holdfast_host::{
+    Host, Moment,
+    race::{First, first},
+};
+use holdfast_kv::api::leases::{
+    self, Grant, GrantRequest, LeaseRequest, LockReply, LockRequest, Renew, Revoke, Time,
+};
+use std::{ffi::OsString, time::Duration};
+
+/// The longest time that one request waits for the lock.
+const TURN: Duration = Duration::from_secs(1);
+/// The pause between two looks at the command.
+const LOOK: Duration = Duration::from_millis(20);
+/// The pause between two looks at the key of the lock.
+const KEY_LOOK: Duration = Duration::from_millis(250);
+
+/// Wait for a lock, and hold it while a command runs, or until Ctrl-C.
+///
+/// The command gets HOLDFAST_LOCK_KEY, and HOLDFAST_LOCK_FENCE: a number that is higher for each later holder. It is killed if the
+/// lock is lost, or if this process dies; so are its children, unless standard input is a terminal. `etcdctl lock NAME` takes the same lock.
+#[derive(Debug, Args)]
+pub struct Lock {
+    /// The lock's name
+    name: String,
+    /// The time after which others get the lock if this process dies
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_time)]
+    ttl: Duration,
+    /// Fail if the lock is not free within this time
+    #[arg(long, value_name = "DURATION", value_parser = parse_time)]
+    wait: Option<Duration>,
+    /// The command and its arguments. Its exit code becomes this one's
+    #[arg(trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+/// Reads a time such as `10s`. A number alone counts seconds, as in etcdctl.
+fn parse_time(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().map(Duration::from_secs);
+    seconds.or_else(|_| parse_duration(text))
+}
+
+fn lost(why: &str) -> Failure {
+    Failure::Incomplete(format!("the lock is lost: {why}"))
+}
+
+impl Lock {
+    /// Returns the exit code.
+    pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<u8, Failure> {
+        let (client, asked_at) = (connection.client(host).await?, host.now());
+        let ttl = Time::Seconds(self.ttl.as_millis().div_ceil(1000) as u64);
+        let granted = client.ask::<Grant>(&GrantRequest { ttl }).await?;
+        let ttl = Duration::from_secs(granted.ttl);
+        let lease = LeaseRequest {
+            lease: granted.lease,
+        };
+        // A node that hangs must leave time to ask the others.
+        let renewer = connection.client_within(host, ttl / 5).await?;
+        let renewing = keep_alive(host, &renewer, &lease, ttl, asked_at);
+        let ended = match first(self.hold(host, &client, &lease), renewing).await {
+            First::One(ended) => ended,
+            First::Other(why) => return Err(lost(why)),
+        };
+        if let Ok(Err(error)) = host.timeout(ttl, renewer.ask::<Revoke>(&lease)).await
+            && error.refusal() != Some(ProblemKind::NotFound)
+        {
+            eprintln!("warning: the lock stays until its lease ends: {error}");
+        }
+        ended
+    }
+
+    async fn hold(
+        &self,
+        host: &Host,
+        client: &Client,
+        lease: &LeaseRequest,
+    ) -> Result<u8, Failure> {
+        let mut stop = std::pin::pin!(stop_signal());
+        let held = match first(self.wait_for_turn(host, client, lease), &mut stop).await {
+            First::One(held) => held?,
+            First::Other(signal) => {
+                return Err(Failure::Incomplete(format!(
+                    "{signal} before the lock was free"
+                )));
+            }
+        };
+        match first(self.work(host, &held, stop), deletion(host, client, &held)).await {
+            First::One(ended) => ended,
+            First::Other(()) => Err(lost("its key was deleted, or its lease was revoked")),
+        }
+    }
+
+    async fn work(
+        &self,
+        host: &Host,
+        held: &LockReply,
+        mut stop: impl Future + Unpin,
+    ) -> Result<u8, Failure> {
+        let key = String::from_utf8_lossy(&held.key.0).into_owned();
+        let Some((program, arguments)) = self.command.split_first() else {
+            println!("{key}");
+            stop.await;
+            return Ok(0);
+        };
+        let told = [
+            ("HOLDFAST_LOCK_KEY", key),
+            ("HOLDFAST_LOCK_FENCE", held.fence.to_string()),
+        ];
+        let mut child = Child::start(program, arguments, &told)
+            .map_err(|error| Failure::Incomplete(format!("{}: {error}", program.display())))?;
+        let mut is_stopping = false;
+        loop {
+            if let Some(code) = child.ended()? {
+                return Ok(code);
+            }
+            if is_stopping {
+                host.sleep(LOOK).await;
+            } else if host.timeout(LOOK, &mut stop).await.is_ok() {
+                is_stopping = true;
+                child.terminate()?;
+            }
+        }
+    }
+
+    async fn wait_for_turn(
+        &self,
+        host: &Host,
+        client: &Client,
+        LeaseRequest { lease }: &LeaseRequest,
+    ) -> Result<LockReply, Failure> {
+        // A request that gives up removes only a key that it has made. So this one keeps its place in the queue.
+        let key = format!("{}/{}", self.name, lease.trim_start_matches('0'));
+        client
+            .put_leased(key.as_bytes(), "", Condition::None, lease)
+            .await?;
+        let since = host.now();
+        loop {
+            let left = self
+                .wait
+                .map(|wait| wait.saturating_sub(host.now().since(since)));
+            let request = LockRequest {
+                name: self.name.clone().into(),
+                lease: lease.clone(),
+                wait: Some(Time::Text(format!(
+                    "{}ms",
+                    left.unwrap_or(TURN).min(TURN).as_millis()
+                ))),
+            };
+            match client.ask::<leases::Lock>(&request).await {
+                Err(error)
+                    if error.refusal() == Some(ProblemKind::WrongStatus)
+                        && left.is_none_or(|left| left > TURN) => {}
+                answer => return Ok(answer?),
+            }
+        }
+    }
+}
+
+/// Completes when the key of a lock is gone.
+async fn deletion(host: &Host, client: &Client, held: &LockReply) {
+    loop {
+        host.sleep(KEY_LOOK).await;
+        let found = client.get(&held.key.0, None, Consistency::Linearizable);
+        // Without an answer, the lease decides.
+        if let Ok(found) = found.await
+            && found.is_none_or(|found| found.pair.create_revision != held.fence)
+        {
+            return;
+        }
+    }
+}
+
+/// Renews a lease. Completes, with the reason, when it may have ended: `ttl` after the last request that has succeeded was sent.
+async fn keep_alive(
+    host: &Host,
+    client: &Client,
+    lease: &LeaseRequest,
+    ttl: Duration,
+    mut sent: Moment,
+) -> &'static str {
+    loop {
+        host.clock.sleep_until(sent.saturating_add(ttl / 3)).await;
+        let now = host.now();
+        match host
+            .timeout(
+                ttl.saturating_sub(now.since(sent)),
+                client.ask::<Renew>(lease),
+            )
+            .await
+        {
+            Ok(Ok(_)) => sent = now,
+            Ok(Err(error)) if error.refusal() == Some(ProblemKind::NotFound) => {
+                return "its lease was revoked, or has expired";
+            }
+            Ok(Err(_)) if now.since(sent) < ttl => host.sleep(LOOK).await,
+            _ => return "its lease could not be renewed in time",
+        }
+    }
+}

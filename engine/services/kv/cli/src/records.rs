@@ -1,0 +1,183 @@
+//! Reads files of keys and values: our JSON lines, and the exports of etcd and Consul.
+
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use bytes::Bytes;
+use holdfast_cluster::backup::MAGIC;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+
+/// A key and its value.
+pub type Pair = (Bytes, Bytes);
+
+/// The content of a file.
+#[derive(Default)]
+pub struct Parsed {
+    pub pairs: Vec<Pair>,
+    /// The attributes that the store cannot keep, each with the number of keys that have it.
+    pub dropped: BTreeMap<&'static str, usize>,
+    /// True if an export of etcd has keys and no value at all, as with `--keys-only`.
+    pub lacks_values: bool,
+}
+
+/// The text of a file in UTF-8, or in UTF-16 as PowerShell writes it.
+pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
+    bytes.shrink_to_fit();
+    let unit = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ if bytes.starts_with(MAGIC) => {
+            return Err("this is a backup, which `engine restore` reads".to_owned());
+        }
+        _ => {
+            return String::from_utf8(bytes).map_err(|error| {
+                let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+                let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
+                format!("line {line} is not UTF-8: save the file as UTF-8")
+            });
+        }
+    };
+    let units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
+    String::from_utf16(&units).map_err(|error| error.to_string())
+}
+
+/// A line of ours, an entry of Consul's export, or etcd's answer to a range read or one of its pairs.
+#[derive(Deserialize)]
+struct Record<'a> {
+    #[serde(alias = "Key")]
+    key: Option<String>,
+    key_base64: Option<String>,
+    #[serde(alias = "Value", borrow, default, deserialize_with = "even_null")]
+    value: Option<&'a RawValue>,
+    value_base64: Option<String>,
+    /// Only Consul has them, and writes values in base64.
+    #[serde(alias = "Flags", borrow, default, deserialize_with = "even_null")]
+    flags: Option<&'a RawValue>,
+    #[serde(alias = "Namespace")]
+    namespace: Option<String>,
+    #[serde(borrow)]
+    lease: Option<&'a RawValue>,
+    /// Only etcd has it, and writes the keys and values of `kvs` in base64.
+    header: Option<serde::de::IgnoredAny>,
+    mod_revision: Option<serde::de::IgnoredAny>,
+    #[serde(borrow, default)]
+    kvs: Vec<&'a RawValue>,
+    #[serde(default)]
+    more: bool,
+}
+
+/// The encoding of a record's keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keys {
+    Text,
+    Base64,
+}
+
+fn even_null<'de, D: serde::Deserializer<'de>>(de: D) -> Result<Option<&'de RawValue>, D::Error> {
+    Deserialize::deserialize(de).map(Some)
+}
+
+impl Record<'_> {
+    fn add_to(self, parsed: &mut Parsed) -> Result<(), String> {
+        if self.header.is_none() {
+            return self.add_pair(Keys::Text, parsed);
+        }
+        if self.more {
+            return Err("it says that there are more keys: export them without a limit".to_owned());
+        }
+        let before = parsed.pairs.len();
+        parsed.pairs.reserve(self.kvs.len());
+        for json in self.kvs {
+            let record: Record<'_> =
+                serde_json::from_str(json.get()).map_err(|error| error.to_string())?;
+            record.add_pair(Keys::Base64, parsed)?;
+        }
+        let added = &parsed.pairs[before..];
+        parsed.lacks_values |= !added.is_empty() && added.iter().all(|(_, value)| value.is_empty());
+        Ok(())
+    }
+
+    fn add_pair(self, keys: Keys, parsed: &mut Parsed) -> Result<(), String> {
+        if self
+            .namespace
+            .as_deref()
+            .is_some_and(|name| !["", "default"].contains(&name))
+        {
+            return Err("there are no namespaces here: export each by itself, and make it a prefix of its keys".to_owned());
+        }
+        for (field, what) in [
+            (self.flags, "flags, which are not kept"),
+            (self.lease, "a lease, and never expire here"),
+        ] {
+            if field.is_some_and(|json| !["0", "null"].contains(&json.get())) {
+                *parsed.dropped.entry(what).or_default() += 1;
+            }
+        }
+        let decoded = |name: &str, text: &str| {
+            BASE64
+                .decode(text)
+                .map_err(|_| format!("`{name}` is not base64"))
+        };
+        let is_etcd = keys == Keys::Base64;
+        if !is_etcd && self.mod_revision.is_some() || !self.kvs.is_empty() {
+            return Err(
+                "it is an answer of `--json` or the REST interface, not of `engine kv export`"
+                    .to_owned(),
+            );
+        }
+        let key = match (self.key, self.key_base64) {
+            (Some(key), None) if is_etcd => decoded("key", &key)?,
+            (Some(key), None) => key.into_bytes(),
+            (None, Some(key)) => decoded("key_base64", &key)?,
+            _ => return Err("it needs either `key` or `key_base64`".to_owned()),
+        };
+        let value = match (self.value.map(RawValue::get), self.value_base64) {
+            (Some("null"), None) if is_etcd || self.flags.is_some() => Vec::new(),
+            (Some(json), None) if !json.starts_with('"') => json.as_bytes().to_vec(),
+            (Some(json), None) => {
+                let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
+                match is_etcd || self.flags.is_some() {
+                    true => decoded("value", &text)?,
+                    false => text.into_bytes(),
+                }
+            }
+            (None, Some(value)) => decoded("value_base64", &value)?,
+            (None, None) if is_etcd => Vec::new(),
+            _ => return Err("it needs either `value` or `value_base64`".to_owned()),
+        };
+        if key.is_empty() {
+            return Err("its key is empty".to_owned());
+        }
+        // Without spare room, each is one allocation.
+        let [key, value] = [key, value].map(|bytes| Bytes::from(bytes.into_boxed_slice()));
+        parsed.pairs.push((key, value));
+        Ok(())
+    }
+}
+
+/// Reads objects that follow each other, or arrays of them.
+pub fn parse(text: &str) -> Result<Parsed, String> {
+    let (text, mut parsed) = (text.trim_start_matches('\u{feff}'), Parsed::default());
+    for value in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
+        let json = value
+            .map_err(|error| format!("it is not JSON lines: {error}"))?
+            .get();
+        let all = serde_json::from_str::<Vec<&RawValue>>(json);
+        for json in all.map_or(vec![json], |all| {
+            all.into_iter().map(RawValue::get).collect()
+        }) {
+            let added = match json.starts_with('{') {
+                true => serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string()),
+                false => Err("it is not like {\"key\":\"a\",\"value\":\"b\"}".to_owned()),
+            };
+            added
+                .and_then(|record| record.add_to(&mut parsed))
+                .map_err(|why| {
+                    let before = &text[..json.as_ptr().addr() - text.as_ptr().addr()];
+                    let why = why.split(" at line ").next().unwrap_or_default();
+                    format!("line {}: {why}", before.matches('\n').count() + 1)
+                })?;
+        }
+    }
+    Ok(parsed)
+}

@@ -1,0 +1,302 @@
+//! Reads etcd's flags from the command line and the environment, as Go programs do.
+
+use super::{
+    file,
+    table::{Class, Flag, Kind},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+const PREFIX: &str = "ETCD_";
+/// Variables of images and wrappers that are no flags, without the prefix.
+const FOREIGN: [&str; 3] = ["VERSION", "UNSUPPORTED_ARCH", "CONF_FILE"];
+
+/// A command line that was read.
+#[derive(Debug)]
+pub enum Asked {
+    /// `--help`
+    Help,
+    /// `--version`
+    Version,
+    /// A node is to run.
+    Run(Flags),
+}
+
+/// The flags that were given, each with a value of its type.
+#[derive(Clone, Debug, Default)]
+pub struct Flags {
+    values: BTreeMap<&'static str, Value>,
+    /// Remarks on input that has no effect.
+    #[doc(hidden)]
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+struct Value {
+    /// Switches are `true` or `false`, and a time of zero is `0`.
+    text: String,
+    /// The flag, variable or line that gave it, for messages.
+    origin: String,
+}
+
+impl Asked {
+    /// Reads the words after the command, and the variables of the environment.
+    pub fn read(words: &[String], variables: &[(String, String)]) -> Result<Asked, String> {
+        let (mut flags, mut words) = (Flags::default(), words.iter());
+        while let Some(word) = words.next() {
+            if word == "--" {
+                words.next().map_or(Ok(()), |word| Err(no_flag(word)))?;
+                break;
+            }
+            let bare = word.strip_prefix("--").or(word.strip_prefix('-'));
+            let bare = bare.ok_or_else(|| no_flag(word))?;
+            let (name, value) = match bare.split_once('=') {
+                Some((name, value)) => (name, Some(value)),
+                None => (bare, None),
+            };
+            let flag = match name {
+                "h" | "help" => return Ok(Asked::Help),
+                "version" if value.and_then(switch) == Some(false) => continue,
+                "version" => return Ok(Asked::Version),
+                _ => Flag::named(name).ok_or_else(|| {
+                    format!(
+                        "flag provided but not defined: --{name}{}",
+                        hint(name, "--")
+                    )
+                })?,
+            };
+            let value = match (value, flag.kind) {
+                (Some(value), _) => value,
+                (None, Kind::Switch) => "true",
+                (None, _) => words
+                    .next()
+                    .ok_or_else(|| format!("flag needs an argument: --{name}"))?,
+            };
+            flags.set(flag, value, format!("--{name}"))?;
+        }
+        for (name, value) in variables {
+            flags.set_variable(name, value)?;
+        }
+        Ok(Asked::Run(flags))
+    }
+}
+
+impl Flags {
+    /// The flags that count: those of the configuration file if there is one, or else these. `read` returns the text
+    /// of a file. Fails if one of the flags is refused.
+    pub fn effective(&self, read: fn(&str) -> Result<String, String>) -> Result<Flags, String> {
+        let flags = match self.text("config-file") {
+            None => self.clone(),
+            Some(path) => {
+                let text = read(path).map_err(|why| format!("{path}: {why}"))?;
+                let mut flags = file::parse(&text, path)?;
+                let others = self.values.iter();
+                let others = others.filter(|(name, _)| **name != "config-file");
+                let others: Vec<&str> = others.map(|(_, value)| &value.origin[..]).collect();
+                flags.warnings.extend_from_slice(&self.warnings);
+                flags.warnings.extend((!others.is_empty()).then(|| {
+                    let others = others.join(", ");
+                    format!("as in etcd, these are ignored beside a configuration file: {others}")
+                }));
+                flags
+            }
+        };
+        let refusals: Vec<String> = flags
+            .given()
+            .filter_map(|(flag, value)| match flag.class {
+                Class::Refused { unless, reason } if !["", unless].contains(&&value.text[..]) => {
+                    Some(format!("{} is not supported: {reason}", value.origin))
+                }
+                _ => None,
+            })
+            .collect();
+        match refusals.is_empty() {
+            true => Ok(flags),
+            false => Err(refusals.join("\n")),
+        }
+    }
+
+    /// The names of the given flags that have no meaning here.
+    pub fn idle(&self) -> Vec<&'static str> {
+        let flags = self.given().map(|(flag, _)| flag);
+        let idle = flags.filter(|flag| matches!(flag.class, Class::Idle(_)));
+        idle.map(|flag| flag.name).collect()
+    }
+
+    /// A flag's value, unless it is missing or empty.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        debug_assert!(Flag::named(name).is_some(), "{name} is no flag");
+        let text = &self.values.get(name)?.text;
+        (!text.is_empty()).then_some(text)
+    }
+
+    /// The parts of a value with commas.
+    pub fn list(&self, name: &str) -> Vec<&str> {
+        let parts = self.text(name).unwrap_or_default().split(',');
+        let parts = parts.map(str::trim);
+        parts.filter(|part| !part.is_empty()).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn switch(&self, name: &str) -> Option<bool> {
+        self.text(name).and_then(switch)
+    }
+
+    #[doc(hidden)]
+    pub fn number(&self, name: &str) -> Option<i64> {
+        self.text(name)?.parse().ok()
+    }
+
+    /// A number that must be above zero.
+    #[doc(hidden)]
+    pub fn count(&self, name: &str) -> Result<Option<u64>, String> {
+        match self.number(name) {
+            Some(..=0) => Err(self.fault(name, "it must be above zero")),
+            number => Ok(number.map(i64::unsigned_abs)),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn time(&self, name: &str) -> Option<Duration> {
+        self.text(name).and_then(duration)
+    }
+
+    /// A message about a flag's value, which names the place where it was given.
+    pub fn fault(&self, name: &str, why: &str) -> String {
+        match self.values.get(name) {
+            Some(Value { text, origin }) => format!("{origin} is `{text}`: {why}"),
+            None => format!("--{name}: {why}"),
+        }
+    }
+
+    /// Checks a value's type, and keeps it. Of two values the later one counts.
+    #[doc(hidden)]
+    pub fn set(
+        &mut self,
+        flag: &'static Flag,
+        text: &str,
+        origin: String,
+    ) -> Result<(), String> {
+        let checked = match flag.kind {
+            Kind::Text => Ok(text.to_owned()),
+            Kind::Switch => switch(text).map(|on| on.to_string()).ok_or("true or false"),
+            Kind::Number => match text.parse::<i64>() {
+                Ok(number) => Ok(number.to_string()),
+                Err(_) => Err("a whole number without a unit"),
+            },
+            Kind::Time => match duration(text) {
+                Some(Duration::ZERO) => Ok("0".to_owned()),
+                Some(_) => Ok(text.to_owned()),
+                None => Err("a duration such as 500ms, 10s or 1h30m"),
+            },
+        };
+        let text = checked.map_err(|wanted| format!("{origin} is `{text}`: write {wanted}"))?;
+        self.values.insert(flag.name, Value { text, origin });
+        Ok(())
+    }
+
+    #[doc(hidden)]
+    pub fn has(&self, flag: &Flag) -> bool {
+        self.values.contains_key(flag.name)
+    }
+
+    fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
+        let values = self.values.iter();
+        values.filter_map(|(name, value)| Some((Flag::named(name)?, value)))
+    }
+
+    fn set_variable(&mut self, variable: &str, value: &str) -> Result<(), String> {
+        let Some(key) = variable.strip_prefix(PREFIX).filter(|_| !value.is_empty()) else {
+            return Ok(());
+        };
+        let name = key.to_ascii_lowercase().replace('_', "-");
+        let (flag, distance) = Flag::closest(&name);
+        if flag.variable() == variable {
+            if self.has(flag) {
+                return Err(format!(
+                    "conflicting environment variable {variable} is shadowed by the flag --{name}: remove one of the two"
+                ));
+            }
+            return self.set(flag, value, variable.to_owned());
+        }
+        if FOREIGN.contains(&key) || is_of_kubernetes(variable) {
+            return Ok(());
+        }
+        if distance <= 1 + usize::from(name.len() >= 8) {
+            let meant = flag.variable();
+            return Err(format!(
+                "the variable {variable} is not known: did you mean {meant}?"
+            ));
+        }
+        let warning = format!("unrecognized environment variable {variable}");
+        self.warnings.push(warning);
+        Ok(())
+    }
+}
+
+/// Kubernetes sets these for each service whose name begins with `etcd`.
+fn is_of_kubernetes(variable: &str) -> bool {
+    variable.ends_with("_PORT")
+        || variable.ends_with("_SERVICE_HOST")
+        || variable.contains("_PORT_")
+}
+
+fn no_flag(word: &str) -> String {
+    match word {
+        "gateway" | "grpc-proxy" => {
+            format!("`etcd {word}` is not supported: let clients connect to the members")
+        }
+        _ if switch(word).is_some() => {
+            format!("'{word}' is not a valid flag: a switch takes its value as --flag={word}")
+        }
+        _ => format!("'{word}' is not a valid flag"),
+    }
+}
+
+/// The end of a message about an unknown name: the flag that may be meant, after `prefix`.
+pub fn hint(name: &str, prefix: &str) -> String {
+    let name = name.to_ascii_lowercase().replace('_', "-");
+    let experimental = Flag::named(&format!("experimental-{name}"));
+    match experimental.map_or_else(|| Flag::closest(&name), |flag| (flag, 0)) {
+        (flag, distance) if distance <= name.len().div_ceil(3) => {
+            format!(". Did you mean {prefix}{}?", flag.name)
+        }
+        _ => ". `engine etcd --help` lists the flags".to_owned(),
+    }
+}
+
+fn switch(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
+        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
+        _ => None,
+    }
+}
+
+/// Reads one of Go's durations, unless it is negative: numbers with units, such as `1h30m` or `1.5s`.
+pub fn duration(text: &str) -> Option<Duration> {
+    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    if rest == "0" {
+        return Some(Duration::ZERO);
+    }
+    let is_numeric = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let mut nanoseconds = 0.0;
+    loop {
+        let (number, after) = rest.split_at(rest.find(|letter| !is_numeric(letter))?);
+        let (unit, after) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
+        let scale = match unit {
+            "ns" => 1.0,
+            "us" | "µs" | "μs" => 1e3,
+            "ms" => 1e6,
+            "s" => 1e9,
+            "m" => 60e9,
+            "h" => 3600e9,
+            _ => return None,
+        };
+        nanoseconds += number.parse::<f64>().ok()? * scale;
+        rest = after;
+        if rest.is_empty() {
+            let fits = nanoseconds < i64::MAX as f64;
+            return fits.then(|| Duration::from_nanos(nanoseconds.round() as u64));
+        }
+    }
+}

@@ -1,0 +1,486 @@
+use super::{How, wishes::Wishes};
+use clap::Args;
+use holdfast_cli::{
+    Connection,
+    os::{self, Output, stop_signal},
+};
+use holdfast_host::{
+    BoxFuture, Host,
+    race::{First, first},
+};
+use holdfast_links::{
+    CheckJob, Command, Links, LinksSection, MAX_STARTS, NewJob, Outcome, Refusal, ReportError,
+    ReportStream, Status, Verdict,
+    address::whole,
+    folder::{Folder, Served},
+    query::{self, Filter},
+    report::{Format, Places, ReportOptions},
+};
+use holdfast_replica::{Consistency, Rejection, RequestError};
+use holdfast_tables::{CallError, TablesHandle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use std::{error::Error, io, path::PathBuf, pin::Pin, process::ExitCode, time::Duration};
+use url::Url;
+
+/// Exit code when something is broken.
+const BROKEN: u8 = 1;
+/// Exit code when the site could not be checked.
+const UNCHECKED: u8 = 2;
+/// Exit code when a signal has ended it: that of a shell for SIGINT.
+const INTERRUPTED: u8 = 130;
+/// How often it is looked at least how far the job is, and the pause that there is at least.
+const LOOK: Duration = Duration::from_millis(100);
+const REST: Duration = Duration::from_millis(20);
+/// Pause before a request is made again that the node cannot take yet.
+const PAUSE: Duration = Duration::from_millis(2);
+/// How long the node may take to begin.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Check a site's links now, without a server.
+///
+/// For a URL, it crawls the pages of that host and checks all their links. For a folder, it checks every page in it as
+/// if it were published. For an HTML or Markdown file, it checks the links in that file. --timeout limits one link,
+/// redirects included [default: 30s]; --json is short for --format json.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Exit codes: 0 nothing is broken, 1 something is, 2 the site could not be checked, 130 interrupted"
+)]
+pub struct Check {
+    /// URLs, a folder, or files; a missing scheme means https://, or http:// for localhost and IP addresses
+    #[arg(required_unless_present = "config", value_name = "SITE")]
+    sites: Vec<String>,
+    /// The URL where the folder will be published; links to that URL are looked up in the folder, and its sitemaps are
+    /// read
+    #[arg(long, value_name = "URL")]
+    site: Option<Url>,
+    /// A TOML file with more of these options, such as `exclude = ["/archive/"]`; its key `sites` lists what to check
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The report's format: text, json, jsonl, csv, junit, sarif or html [default: by the ending of --output, else
+    /// text]
+    #[arg(long, value_name = "FORMAT", conflicts_with = "json")]
+    format: Option<Format>,
+    /// Write the report into a file instead of standard output
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    #[command(flatten)]
+    how: How,
+    #[command(flatten)]
+    wishes: Wishes,
+    /// Requests under way to one host [default: 6]
+    #[arg(long, value_name = "REQUESTS")]
+    per_host: Option<usize>,
+    /// Requests under way in all [default: 256]
+    #[arg(long, value_name = "REQUESTS")]
+    in_flight: Option<usize>,
+    /// The User-Agent header
+    #[arg(long, value_name = "TEXT")]
+    user_agent: Option<String>,
+    /// A PEM file of certificates that are trusted instead of the bundled ones; without it, SSL_CERT_FILE of the
+    /// environment is taken
+    #[arg(long, value_name = "FILE")]
+    roots: Option<PathBuf>,
+    /// Show no progress
+    #[arg(short, long)]
+    quiet: bool,
+}
+
+/// A link checker inside this process.
+pub trait LocalChecker: Send + Sync {
+    fn tables(&self) -> &TablesHandle;
+
+    /// Completes with the reason if its storage fails.
+    fn failed(&self) -> BoxFuture<'_, String>;
+
+    fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()>;
+}
+
+/// Starts a [`LocalChecker`] in a data directory.
+pub type StartChecker =
+    fn(
+        Host,
+        PathBuf,
+        LinksSection,
+    ) -> BoxFuture<'static, Result<Box<dyn LocalChecker>, Box<dyn Error + Send + Sync>>>;
+
+/// Why a site was not checked.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Node(Box<dyn Error + Send + Sync>),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Report(#[from] ReportError),
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    #[error("{0}")]
+    Other(String),
+}
+
+/// The start URLs of a check.
+struct Start {
+    urls: Vec<String>,
+    /// The local server, if files are checked.
+    folder: Option<Served>,
+}
+
+impl Check {
+    pub async fn run(
+        self,
+        host: Host,
+        connection: Connection,
+        start_checker: StartChecker,
+    ) -> ExitCode {
+        // From here on a signal ends the job, and what is known is still told.
+        let mut stop: Stop = Box::pin(stop_signal());
+        let scratch = match os::scratch_folder() {
+            Ok(scratch) => scratch,
+            Err(error) => {
+                eprintln!("error: no temporary folder: {error}");
+                return ExitCode::from(UNCHECKED);
+            }
+        };
+        let data = scratch.path().join("data");
+        let result = self
+            .check_on(&host, data, &connection, &mut stop, start_checker)
+            .await;
+        if let Err(error) = scratch.close() {
+            eprintln!("warning: the temporary folder stays: {error}");
+        }
+        match result {
+            Ok(code) => ExitCode::from(code),
+            Err(failure) => {
+                eprintln!("error: {failure}");
+                ExitCode::from(UNCHECKED)
+            }
+        }
+    }
+
+    /// Runs the check on an embedded node with its data in `data`.
+    async fn check_on(
+        &self,
+        host: &Host,
+        data: PathBuf,
+        connection: &Connection,
+        stop: &mut Stop,
+        start_checker: StartChecker,
+    ) -> Result<u8, Failure> {
+        let start = self.start(host).await?;
+        let links = self.config(connection, &start)?;
+        let node = start_checker(host.clone(), data, links)
+            .await
+            .map_err(Failure::Node)?;
+        let result = self
+            .check(host, node.as_ref(), connection, &start, stop)
+            .await;
+        node.shutdown().await;
+        result
+    }
+
+    /// Decides whether the arguments are files or URLs.
+    async fn start(&self, host: &Host) -> Result<Start, Failure> {
+        let mut paths = Vec::new();
+        for text in &self.sites {
+            let path = match Url::parse(text) {
+                Ok(url) if url.scheme() == "file" => url.to_file_path().ok(),
+                _ if text.contains("://") => None,
+                _ => Some(PathBuf::from(text)),
+            };
+            // A path that leads nowhere is none.
+            let path = path.map(|path| os::absolute(&path).unwrap_or(path));
+            paths.extend(path.map(|path| (text.clone(), path)));
+        }
+        let working = os::working_directory()?;
+        let folder = Folder::find(host, &paths, &working).await?;
+        if folder.is_some() && paths.len() < self.sites.len() {
+            let fault = "files are checked apart from URLs".to_owned();
+            return Err(Failure::Other(fault));
+        }
+        let Some(folder) = folder else {
+            if self.site.is_some() {
+                let fault = "--site is for folders and files, and there are none".to_owned();
+                return Err(Failure::Other(fault));
+            }
+            let urls = self.sites.iter().map(|site| whole(site));
+            return Ok(Start {
+                urls: urls.collect::<Result<_, _>>().map_err(Failure::Other)?,
+                folder: None,
+            });
+        };
+        let (site, asks_others) = (self.site.as_ref(), self.how.options().external);
+        let served = folder.serve(host, site, asks_others, &working).await?;
+        Ok(Start {
+            urls: vec![served.places.list.clone()],
+            folder: Some(served),
+        })
+    }
+
+    fn config(&self, connection: &Connection, start: &Start) -> Result<LinksSection, Failure> {
+        let mut links = LinksSection::default();
+        if let Some(per_host) = self.per_host {
+            links.per_host = per_host;
+        }
+        if let Some(in_flight) = self.in_flight {
+            links.in_flight = in_flight;
+        }
+        if let Some(timeout) = connection.timeout {
+            links.timeout = timeout;
+            links.connect_timeout = links.connect_timeout.min(timeout);
+        }
+        if let Some(user_agent) = &self.user_agent {
+            links.user_agent.clone_from(user_agent);
+        }
+        self.wishes
+            .tell(&mut links, &start.urls)
+            .map_err(Failure::Other)?;
+        if let Some(folder) = &start.folder {
+            // What robots.txt says is for others, and where its sitemaps are it says all the same.
+            let origin = folder.places.server.origin().ascii_serialization();
+            let own = links.sites.entry(origin).or_default();
+            own.ignore_robots = true;
+            links.places = Some(folder.places.clone());
+        }
+        links.roots = os::roots_file(self.roots.as_deref())?;
+        Ok(links)
+    }
+
+    fn new_job(&self, start: &Start) -> NewJob {
+        let mut options = self.how.options();
+        if let Some(folder) = &start.folder {
+            // It begins at a list of pages.
+            options.max_depth = match folder.places.is_whole {
+                true => options.max_depth.saturating_add(1),
+                false => 1,
+            };
+            // They name pages of the site as it is published.
+            options.sitemaps &= self.site.is_some() && folder.places.is_whole;
+        }
+        NewJob {
+            start_urls: start.urls.clone(),
+            options,
+            scheduled_for: None,
+            every_ms: None,
+        }
+    }
+
+    /// Checks, reports, and says how it went.
+    async fn check(
+        &self,
+        host: &Host,
+        node: &dyn LocalChecker,
+        connection: &Connection,
+        start: &Start,
+        stop: &mut Stop,
+    ) -> Result<u8, Failure> {
+        let format = match (self.format, connection.json) {
+            (Some(format), _) => format,
+            (None, true) => Format::Json,
+            (None, false) => self.format_of_output(),
+        };
+        // Before anything is fetched in vain.
+        let mut output = Output::open(self.output.as_deref())?;
+        let tables = node.tables();
+        let mut job = propose(host, tables, &Command::Create(self.new_job(start))).await?;
+        let mut is_interrupted = false;
+        {
+            let followed = follow(host, tables, &job, self.bar());
+            let followed = first(followed, node.failed());
+            match first(stop.as_mut(), followed).await {
+                First::One(_) => is_interrupted = true,
+                First::Other(First::One(over)) => job = over?,
+                First::Other(First::Other(failure)) => return Err(Failure::Other(failure)),
+            }
+        }
+        if is_interrupted {
+            let (id, version) = (job.id, None);
+            job = match propose(host, tables, &Command::Cancel { id, version }).await {
+                // It had just ended.
+                Err(Failure::Refused(Refusal::WrongStatus(_))) => find(tables, &job).await?,
+                other => other?,
+            };
+            // A second signal does not wait for the report.
+            *stop = Box::pin(stop_signal());
+        }
+        let places = start.folder.as_ref().map(|folder| folder.places.clone());
+        let written = write(host, tables, &job, format, places, &mut output);
+        match first(stop.as_mut(), written).await {
+            First::One(_) => return Ok(INTERRUPTED),
+            First::Other(Err(Failure::Io(error))) if error.kind() == io::ErrorKind::BrokenPipe => {}
+            First::Other(written) => written?,
+        }
+        if let (Some(file), false) = (&self.output, self.quiet) {
+            eprintln!(
+                "{} broken links; the report is in {}",
+                job.broken_count,
+                file.display()
+            );
+        }
+        Ok(match job.status {
+            _ if is_interrupted => INTERRUPTED,
+            Status::Failed => {
+                let failure = job.failure.as_deref().unwrap_or("the job failed");
+                eprintln!("error: {failure}{}", reasons(tables, &job).await?);
+                for word in self.sites.iter().filter(|site| !site.contains(['.', ':'])) {
+                    eprintln!("  `{word}`: there is no such file or folder here, either");
+                }
+                UNCHECKED
+            }
+            _ if job.broken_count > 0 => BROKEN,
+            _ => 0,
+        })
+    }
+
+    /// Chooses the format by the ending of --output.
+    fn format_of_output(&self) -> Format {
+        let ending = self
+            .output
+            .as_ref()
+            .and_then(|file| file.extension()?.to_str());
+        match ending {
+            Some("html" | "htm") => Format::Html,
+            Some("json") => Format::Json,
+            Some("jsonl") => Format::JsonLines,
+            Some("csv") => Format::Csv,
+            Some("sarif") => Format::Sarif,
+            Some("xml") => Format::Junit,
+            _ => Format::Text,
+        }
+    }
+
+    fn bar(&self) -> ProgressBar {
+        if self.quiet {
+            return ProgressBar::hidden();
+        }
+        // Hidden where standard error is no terminal.
+        let bar = ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr());
+        let style = ProgressStyle::with_template("{wide_bar} {pos}/{len} checked, {msg}");
+        bar.set_style(style.expect("a template of ours"));
+        bar
+    }
+}
+
+/// Writes the report to the output.
+async fn write(
+    host: &Host,
+    tables: &TablesHandle,
+    job: &CheckJob,
+    format: Format,
+    places: Option<Places>,
+    output: &mut Output,
+) -> Result<(), Failure> {
+    let id = job.id;
+    let totals = match format {
+        Format::Junit => {
+            let read = move |reader: holdfast_tables::Reader<'_>| ReportStream::totals(reader, id);
+            let mut totals = tables.read(Consistency::Stale, read).await?;
+            let hidden = places.as_ref().map_or(0, Places::hidden);
+            totals.take_away(Verdict::Alive, hidden);
+            Some(totals)
+        }
+        _ => None,
+    };
+    let options = ReportOptions {
+        totals,
+        colour: output.is_coloured(),
+        places,
+        ..ReportOptions::default()
+    };
+    let (job, all) = (job.clone(), Filter::All);
+    let mut report = ReportStream::begin(host, tables.clone(), job, all, format, &options);
+    while let Some(text) = report.next().await? {
+        output.write_all(text.as_bytes())?;
+    }
+    output.finish()?;
+    Ok(())
+}
+
+/// Lists the start pages and why each could not be read.
+async fn reasons(tables: &TablesHandle, job: &CheckJob) -> Result<String, Failure> {
+    let (id, most) = (job.id, MAX_STARTS);
+    let read =
+        move |reader: holdfast_tables::Reader<'_>| query::results(reader, id, Filter::All, 0, most);
+    let results = tables.read(Consistency::Stale, read).await?;
+    let starts = results.unwrap_or_default().into_iter();
+    let starts = starts.filter(|result| result.source.is_none());
+    Ok(starts
+        .map(|start| format!("\n  {}: {}", start.target, start.detail))
+        .collect())
+}
+
+/// A signal to come.
+type Stop = Pin<Box<dyn Future<Output = &'static str>>>;
+
+/// Carries a command out, once the node leads; the job that it leaves.
+async fn propose(
+    host: &Host,
+    tables: &TablesHandle,
+    command: &Command,
+) -> Result<CheckJob, Failure> {
+    let mut standing = tables.standing();
+    let leads = standing.wait_for(|standing| standing.leads);
+    match host.timeout(PATIENCE, leads).await {
+        Ok(Ok(_)) => {}
+        Ok(Err(_)) => return Err(CallError::Request(RequestError::Stopped).into()),
+        Err(_) => {
+            return Err(CallError::Request(RequestError::Rejected(Rejection::NoLeader)).into());
+        }
+    }
+    loop {
+        let proposed = match tables.propose::<Links>(None, command).await {
+            // Neither was carried out.
+            Err(CallError::Request(RequestError::Rejected(
+                Rejection::NoLeader | Rejection::Overloaded,
+            ))) => {
+                host.sleep(PAUSE).await;
+                continue;
+            }
+            proposed => proposed?,
+        };
+        return match proposed.outcome? {
+            Outcome::Job(job) => Ok(*job),
+            other => Err(Failure::Other(format!(
+                "an outcome of something else: {other:?}"
+            ))),
+        };
+    }
+}
+
+async fn find(tables: &TablesHandle, job: &CheckJob) -> Result<CheckJob, Failure> {
+    let id = job.id;
+    let read = move |reader: holdfast_tables::Reader<'_>| query::find_job(reader, id);
+    let found = tables.read(Consistency::Stale, read).await?;
+    found.ok_or_else(|| Refusal::NotFound(id).into())
+}
+
+/// Waits until a job is over, and shows how far it is meanwhile.
+async fn follow(
+    host: &Host,
+    tables: &TablesHandle,
+    job: &CheckJob,
+    bar: ProgressBar,
+) -> Result<CheckJob, Failure> {
+    let mut changed = tables.changed();
+    loop {
+        changed.mark_unchanged();
+        match find(tables, job).await {
+            Ok(job) if job.status.has_ended() => {
+                bar.finish_and_clear();
+                return Ok(job);
+            }
+            Ok(job) => {
+                bar.set_length(job.targets);
+                bar.set_position(job.targets.saturating_sub(job.pending));
+                bar.set_message(format!("{} pages, {} broken", job.pages, job.broken_count));
+            }
+            // Later.
+            Err(Failure::Call(CallError::Request(RequestError::Rejected(_)))) => {}
+            Err(failure) => return Err(failure),
+        }
+        // Not with every batch of results: whoever looks makes them wait.
+        host.sleep(REST).await;
+        let _ = host.timeout(LOOK, changed.changed()).await;
+    }
+}

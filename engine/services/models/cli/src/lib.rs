@@ -1,0 +1,227 @@
+//! The commands of `engine models` that read files. The others are derived from the operations.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+#[cfg(feature = "columns")]
+mod predict;
+
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use clap::{Args, Subcommand};
+use holdfast_cli::{
+    Connection, Failure, finish,
+    os::files::read_input,
+    print_json,
+    upload::{about, post},
+};
+use holdfast_host::Host;
+use holdfast_inference::rest::{read_examples, tensor_json};
+use holdfast_models::{
+    Changed,
+    api::{self, Package, versions_path},
+};
+use holdfast_tensor::Named;
+use serde_json::value::RawValue;
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+/// The most bytes of a file that a command reads.
+const MAX_FILE_BYTES: u64 = 2 << 30;
+
+#[derive(Debug, Subcommand)]
+pub enum Models {
+    Add(Add),
+    #[cfg(feature = "columns")]
+    Predict(predict::Predict),
+}
+
+/// Check an ONNX file and serve it as the model's next version, at /v2/models/NAME/infer
+#[derive(Debug, Args)]
+pub struct Add {
+    /// The model; its first version makes it
+    name: String,
+    /// The ONNX file; `-` reads standard input
+    file: PathBuf,
+    /// JSON with `inputs` and the `outputs` that the model must give for them, as in a request and its reply
+    #[arg(long, value_name = "FILE")]
+    golden: Option<PathBuf>,
+    /// The absolute or relative difference that golden outputs allow [default: 1e-5]
+    #[arg(long, value_name = "NUMBER", requires = "golden")]
+    tolerance: Option<String>,
+    /// Training data for drift and explanations: CSV, JSON lines, Parquet, or JSON with `inputs`. Up to 1,000 rows are kept
+    /// [default: that of the live version]
+    #[arg(long, value_name = "FILE")]
+    sample: Option<PathBuf>,
+    /// The names of the model's features in order [default: those of the sample, else those of the live version]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    columns: Vec<String>,
+    /// Let it answer only this share of the requests
+    #[arg(long, value_name = "PERCENT", group = "role")]
+    canary: Option<String>,
+    /// Run it beside the live version for this share of the requests, only for comparison
+    #[arg(long, value_name = "PERCENT", group = "role", num_args = 0..=1, default_missing_value = "100")]
+    shadow: Option<String>,
+    /// Let it answer only requests that name it
+    #[arg(long, group = "role")]
+    no_traffic: bool,
+    /// Make it live although it takes or gives other tensors than the live version
+    #[arg(long, group = "role")]
+    force: bool,
+    /// The runtime [default: the first of these that can run the file]
+    #[arg(long, value_parser = ["exact", "onnxruntime", "rten"])]
+    runtime: Option<String>,
+}
+
+impl Models {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        finish(match self {
+            Models::Add(add) => add.run(&host, &connection).await,
+            #[cfg(feature = "columns")]
+            Models::Predict(predict) => predict.run(&host, &connection).await,
+        })
+    }
+}
+
+fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+    read_input(file, MAX_FILE_BYTES).map_err(|error| about(file, error))
+}
+
+fn examples(inputs: &[Named], outputs: &[Named]) -> Box<RawValue> {
+    let list =
+        |all: &[Named]| Vec::from_iter(all.iter().map(|(name, tensor)| tensor_json(name, tensor)));
+    serde_json::value::to_raw_value(
+        &serde_json::json!({"inputs": list(inputs), "outputs": list(outputs)}),
+    )
+    .expect("JSON encodes")
+}
+
+impl Add {
+    /// Puts the file together with what belongs to it. `known` are the columns of the live version.
+    fn package(&self, onnx: &[u8], known: &[String]) -> Result<Package, Failure> {
+        let mut package = Package {
+            onnx: BASE64.encode(onnx),
+            golden: None,
+            sample: None,
+            columns: self.columns.clone(),
+        };
+        if let Some(file) = &self.golden {
+            let (inputs, outputs) = read_examples(&read(file)?).map_err(|why| about(file, why))?;
+            package.golden = Some(examples(&inputs, &outputs));
+        }
+        if let Some(file) = &self.sample {
+            let is_json = file
+                .extension()
+                .is_some_and(|ending| ending.eq_ignore_ascii_case("json"));
+            let given = is_json
+                .then(|| read(file))
+                .transpose()?
+                .and_then(|bytes| read_examples(&bytes).ok());
+            let inputs = match given {
+                Some((inputs, _)) => inputs,
+                None => self
+                    .table(onnx, file, &mut package.columns)
+                    .or_else(|failure| {
+                        package.columns = known.to_vec();
+                        let again = (!known.is_empty())
+                            .then(|| self.table(onnx, file, &mut package.columns));
+                        again.and_then(Result::ok).ok_or(failure)
+                    })?,
+            };
+            package.sample = Some(examples(&inputs, &[]));
+        }
+        Ok(package)
+    }
+
+    /// Reads the sample from a table, and notes which columns it has used.
+    #[cfg(feature = "columns")]
+    fn table(
+        &self,
+        onnx: &[u8],
+        file: &Path,
+        columns: &mut Vec<String>,
+    ) -> Result<Vec<Named>, Failure> {
+        const SAMPLE_ROWS: usize = 1_000;
+        let described = holdfast_onnx::describe(onnx).map_err(|why| about(&self.file, why))?;
+        let read = holdfast_predict::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
+        let tensors;
+        (tensors, *columns) = read.map_err(|error| Failure::Incomplete(error.0))?;
+        Ok(described
+            .signature
+            .inputs
+            .into_iter()
+            .map(|spec| spec.name)
+            .zip(tensors)
+            .collect())
+    }
+
+    #[cfg(not(feature = "columns"))]
+    fn table(&self, _: &[u8], file: &Path, _: &mut Vec<String>) -> Result<Vec<Named>, Failure> {
+        Err(about(
+            file,
+            "this program was built without the feature `columns`, and takes only JSON with `inputs`",
+        ))
+    }
+
+    /// Asks for the columns of the live version, if they can help to read the sample.
+    async fn live_columns(
+        &self,
+        host: &Host,
+        connection: &Connection,
+    ) -> Result<Vec<String>, Failure> {
+        if self.sample.is_none() || !self.columns.is_empty() {
+            return Ok(Vec::new());
+        }
+        let named = api::Named {
+            name: self.name.clone(),
+        };
+        match connection.client(host).await?.ask::<api::Get>(&named).await {
+            Ok(shown) => Ok(shown
+                .versions
+                .into_iter()
+                .filter(|one| Some(one.number) == shown.model.live)
+                .flat_map(|live| live.columns)
+                .collect()),
+            Err(error) if error.refusal().is_some() => Ok(Vec::new()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let role = match (&self.canary, &self.shadow) {
+            (Some(_), _) => Some("canary"),
+            (_, Some(_)) => Some("shadow"),
+            _ => self.no_traffic.then_some("none"),
+        };
+        let parameters = [
+            ("role", role),
+            ("percent", self.canary.as_deref().or(self.shadow.as_deref())),
+            ("force", self.force.then_some("true")),
+            ("runtime", self.runtime.as_deref()),
+            ("tolerance", self.tolerance.as_deref()),
+        ];
+        let (mut body, mut media_type) = (read(&self.file)?, None);
+        if self.golden.is_some() || self.sample.is_some() || !self.columns.is_empty() {
+            let known = self.live_columns(host, connection).await?;
+            body = serde_json::to_vec(&self.package(&body, &known)?).expect("a package encodes");
+            media_type = Some("application/json");
+        }
+        let changed: Changed = post(
+            host,
+            connection,
+            (body, media_type),
+            &versions_path(&self.name),
+            &parameters,
+        )
+        .await?;
+        if connection.json {
+            return Ok(print_json(&changed)?);
+        }
+        let about = changed
+            .version
+            .as_ref()
+            .map(|version| version.text())
+            .unwrap_or_default();
+        Ok(write!(io::stdout(), "{}{about}", changed.text())?)
+    }
+}

@@ -1,0 +1,234 @@
+//! `engine models predict`: runs the rows of a file through one version at a server.
+
+use bytes::Bytes;
+use clap::Args;
+use holdfast_cli::{Connection, Failure, print_json, progress::Progress};
+use holdfast_client::{Call, Client, Effect};
+use holdfast_host::{
+    Host,
+    race::{First, first},
+};
+use holdfast_inference::{
+    Parameter, Request,
+    rest::{HEADER_LENGTH, read_reply, write_request},
+};
+use holdfast_models::api::{Get, Named, Shown};
+use holdfast_predict::{Job, Served};
+use holdfast_tensor::Tensor;
+use http::{HeaderName, Method};
+use serde::de::IgnoredAny;
+use std::{
+    io::{self, Write},
+    path::PathBuf,
+    time::Duration,
+};
+use tokio::sync::{mpsc, oneshot};
+
+/// Requests of people go before those of a file.
+const PRIORITY: i64 = 100;
+/// The longest time that a node may take for one call.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// Run the rows of a file through one version, each once. After a crash, the same command goes on
+#[derive(Debug, Args)]
+pub struct Predict {
+    /// The model
+    name: String,
+    /// CSV, JSON lines or Parquet
+    file: PathBuf,
+    /// The file to write: .csv, .tsv, .jsonl or .parquet [default: rows.predictions.csv for rows.csv]
+    #[arg(long, short, value_name = "FILE", alias = "output")]
+    out: Option<PathBuf>,
+    /// A number or an alias [default: the version that is live at the beginning]
+    #[arg(long)]
+    version: Option<String>,
+    /// The columns with the features, in the model's order [default: those that the model names, else all]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    columns: Vec<String>,
+    /// The columns to copy into the output; '' for none [default: all]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    keep: Option<Vec<String>>,
+    /// The most rows in a request [default: 4096 for the exact runtime, else 32]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    rows: Option<u32>,
+    /// Give rows that cannot be read an `error` instead of outputs, and go on
+    #[arg(long)]
+    skip_bad_rows: bool,
+    /// Begin anew, and replace the output
+    #[arg(long)]
+    overwrite: bool,
+}
+
+fn failed(error: holdfast_predict::Error) -> Failure {
+    Failure::Incomplete(error.0)
+}
+
+async fn ask(client: &Client, model: &Served, inputs: Vec<Tensor>) -> Result<Vec<Tensor>, Failure> {
+    let names = model.signature.inputs.iter().map(|spec| spec.name.clone());
+    let body = write_request(&Request {
+        inputs: names.zip(inputs).collect(),
+        parameters: vec![
+            ("priority".to_owned(), Parameter::Int(PRIORITY)),
+            ("log".to_owned(), Parameter::Bool(false)),
+        ],
+        is_binary: true,
+        ..Request::default()
+    });
+    let target = format!("/v2/models/{}/versions/{}/infer", model.name, model.version);
+    let mut call = Call {
+        body: Bytes::from(body.bytes).into(),
+        ..Call::new(Method::POST, target, Effect::Read)
+    };
+    call.headers.extend(
+        body.header_length
+            .map(|length| (HeaderName::from_static(HEADER_LENGTH), length.to_string())),
+    );
+    let body = client.send(&call).await?.body;
+    // The raw tensors begin where the JSON ends.
+    let mut json = serde_json::Deserializer::from_slice(&body).into_iter::<IgnoredAny>();
+    let length = json.next().map(|_| json.byte_offset());
+    let reply = read_reply(&body, length).map_err(|why| Failure::Incomplete(why.0))?;
+    Ok(reply
+        .outputs
+        .into_iter()
+        .map(|output| output.tensor)
+        .collect())
+}
+
+impl Predict {
+    pub(super) async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let Shown { model, versions } = client
+            .ask::<Get>(&Named {
+                name: self.name.clone(),
+            })
+            .await?;
+        let mut job = Job {
+            output: self.out.unwrap_or_else(|| Job::default_output(&self.file)),
+            input: self.file,
+            columns: self.columns,
+            keep: self
+                .keep
+                .map(|names| names.into_iter().filter(|name| !name.is_empty()).collect()),
+            rows: 1,
+            overwrite: self.overwrite,
+            skip_bad_rows: self.skip_bad_rows,
+        };
+        let pinned = job
+            .pinned()
+            .map_err(failed)?
+            .filter(|(name, _)| *name == self.name && !job.overwrite);
+        // An interrupted run keeps its version, also if the alias or the role has moved on.
+        let is_number = self
+            .version
+            .as_ref()
+            .is_some_and(|text| text.parse::<u64>().is_ok());
+        let named = pinned
+            .filter(|_| !is_number)
+            .map(|(_, version)| version.to_string())
+            .or(self.version);
+        let number = model
+            .resolve(&named.unwrap_or_default())
+            .map_err(Failure::Incomplete)?;
+        let version = versions
+            .into_iter()
+            .find(|one| one.number == number)
+            .unwrap_or_default();
+        job.rows = match (self.rows, version.is_batched, version.is_exact) {
+            (Some(rows), ..) => rows as usize,
+            // The rows of such a model may influence each other.
+            (None, false, _) => 1,
+            (None, true, true) => 4096,
+            (None, true, false) => 32,
+        };
+        let served = Served {
+            name: self.name,
+            version: number,
+            sha256: version.file.sha256,
+            signature: version.signature,
+            columns: version.columns,
+        };
+        let (output, done) = (
+            job.output.clone(),
+            drive(host, &client, job, &served).await?,
+        );
+        if connection.json {
+            return Ok(print_json(&serde_json::json!({
+                "model": served.name, "version": number, "output": output, "rows": done.rows, "resumed_rows": done.resumed_rows, "bad_rows": done.bad_rows,
+                "nan_rows": done.nan_rows, "features": done.features,
+            }))?);
+        }
+        let part = |count: u64, what: &str| {
+            if count > 0 {
+                format!("; {count} {what}")
+            } else {
+                String::new()
+            }
+        };
+        let (resumed, bad) = (
+            part(done.resumed_rows, "were done by an earlier run"),
+            part(done.bad_rows, "have an error"),
+        );
+        let nan = part(
+            done.nan_rows,
+            "have NaN among their outputs, so their labels mean nothing; does the model take missing values?",
+        );
+        let (output, rows, name, features) = (
+            output.display(),
+            done.rows,
+            served.name,
+            done.features.join(", "),
+        );
+        Ok(writeln!(
+            io::stdout(),
+            "{output}: {rows} rows by version {number} of {name}{resumed}{bad}{nan}
+features: {features:.400}"
+        )?)
+    }
+}
+
+/// Runs the job on another thread, and asks the server for it.
+async fn drive(
+    host: &Host,
+    client: &Client,
+    job: Job,
+    served: &Served,
+) -> Result<holdfast_predict::Progress, Failure> {
+    let (calls, mut asked) = mpsc::channel::<(Vec<Tensor>, oneshot::Sender<Vec<Tensor>>)>(1);
+    let (own, mut progress) = (
+        served.clone(),
+        Progress::every(host, Duration::from_secs(2)),
+    );
+    let work = host.blocking(move |_| {
+        let mut predict = |inputs| {
+            let (reply, outputs) = oneshot::channel();
+            calls
+                .blocking_send((inputs, reply))
+                .map_err(|error| error.to_string())?;
+            outputs
+                .blocking_recv()
+                .map_err(|_| "the server has not answered".to_owned())
+        };
+        job.run(&own, &mut predict, &mut |done| {
+            progress.tell(format_args!("{} rows", done.rows))
+        })
+    });
+    let mut failure = None;
+    let answer = async {
+        while let Some((inputs, reply)) = asked.recv().await {
+            match ask(client, served, inputs).await {
+                Ok(outputs) => drop(reply.send(outputs)),
+                Err(error) => failure = Some(error),
+            }
+        }
+        std::future::pending::<std::convert::Infallible>().await
+    };
+    let First::One(done) = first(work, answer).await;
+    done.map_err(|error| match failure {
+        Some(failure) => {
+            eprintln!("{}", error.0);
+            failure
+        }
+        None => failed(error),
+    })
+}

@@ -1,0 +1,222 @@
+//! The commands of `engine payouts` that read or write files. The others are derived from the operations.
+#![allow(missing_docs, reason = "clap turns doc comments into help")]
+
+use bytes::Bytes;
+use clap::{Args, Subcommand};
+use holdfast_api::percent_encode;
+use holdfast_cli::{
+    Connection, Failure, finish,
+    os::{Output, exists},
+    print_json,
+    upload::{about, upload},
+};
+use holdfast_client::{Call, ClientError, Effect};
+use holdfast_host::Host;
+use holdfast_payouts::{
+    api::{ANSWER_PATH, FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, Take},
+    types::{Answer, FileState},
+};
+use http::Method;
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+#[derive(Debug, Subcommand)]
+pub enum Payouts {
+    Import(Import),
+    /// Read answers of a bank; reading one again changes nothing
+    #[command(after_help = "Exit codes: 0 all were read, 1 a file or a record of one was not used")]
+    Read {
+        /// ACH files, pain.002, pacs.002, pacs.004, camt.029, camt.053 or camt.054; `-` reads standard input
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
+    /// Save a file to bring it to the bank yourself. It then counts as sent, and cannot be taken again
+    Take {
+        /// Its id
+        file: String,
+        /// The file to write [default: its own name]
+        #[arg(long, short, value_name = "FILE", alias = "output")]
+        out: Option<PathBuf>,
+    },
+    /// Print a copy of a file for a bank. To send one yourself, `take` it instead
+    Export {
+        /// Its id
+        file: String,
+        /// The file to write [default: standard output]
+        #[arg(long, short, value_name = "FILE", alias = "output")]
+        out: Option<PathBuf>,
+    },
+}
+
+/// Order a list of payouts from CSV. All rows are checked first, and a row that comes again counts once
+#[derive(Debug, Args)]
+pub struct Import {
+    /// A table with an amount, and a name and bank details or a recipient; `-` reads standard input
+    file: PathBuf,
+    /// Only check the list, and show its sums
+    #[arg(long)]
+    dry_run: bool,
+    /// A name for this run, such as 2027-01. Rows that another run had are paid again
+    #[arg(long)]
+    name: Option<String>,
+    /// Import the other rows if some were in an earlier list
+    #[arg(long)]
+    only_new: bool,
+    /// The currency of rows that name none
+    #[arg(long)]
+    currency: Option<String>,
+    /// The rail of rows that name none
+    #[arg(long)]
+    rail: Option<String>,
+    /// The first day on which the bank may pay rows that name none
+    #[arg(long, value_name = "DATE")]
+    on: Option<String>,
+    /// The ledger's account that pays
+    #[arg(long, value_name = "ACCOUNT")]
+    source: Option<String>,
+    /// The aim by which rails are chosen
+    #[arg(long, value_parser = ["cheapest", "fastest"])]
+    speed: Option<String>,
+}
+
+impl Payouts {
+    pub async fn run(self, host: Host, connection: Connection) -> ExitCode {
+        let (host, connection) = (&host, &connection);
+        finish(match self {
+            Payouts::Import(import) => import.run(host, connection).await,
+            Payouts::Read { files } => read(&files, host, connection).await,
+            Payouts::Take { file, out } => take(file, out, host, connection).await,
+            Payouts::Export { file, out } => export(&file, out.as_deref(), host, connection).await,
+        })
+    }
+}
+
+impl Import {
+    async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let parameters = [
+            ("dry_run", self.dry_run.then_some("true")),
+            ("only_new", self.only_new.then_some("true")),
+            ("name", self.name.as_deref()),
+            ("currency", self.currency.as_deref()),
+            ("rail", self.rail.as_deref()),
+            ("on", self.on.as_deref()),
+            ("source", self.source.as_deref()),
+            ("speed", self.speed.as_deref()),
+        ];
+        let reply = upload(host, connection, &self.file, IMPORT_PATH, &parameters).await;
+        if let Err(Failure::Client(ClientError::Unknown(_))) = reply {
+            eprintln!(
+                "a part of the list may be ordered: the same command finishes it, and pays nobody twice"
+            );
+        }
+        let reply: ImportReply = reply?;
+        Ok(match connection.json {
+            true => print_json(&reply),
+            false => io::stdout().write_all(reply.text().as_bytes()),
+        }?)
+    }
+}
+
+async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result<(), Failure> {
+    let mut unused = 0;
+    for file in files {
+        let name: String = file
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .chars()
+            .take(140)
+            .collect();
+        match upload::<Answer>(
+            host,
+            connection,
+            file,
+            ANSWER_PATH,
+            &[("name", Some(&name))],
+        )
+        .await
+        {
+            Err(Failure::Client(error @ ClientError::Refused(_))) if files.len() > 1 => {
+                eprintln!("{}: {error}", file.display());
+                unused += 1;
+            }
+            Err(failure) => return Err(failure),
+            Ok(answer) => {
+                unused += usize::from(!answer.faults.is_empty());
+                match connection.json {
+                    true => print_json(&answer)?,
+                    false => io::stdout().write_all(answer.text().as_bytes())?,
+                }
+            }
+        }
+    }
+    match unused {
+        0 => Ok(()),
+        _ => Err(Failure::Incomplete(format!(
+            "{unused} of {} files were not used whole",
+            files.len()
+        ))),
+    }
+}
+
+async fn take(
+    id: String,
+    out: Option<PathBuf>,
+    host: &Host,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    let client = connection.client(host).await?;
+    let file = client
+        .ask::<GetFile>(&FileName { file: id.clone() })
+        .await?;
+    let out = out.unwrap_or_else(|| file.name.clone().unwrap_or_default().into());
+    let (content, target) = (
+        content(&id, host, connection).await?,
+        Some(&*out).filter(|out| *out != Path::new("-")),
+    );
+    // The file must count as sent only if it can be saved, and be saved only if it counts as sent. A file that has left is refused below.
+    let mut saved = None;
+    if file.state == FileState::Written {
+        if target.is_some_and(exists) {
+            return Err(about(&out, "it is there already"));
+        }
+        saved = Some(Output::open(target)?);
+    }
+    let taken = client.ask::<Take>(&FileName { file: id }).await?;
+    let mut saved = saved.map_or_else(|| Output::open(target), Ok)?;
+    saved.write_all(&content)?;
+    saved.finish()?;
+    Ok(match connection.json {
+        true => print_json(&taken),
+        false if out == Path::new("-") => Ok(()),
+        false => writeln!(io::stdout(), "{}", out.display()),
+    }?)
+}
+
+async fn content(id: &str, host: &Host, connection: &Connection) -> Result<Bytes, Failure> {
+    let target = format!(
+        "{FILES_PATH}/{}/content",
+        percent_encode(id.as_bytes()).replace('/', "%2F")
+    );
+    Ok(connection
+        .client(host)
+        .await?
+        .send(&Call::new(Method::GET, target, Effect::Read))
+        .await?
+        .body)
+}
+
+async fn export(
+    id: &str,
+    out: Option<&Path>,
+    host: &Host,
+    connection: &Connection,
+) -> Result<(), Failure> {
+    let content = content(id, host, connection).await?;
+    let mut out = Output::open(out.filter(|out| *out != Path::new("-")))?;
+    out.write_all(&content)?;
+    Ok(out.finish()?)
+}

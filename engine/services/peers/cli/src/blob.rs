@@ -1,0 +1,286 @@
+use clap::{Args, Subcommand};
+use holdfast_api::ProblemKind;
+use holdfast_blobs::{BlobId, FetchSettings, fetch, measure};
+use holdfast_cli::{
+    Connection, Failure,
+    os::{self, Place, without_parents},
+    print_json,
+};
+use holdfast_client::{
+    Client, ClientError, FileContent,
+    wire::{
+        blobs::BlobReply,
+        dht::{DhtKept, kind},
+    },
+};
+use holdfast_host::Host;
+use holdfast_http::{Client as HttpClient, ClientConfig, tls::Roots};
+use holdfast_peers::KeptKind;
+use serde::Serialize;
+use std::{
+    io::{self, Write},
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// How long a blob may take when nothing else is said.
+const PATIENCE: Duration = Duration::from_secs(600);
+/// How long `blob put` waits for the announcement, and its first and longest pause between two checks.
+const ANNOUNCED_WITHIN: Duration = Duration::from_secs(30);
+const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+
+/// Store and fetch content-addressed blobs
+#[derive(Debug, Subcommand)]
+pub enum Blob {
+    Put(Put),
+    Get(Get),
+    /// List the node's blobs
+    List,
+    /// Delete a blob of the node
+    Delete(Which),
+}
+
+/// Store a file at the node, which announces it in the DHT
+#[derive(Debug, Args)]
+pub struct Put {
+    /// The file to store; - reads standard input
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+}
+
+/// Fetch a blob from those who have it
+///
+/// They are found through the node, and asked one after the other. Nothing is believed that is not what the name says;
+/// what came before an interruption is used by the next attempt.
+#[derive(Debug, Args)]
+pub struct Get {
+    /// Its name: the SHA-256 of its bytes, 64 hexadecimal digits
+    #[arg(value_name = "ID")]
+    id: BlobId,
+    /// The file to write, or the folder to put it into [default: the blob's name]; - writes to standard output
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Ask this one instead of those that the DHT knows; repeat for several
+    #[arg(long = "provider", value_name = "IP:PORT")]
+    providers: Vec<SocketAddr>,
+    /// Largest blob that is taken
+    #[arg(long, value_name = "SIZE", default_value = "64MiB",
+          value_parser = holdfast_api::units::parse_bytes)]
+    max_bytes: u64,
+}
+
+#[derive(Debug, Args)]
+pub struct Which {
+    /// Its name: 64 hexadecimal digits
+    #[arg(value_name = "ID")]
+    id: BlobId,
+}
+
+/// What came of fetching a blob.
+#[derive(Serialize)]
+struct Got {
+    id: String,
+    bytes: u64,
+    resumed: u64,
+    file: PathBuf,
+    failed: Vec<FailedProvider>,
+}
+
+#[derive(Serialize)]
+struct FailedProvider {
+    provider: SocketAddr,
+    error: String,
+}
+
+impl Blob {
+    pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        match self {
+            Blob::Put(put) => put.run(host, connection).await,
+            Blob::Get(get) => get.run(host, connection).await,
+            Blob::List => list(host, connection).await,
+            Blob::Delete(which) => {
+                let client = connection.client(host).await?;
+                Ok(client.delete_blob(which.id).await?)
+            }
+        }
+    }
+}
+
+impl Put {
+    async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let scratch = os::scratch_folder()?;
+        let path = match is_standard(&self.file) {
+            true => {
+                let path = scratch.path().join("blob");
+                os::save_input(&path)?;
+                path
+            }
+            false => without_parents(&self.file)?,
+        };
+        let file = path.clone();
+        let measured = host.blocking(move |disk| measure(disk, &file));
+        let info = measured.await.map_err(|error| {
+            let message = format!("{}: {error}", self.file.display());
+            io::Error::new(error.kind(), message)
+        })?;
+        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let bytes = info.bytes;
+        let id = info.id.to_string();
+        let stored = match client.put_blob_file(FileContent { path, bytes }).await {
+            // A full store may have this one.
+            Err(ClientError::Refused(problem))
+                if problem.kind == ProblemKind::QuotaReached && client.has_blob(info.id).await =>
+            {
+                BlobReply::from(info)
+            }
+            stored => stored?,
+        };
+        if stored.id != id {
+            let message = format!("the node has stored {} instead of {id}", stored.id);
+            return Err(Failure::Invalid(message));
+        }
+        print(&stored, connection.json)?;
+        announced(host, &client, info.id).await
+    }
+}
+
+/// Waits until a DHT node has accepted the blob's announcement.
+async fn announced(host: &Host, client: &Client, id: BlobId) -> Result<(), Failure> {
+    let until = host.now().saturating_add(ANNOUNCED_WITHIN);
+    let mut pause = LOOK.0;
+    while host.now() < until {
+        let kept = match client.dht_kept().await {
+            Ok(reply) => reply.kept,
+            // It is in no DHT, and gives its blobs to those who know it.
+            Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {
+                return Ok(());
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let is_it = |kept: &&DhtKept| kept.target == id.key() && kept.kind == kind(KeptKind::Peer);
+        match kept.iter().find(is_it).and_then(|kept| kept.stored) {
+            Some(0) => return Err(not_announced()),
+            Some(_) => return Ok(()),
+            None => {}
+        }
+        host.sleep(pause).await;
+        // A node may keep thousands of items, and lists them all.
+        pause = (pause * 2).min(LOOK.1);
+    }
+    Err(not_announced())
+}
+
+/// Whether the file is `-`, standard input or output.
+fn is_standard(file: &Path) -> bool {
+    file == Path::new("-")
+}
+
+impl Get {
+    async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let patience = connection.timeout.unwrap_or(PATIENCE);
+        let providers = match self.providers.is_empty() {
+            true => {
+                let client = connection.client_for(host, Some(PATIENCE)).await?;
+                client.dht_peers(self.id.key()).await?.peers
+            }
+            false => self.providers,
+        };
+        let http = HttpClient::new(host, http_config(patience), &Roots::Bundled);
+        let http = http.map_err(|error| Failure::Invalid(error.to_string()))?;
+        let settings = FetchSettings {
+            blob_bytes: self.max_bytes,
+            patience,
+            ..FetchSettings::default()
+        };
+        let scratch = os::scratch_folder()?;
+        let name = self.id.to_string();
+        let mut file = self.out.unwrap_or_else(|| name.clone().into());
+        let place = match is_standard(&file) {
+            true => Place::Stream,
+            false => Place::find(&mut file, &name)?,
+        };
+        let is_stream = matches!(place, Place::Stream);
+        let target = match place {
+            Place::File(target) => target,
+            Place::Stream => scratch.path().join("blob"),
+        };
+        let fetched = fetch(host, &http, self.id, &providers, &target, &settings).await;
+        let fetched = fetched.map_err(|error| Failure::Incomplete(error.to_string()))?;
+        let is_told = !connection.json || is_standard(&file);
+        if is_told {
+            for (provider, error) in &fetched.failed {
+                eprintln!("{provider}: {error}");
+            }
+        }
+        let named = (!is_standard(&file)).then_some(&*file);
+        if is_stream {
+            os::copy_file(&target, named)?;
+        }
+        if named.is_none() {
+            return Ok(());
+        }
+        if !connection.json {
+            let mut out = io::stdout().lock();
+            writeln!(out, "{}\t{}\t{}", self.id, fetched.bytes, file.display())?;
+            return Ok(out.flush()?);
+        }
+        let failed = fetched.failed.into_iter();
+        Ok(print_json(&Got {
+            id: self.id.to_string(),
+            bytes: fetched.bytes,
+            resumed: fetched.resumed,
+            file,
+            failed: failed
+                .map(|(provider, error)| FailedProvider {
+                    provider,
+                    error: error.to_string(),
+                })
+                .collect(),
+        })?)
+    }
+}
+
+/// Bytes as they are: a coding would be undone before they are counted.
+fn http_config(patience: Duration) -> ClientConfig {
+    let mut config = ClientConfig {
+        accept: "application/octet-stream".to_owned(),
+        accept_encoding: String::new(),
+        ..ClientConfig::default()
+    };
+    // There may be another who has it: one that is gone is not waited for long.
+    let silence = (patience / 4).clamp(Duration::from_millis(500), Duration::from_secs(5));
+    config.timeouts.connect = silence;
+    config.timeouts.head = silence;
+    config
+}
+
+async fn list(host: &Host, connection: &Connection) -> Result<(), Failure> {
+    let client = connection.client(host).await?;
+    let mut cursor: Option<String> = None;
+    loop {
+        let page = client.blobs(cursor.as_deref()).await?;
+        for blob in &page.blobs {
+            print(blob, connection.json)?;
+        }
+        match page.next {
+            Some(next) => cursor = Some(next),
+            None => return Ok(()),
+        }
+    }
+}
+
+fn print(blob: &BlobReply, is_json: bool) -> io::Result<()> {
+    if is_json {
+        return print_json(blob);
+    }
+    let mut out = io::stdout().lock();
+    writeln!(out, "{}\t{}", blob.id, blob.bytes)?;
+    out.flush()
+}
+
+fn not_announced() -> Failure {
+    let message = "the node has stored the blob, but nobody in the DHT has taken its announcement: \
+                   `engine dht status` tells whom it knows, `engine dht kept` when it tries again";
+    Failure::Incomplete(message.to_owned())
+}

@@ -1,0 +1,340 @@
+//! `engine search index`
+
+use super::{PATIENCE, progress};
+use clap::Args;
+use holdfast_api::{ProblemKind, Typed, percent_encode};
+use holdfast_cli::{
+    Connection, Failure,
+    os::files::{files_within, read_input, real_path},
+    print_json,
+};
+use holdfast_client::{Call, Client, Effect};
+use holdfast_host::Host;
+use holdfast_search::{
+    api::{
+        Create, CreateRequest, IndexReply, IndexRequest, Put, Show, Writes, WritesReply,
+        WritesRequest,
+    },
+    import::{Format, Known, MAX_FILE_BYTES, decode},
+};
+use http::Method;
+use indicatif::ProgressBar;
+use serde_json::{Value, json, value::RawValue};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
+
+/// The bytes of documents in one request, unless a single one has more.
+const BATCH_BYTES: usize = 1 << 20;
+/// The number of refusals that are printed.
+const TOLD: u64 = 100;
+
+/// Add the documents in files or folders to an index
+///
+/// Each row of a CSV file and each object of a JSON file is a document. Any other text, Markdown or HTML file is one document.
+/// A document replaces the one with the same id.
+#[derive(Debug, Args)]
+pub struct Index {
+    /// The index; it is created if it is not there
+    index: String,
+    /// Files and folders; - reads standard input
+    #[arg(required = true)]
+    paths: Vec<PathBuf>,
+    /// The language of a new index, such as english. Words then match their other forms
+    #[arg(long)]
+    language: Option<String>,
+    /// The column or field with the ids [default: _id or id, or else file and line]
+    #[arg(long, value_name = "FIELD")]
+    id: Option<String>,
+    /// The format of all files [default: by their names]
+    #[arg(long, value_parser = ["csv", "json", "jsonl", "text"])]
+    format: Option<String>,
+    /// The type of a field, in place of a guess: text, keyword, long, double, date or boolean
+    #[arg(long = "type", value_name = "FIELD=TYPE")]
+    types: Vec<String>,
+    /// The order of day and month in dates such as 1/2/2027 [default: the one that fits all dates]
+    #[arg(long, value_parser = ["dmy", "mdy"])]
+    dates: Option<String>,
+}
+
+/// An import under way.
+struct Import<'a> {
+    asked: &'a Index,
+    client: Client,
+    known: Known,
+    /// Documents to send, each with its file and line.
+    batch: Vec<(Put, String)>,
+    bytes: usize,
+    written: WritesReply,
+    refused: u64,
+    skipped: u64,
+    progress: ProgressBar,
+}
+
+impl Index {
+    pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
+        let mut files = Vec::new();
+        for path in &self.paths {
+            files.extend(
+                files_within(path)
+                    .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))?,
+            );
+        }
+        let client = connection.client_for(host, Some(PATIENCE)).await?;
+        let known = Known {
+            index: self.index.clone(),
+            fields: self.open(&client).await?.fields,
+            is_day_first: self.dates.as_ref().map(|order| order == "dmy"),
+        };
+        let (written, progress) = (WritesReply::default(), progress());
+        let mut import = Import {
+            asked: &self,
+            client,
+            known,
+            batch: Vec::new(),
+            bytes: 0,
+            written,
+            refused: 0,
+            skipped: 0,
+            progress,
+        };
+        let types = self
+            .types
+            .iter()
+            .map(|given| given.rsplit_once('=').unwrap_or((given, "")));
+        import
+            .define(
+                types
+                    .map(|(name, kind)| (name.to_owned(), json!({"type": kind})))
+                    .collect(),
+            )
+            .await?;
+        for file in files {
+            import.add_file(&file).await?;
+        }
+        import.send().await?;
+        import.progress.finish_and_clear();
+        import.report(connection).await
+    }
+
+    async fn show(&self, client: &Client) -> Result<IndexReply, Failure> {
+        Ok(client
+            .ask::<Show>(&IndexRequest {
+                index: self.index.clone(),
+            })
+            .await?)
+    }
+
+    async fn open(&self, client: &Client) -> Result<IndexReply, Failure> {
+        let request = CreateRequest {
+            index: self.index.clone(),
+            language: self.language.clone(),
+            definition: None,
+        };
+        let index = match client.ask::<Create>(&request).await {
+            Err(error) if error.refusal() == Some(ProblemKind::WrongStatus) => {
+                self.show(client).await?
+            }
+            created => created?,
+        };
+        match &self.language {
+            Some(language)
+                if index.definition["settings"]["analysis"]["analyzer"]["default"]["type"]
+                    != language.to_lowercase() =>
+            {
+                Err(Failure::Invalid(format!(
+                    "the index {} exists, and its language is not {language}: drop it, or name a new one",
+                    self.index
+                )))
+            }
+            _ => Ok(index),
+        }
+    }
+
+    fn format(&self, name: &str, text: &str) -> Format {
+        match self.format.as_deref() {
+            Some("csv") => Format::Csv,
+            Some("text") => Format::Text,
+            Some(_) => Format::Json,
+            None if name == "-" && text.trim_start().starts_with(['{', '[']) => Format::Json,
+            None if name == "-" => Format::Csv,
+            None => Format::of(name, text),
+        }
+    }
+}
+
+impl Import<'_> {
+    async fn add_file(&mut self, file: &Path) -> Result<(), Failure> {
+        let name = file.strip_prefix(".").unwrap_or(file).display().to_string();
+        self.progress.set_message(name.clone());
+        match read_input(file, MAX_FILE_BYTES)
+            .map_err(|error| error.to_string())
+            .and_then(decode)
+        {
+            Ok(Some(text)) => self.add_text(&name, &text).await?,
+            Ok(None) if self.asked.paths.iter().any(|named| named == file) => {
+                self.refuse(&name, "it is not text; save it as CSV, JSON or plain text")
+            }
+            Ok(None) => self.skipped += 1,
+            Err(fault) => self.refuse(&name, &fault),
+        }
+        Ok(())
+    }
+
+    async fn add_text(&mut self, name: &str, text: &str) -> Result<(), Failure> {
+        let format = self.asked.format(name, text);
+        let mut read = format.read(name, text, &self.known);
+        if !read.mappings.is_empty() && self.learn_fields().await? {
+            read = format.read(name, text, &self.known);
+        }
+        self.define(read.mappings).await?;
+        read.doubts
+            .iter()
+            .for_each(|doubt| self.progress.suspend(|| eprintln!("{name}: {doubt}")));
+        // One file has the same ids by any path, and two files of one name have different ones. A pipe is known by its content.
+        let origin = match real_path(name.as_ref()) {
+            Some(path) => format!(
+                "{}-{:08x}",
+                path.file_name().unwrap_or_default().display(),
+                crc32c::crc32c(path.as_os_str().as_encoded_bytes())
+            ),
+            None => format!("input-{:08x}", crc32c::crc32c(text.as_bytes())),
+        };
+        for record in read.records {
+            let place = format!("{name}, line {}", record.line);
+            match record.identified(&origin, self.asked.id.as_deref()) {
+                Ok((id, source)) => {
+                    self.add(
+                        Put {
+                            id,
+                            document: RawValue::from_string(source).map_err(io::Error::from)?,
+                        },
+                        place,
+                    )
+                    .await?
+                }
+                Err(fault) => self.refuse(&place, &fault),
+            }
+        }
+        Ok(())
+    }
+
+    async fn define(&mut self, mappings: BTreeMap<String, Value>) -> Result<(), Failure> {
+        if !mappings.is_empty() {
+            let target = format!(
+                "/elasticsearch/{}/_mapping",
+                percent_encode(self.asked.index.as_bytes())
+            );
+            self.client
+                .send(
+                    &Call::new(Method::PUT, target, Effect::Read)
+                        .json(&json!({"properties": mappings})),
+                )
+                .await?;
+            self.learn_fields().await?;
+        }
+        Ok(())
+    }
+
+    /// Asks for the fields, with those that waiting documents add. Returns true if there are new ones.
+    async fn learn_fields(&mut self) -> Result<bool, Failure> {
+        self.send().await?;
+        let known = std::mem::replace(
+            &mut self.known.fields,
+            self.asked.show(&self.client).await?.fields,
+        );
+        Ok(known != self.known.fields)
+    }
+
+    async fn add(&mut self, put: Put, place: String) -> Result<(), Failure> {
+        let bytes = put.id.len() + put.document.get().len() + 128;
+        if self.bytes + bytes > BATCH_BYTES {
+            self.send().await?;
+        }
+        self.bytes += bytes;
+        self.batch.push((put, place));
+        Ok(())
+    }
+
+    async fn send(&mut self) -> Result<(), Failure> {
+        let (put, places): (_, Vec<String>) = self.batch.drain(..).unzip();
+        if std::mem::take(&mut self.bytes) == 0 {
+            return Ok(());
+        }
+        let request = WritesRequest {
+            index: self.asked.index.clone(),
+            put,
+            delete: Vec::new(),
+        };
+        match self
+            .client
+            .call::<WritesReply>(Call::new(Method::POST, Writes::PATH, Effect::Read).json(&request))
+            .await
+        {
+            Ok(reply) => {
+                reply
+                    .refused
+                    .iter()
+                    .for_each(|refused| self.refuse(&places[refused.place], &refused.reason));
+                self.written.created += reply.created;
+                self.written.replaced += reply.replaced;
+            }
+            Err(error) if error.refusal() == Some(ProblemKind::TooLarge) && places.len() == 1 => {
+                self.refuse(&places[0], &error.to_string())
+            }
+            Err(error) => {
+                self.progress.suspend(|| {
+                    eprintln!(
+                        "stopped at {}; the same command can be run again",
+                        places[0]
+                    )
+                });
+                return Err(error.into());
+            }
+        }
+        self.progress.inc(places.len() as u64);
+        Ok(())
+    }
+
+    fn refuse(&mut self, place: &str, fault: &str) {
+        self.refused += 1;
+        if self.refused <= TOLD {
+            self.progress.suspend(|| eprintln!("{place}: {fault}"));
+        }
+    }
+
+    async fn report(&self, connection: &Connection) -> Result<(), Failure> {
+        let (
+            index,
+            WritesReply {
+                created, replaced, ..
+            },
+        ) = (self.asked.show(&self.client).await?, &self.written);
+        if connection.json {
+            print_json(
+                &json!({"created": created, "replaced": replaced, "refused": self.refused, "skipped": self.skipped, "index": index}),
+            )?;
+        } else {
+            let (name, documents, version) = (&index.index, index.documents, index.version);
+            writeln!(
+                io::stdout(),
+                "{created} added, {replaced} replaced; {name} has {documents} in version {version}\nfields: {}",
+                index.field_list()
+            )?;
+        }
+        if self.skipped > 0 {
+            eprintln!(
+                "files that are not text, and were left out: {}",
+                self.skipped
+            );
+        }
+        match self.refused {
+            0 => Ok(()),
+            refused => Err(Failure::Incomplete(format!(
+                "{refused} refused, as told above"
+            ))),
+        }
+    }
+}
