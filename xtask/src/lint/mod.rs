@@ -31,7 +31,7 @@ const CARGO_CHECKS: [(&str, &str); 3] = [
 
 /// Check formatting, clippy, layering, source conventions, licences, workflows and scripts
 ///
-/// Floors come from `cargo metadata`: which room may build on which, and what must not be in whose tree. The source of
+/// Layers come from `cargo metadata`: which may depend on which, and what must not be in whose tree. The source of
 /// the engine and of the simulator may not touch files, sockets, threads, clocks or chance but through the `Host`.
 /// Every finding names its place, its rule and what to do instead.
 #[derive(Debug, clap::Args)]
