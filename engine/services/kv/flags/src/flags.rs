@@ -170,12 +170,7 @@ impl Flags {
 
     /// Checks a value's type, and keeps it. Of two values the later one counts.
     #[doc(hidden)]
-    pub fn set(
-        &mut self,
-        flag: &'static Flag,
-        text: &str,
-        origin: String,
-    ) -> Result<(), String> {
+    pub fn set(&mut self, flag: &'static Flag, text: &str, origin: String) -> Result<(), String> {
         let checked = match flag.kind {
             Kind::Text => Ok(text.to_owned()),
             Kind::Switch => switch(text).map(|on| on.to_string()).ok_or("true or false"),
