@@ -2,15 +2,25 @@
 
 use super::{Alternate, BYTE_LIMIT, Listing, News, URL_LIMIT, Video, schema, url_hash, w3c_date};
 use crate::{gzip, text, urls};
+use holdfast_xml::{Style, Writer as Xml};
 use rustc_hash::FxHashSet;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::{self, Write as _},
+    fmt,
 };
 use url::Url;
 
-const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
-const END: &str = "</urlset>\n";
+/// The protocol asks for both quotes to be escaped.
+const STYLE: Style = {
+    let mut style = Style::COMPACT;
+    style.escape = |letter| match letter {
+        '"' => Some("&quot;"),
+        '\'' => Some("&apos;"),
+        ..' ' => Some(" "),
+        _ => None,
+    };
+    style
+};
 /// More bytes than the beginning and the end of a file have.
 const FRAME_BYTES: usize = 512;
 /// The most news articles in a file, and images of a page, that search engines take.
@@ -113,10 +123,7 @@ impl File {
 
     /// Returns the names of the parts in an index that a [`Writer`] has written. Any other file has none.
     pub fn parts_of(index: &str) -> impl Iterator<Item = &str> {
-        let begin = format!(
-            "{DECLARATION}<sitemapindex xmlns=\"{}\">\n",
-            schema::SITEMAP
-        );
+        let begin = start_file("sitemapindex", &[("xmlns", schema::SITEMAP)]);
         let lines = index.strip_prefix(&begin).unwrap_or_default().lines();
         let urls = lines.filter_map(|line| line.strip_prefix("<sitemap><loc>")?.split('<').next());
         urls.filter_map(|url| url.rsplit('/').next())
@@ -150,9 +157,8 @@ pub struct Writer {
     gzip: Gzip,
     seen: FxHashSet<u64>,
     part: Part,
-    spare: String,
     ready: Vec<File>,
-    index: String,
+    index: Xml,
     /// Pages with languages wait for the end, when it is known who links back.
     waiting: Vec<Listing>,
     summary: Summary,
@@ -171,9 +177,8 @@ impl Writer {
             gzip,
             seen: FxHashSet::default(),
             part: Part::default(),
-            spare: String::new(),
             ready: Vec::new(),
-            index: String::new(),
+            index: Xml::new(STYLE),
             waiting: Vec::new(),
             summary: Summary::default(),
         }
@@ -209,8 +214,9 @@ impl Writer {
             self.part.framed()
         } else {
             self.close_part();
-            let (space, index) = (schema::SITEMAP, &self.index);
-            format!("{DECLARATION}<sitemapindex xmlns=\"{space}\">\n{index}</sitemapindex>\n")
+            start_file("sitemapindex", &[("xmlns", schema::SITEMAP)])
+                + self.index.as_str()
+                + "</sitemapindex>\n"
         };
         self.ready.push(File { name, xml });
         self.summary.files += 1;
@@ -286,7 +292,6 @@ impl Writer {
         part.uses = std::array::from_fn(|one| part.uses[one] || entry.uses[one]);
         part.lastmod = part.lastmod.take().max(entry.lastmod);
         self.summary.urls += 1;
-        self.spare = entry.xml;
     }
 
     fn close_part(&mut self) {
@@ -294,35 +299,31 @@ impl Writer {
         let ending = if self.gzip == Gzip::Never { "" } else { ".gz" };
         let name = format!("sitemap-{}.xml{ending}", self.summary.files);
         let part = std::mem::take(&mut self.part);
-        self.index.push_str("<sitemap>");
         let url = strictly_escaped(&format!("{}{name}", self.base));
-        element(&mut self.index, "loc", &url);
-        optional(&mut self.index, "lastmod", part.lastmod.as_deref());
-        self.index.push_str("</sitemap>\n");
+        self.index.element("sitemap", &[], |xml| {
+            xml.leaf("loc", &url);
+            xml.optional("lastmod", part.lastmod.as_deref());
+        });
+        self.index.raw("\n");
         let xml = part.framed();
         self.ready.push(File { name, xml });
     }
 
     fn entry(&mut self, page: &Listing) -> Part {
-        let mut xml = std::mem::take(&mut self.spare);
-        xml.clear();
-        xml.push_str("<url>");
-        element(&mut xml, "loc", &page.url);
+        let mut xml = Xml::new(STYLE);
+        xml.start("url", &[]);
+        xml.leaf("loc", &page.url);
         let lastmod = page.lastmod.as_deref().and_then(w3c_date);
         if lastmod.is_none() && page.lastmod.is_some() {
             self.omit(Omission::Date, &page.url);
         }
-        optional(&mut xml, "lastmod", lastmod.as_deref());
-        optional(
-            &mut xml,
-            "changefreq",
-            page.changefreq.map(|how| how.name()),
-        );
+        xml.optional("lastmod", lastmod.as_deref());
+        xml.optional("changefreq", page.changefreq.map(|how| how.name()));
         match page.priority {
             Some(priority) if (0.0..=1.0).contains(&priority) => {
                 let hundredths = format!("{:.2}", priority.abs());
                 let shortest = hundredths.strip_suffix('0').unwrap_or(&hundredths);
-                element(&mut xml, "priority", shortest);
+                xml.leaf("priority", shortest);
             }
             Some(_) => self.omit(Omission::Priority, &page.url),
             None => {}
@@ -338,14 +339,15 @@ impl Writer {
             match text {
                 Some(text) => {
                     uses[kind] = true;
-                    xml.push_str(&text);
+                    xml.raw(&text);
                 }
                 None => self.omit(Omission::Media, &page.url),
             }
         }
-        xml.push_str("</url>\n");
+        xml.end("url");
+        xml.raw("\n");
         Part {
-            xml,
+            xml: xml.take(),
             urls: 1,
             news: usize::from(uses[3]),
             uses,
@@ -354,9 +356,9 @@ impl Writer {
     }
 
     fn image(&self, url: &str) -> Option<String> {
-        let mut xml = String::from("<image:image>");
-        element(&mut xml, "image:loc", &self.absolute(url)?);
-        Some(xml + "</image:image>")
+        let mut xml = Xml::new(STYLE);
+        xml.text("image:image/image:loc", self.absolute(url)?);
+        Some(xml.take())
     }
 
     fn video(&self, video: &Video) -> Option<String> {
@@ -364,49 +366,56 @@ impl Writer {
         let [content, player] =
             [&video.content, &video.player].map(|url| self.absolute(url.as_ref()?));
         content.as_ref().or(player.as_ref())?;
-        let mut xml = String::from("<video:video>");
-        element(
-            &mut xml,
-            "video:thumbnail_loc",
-            &self.absolute(&video.thumbnail)?,
-        );
-        element(&mut xml, "video:title", &cut(&video.title, 100));
-        element(
-            &mut xml,
-            "video:description",
-            &cut(&video.description, 2048),
-        );
-        optional(&mut xml, "video:content_loc", content.as_deref());
-        optional(&mut xml, "video:player_loc", player.as_deref());
+        let mut xml = Xml::new(STYLE);
+        xml.start("video:video", &[]);
+        xml.leaf("video:thumbnail_loc", &self.absolute(&video.thumbnail)?);
+        xml.leaf("video:title", &cut(&video.title, 100));
+        xml.leaf("video:description", &cut(&video.description, 2048));
+        xml.optional("video:content_loc", content.as_deref());
+        xml.optional("video:player_loc", player.as_deref());
         let seconds = video
             .duration
             .filter(|s| (1..=schema::VIDEO_SECONDS).contains(s));
-        optional(
-            &mut xml,
-            "video:duration",
-            seconds.map(|s| s.to_string()).as_deref(),
-        );
-        Some(xml + "</video:video>")
+        xml.optional("video:duration", seconds);
+        xml.end("video:video");
+        Some(xml.take())
     }
 }
 
 impl Part {
     fn framed(&self) -> String {
-        let mut xml = String::with_capacity(self.xml.len() + FRAME_BYTES);
-        let _ = write!(xml, "{DECLARATION}<urlset xmlns=\"{}\"", schema::SITEMAP);
-        for ((prefix, space), _) in schema::EXTENSIONS.iter().zip(self.uses).filter(|one| one.1) {
-            let _ = write!(xml, " xmlns:{prefix}=\"{space}\"");
-        }
-        xml + ">\n" + &self.xml + END
+        let used = schema::EXTENSIONS.iter().zip(self.uses).filter(|one| one.1);
+        let used: Vec<_> = used
+            .map(|((prefix, space), _)| (format!("xmlns:{prefix}"), *space))
+            .collect();
+        let mut namespaces = vec![("xmlns", schema::SITEMAP)];
+        namespaces.extend(used.iter().map(|(name, space)| (name.as_str(), *space)));
+        [
+            start_file("urlset", &namespaces).as_str(),
+            &self.xml,
+            "</urlset>\n",
+        ]
+        .concat()
     }
 }
 
+/// Returns the first two lines of a file.
+fn start_file(root: &str, namespaces: &[(&str, &str)]) -> String {
+    let mut xml = Xml::with_declaration(STYLE);
+    xml.start(root, namespaces);
+    xml.take() + "\n"
+}
+
 fn alternate(one: &Alternate) -> String {
-    let mut xml = String::from("<xhtml:link rel=\"alternate\" hreflang=\"");
-    escape(&mut xml, &one.language.replace('_', "-"));
-    xml.push_str("\" href=\"");
-    escape(&mut xml, &one.url);
-    xml + "\"/>"
+    let language = one.language.replace('_', "-");
+    let attributes = [
+        ("rel", "alternate"),
+        ("hreflang", &language),
+        ("href", &one.url),
+    ];
+    let mut xml = Xml::new(STYLE);
+    xml.empty("xhtml:link", &attributes);
+    xml.take()
 }
 
 fn news(article: &News) -> Option<String> {
@@ -416,17 +425,17 @@ fn news(article: &News) -> Option<String> {
         "zh" | "zh-cn" | "zh-hans" => "zh-cn",
         other => other.split('-').next().filter(|l| schema::is_language(l))?,
     };
-    let mut xml = String::from("<news:news><news:publication>");
-    element(&mut xml, "news:name", &article.publication);
-    element(&mut xml, "news:language", language);
-    xml.push_str("</news:publication>");
-    element(
-        &mut xml,
-        "news:publication_date",
-        &w3c_date(&article.published)?,
-    );
-    element(&mut xml, "news:title", &article.title);
-    Some(xml + "</news:news>")
+    let published = w3c_date(&article.published)?;
+    let mut xml = Xml::new(STYLE);
+    xml.group("news:news", |xml| {
+        xml.group("news:publication", |xml| {
+            xml.leaf("news:name", &article.publication);
+            xml.leaf("news:language", language);
+        });
+        xml.leaf("news:publication_date", &published);
+        xml.leaf("news:title", &article.title);
+    });
+    Some(xml.take())
 }
 
 /// Tells whether the rest of a URL is in its normal form already. Most are, and parsing them would take most of the time.
@@ -450,37 +459,4 @@ fn strictly_escaped(url: &str) -> String {
         }
     }
     escaped
-}
-
-fn optional(xml: &mut String, name: &str, text: Option<&str>) {
-    if let Some(text) = text {
-        element(xml, name, text);
-    }
-}
-
-fn element(xml: &mut String, name: &str, text: &str) {
-    xml.extend(["<", name, ">"]);
-    escape(xml, text);
-    xml.extend(["</", name, ">"]);
-}
-
-/// Adds a text, without the characters that XML cannot have.
-fn escape(xml: &mut String, text: &str) {
-    if text
-        .bytes()
-        .all(|byte| (b'('..=b'~').contains(&byte) && byte != b'<' && byte != b'>')
-    {
-        return xml.push_str(text);
-    }
-    for letter in text.chars() {
-        match letter {
-            '&' => xml.push_str("&amp;"),
-            '<' => xml.push_str("&lt;"),
-            '>' => xml.push_str("&gt;"),
-            '"' => xml.push_str("&quot;"),
-            '\'' => xml.push_str("&apos;"),
-            ..' ' | '\u{fffe}' | '\u{ffff}' => xml.push(' '),
-            _ => xml.push(letter),
-        }
-    }
 }

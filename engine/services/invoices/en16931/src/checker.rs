@@ -5,9 +5,10 @@ use crate::{
     codes::CodeList,
     names::Symbol,
     rulebook::{RULEBOOK, Severity},
-    value::{self, excerpt},
-    xml::{self, Document, Node, NodeId, Paths},
+    value,
+    xml::{Document, Node, NodeId, Paths},
 };
+use holdfast_xml::{excerpt, line_breaks};
 use rust_decimal::Decimal;
 use std::{
     cell::{Cell, RefCell},
@@ -277,7 +278,7 @@ impl Checker {
         failures.sort_by_key(|(_, failure)| (failure.severity, failure.node));
         failures.truncate(MAX_FINDINGS);
 
-        let source = document.source().as_bytes();
+        let source = document.source();
         let mut paths = Paths::default();
         let (mut counted, mut line) = (0, 1);
         let locate = |(rule, failure): (RuleId, Failure)| {
@@ -285,7 +286,7 @@ impl Checker {
             if node.offset() < counted {
                 (counted, line) = (0, 1);
             }
-            line += xml::line_breaks(&source[counted..node.offset()]);
+            line += line_breaks(&source[counted..node.offset()]);
             counted = node.offset();
             Finding {
                 rule,

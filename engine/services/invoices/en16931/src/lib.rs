@@ -3,7 +3,7 @@
 //! [`validate`] reads the XML into one arena and runs the rules of its syntax. The rules have the ids and the verdicts
 //! of the official validation artefacts, quirks included; the README says what is checked and what is not.
 //!
-//! - `xml` decodes and parses, and `names` interns the names that rules ask for.
+//! - `xml` indexes the parsed document by the names that rules ask for, which `names` interns.
 //! - `ubl` and `cii` hold the rules of each syntax; `model` and `vat` hold the logic that both share.
 //! - `occurrence` runs the rules that only forbid or count a path, which are tables in `data/`.
 //! - `checker` collects the findings, and `rulebook` has their severities and messages.
@@ -25,10 +25,11 @@ mod vat;
 mod xml;
 
 use checker::Checker;
+use holdfast_xml::{Element, ErrorKind, Options, Parser, excerpt};
 use names::Namespace;
 use rulebook::RULEBOOK;
 use std::fmt;
-use xml::{Document, Node, Parser};
+use xml::Document;
 
 /// The size of the largest document that [`validate`] reads.
 pub const MAX_BYTES: usize = 64 << 20;
@@ -41,7 +42,10 @@ pub fn validate(xml: &[u8]) -> Result<Report, Unreadable> {
     if xml.len() > MAX_BYTES {
         return Err(Unreadable::new(1, Cause::TooLarge));
     }
-    let source = xml::decode(xml)?;
+    if xml.starts_with(b"%PDF") {
+        return Err(Unreadable::new(1, Cause::Pdf));
+    }
+    let source = holdfast_xml::decode(xml).map_err(Unreadable::of_xml)?;
     let (syntax, document) = read(&source)?;
     let check = Checker::new(syntax);
     match syntax {
@@ -54,23 +58,31 @@ pub fn validate(xml: &[u8]) -> Result<Report, Unreadable> {
 
 /// Parses a document and finds the invoice in it.
 fn read(source: &str) -> Result<(Syntax, Document<'_>), Unreadable> {
-    let refuse = |offset, cause| Unreadable::at(source.as_bytes(), offset, cause);
-    let mut parser = Parser::new(source, &RULEBOOK.vocabulary);
+    let mut options = Options::STRICT;
+    options.allow_empty_doctype = true;
+    let mut parser = Parser::new(source, options).map_err(Unreadable::of_xml)?;
+    let syntax_of = |element: Element<'_>| {
+        let syntax = Syntax::of_root(Namespace::of_uri(element.namespace()), element.name());
+        syntax.map_err(|cause| Unreadable::new(element.line(), cause))
+    };
+
     // The root is judged first, so that a web page is refused as a web page and not for its first unclosed tag.
-    let root = parser.root()?;
-    if root.local_name != "StandardBusinessDocument" {
-        let syntax = Syntax::of_root(root.namespace, root.local_name);
-        let syntax = syntax.map_err(|cause| refuse(root.offset, cause))?;
-        return Ok((syntax, parser.finish()?));
+    let root = parser.root().map_err(Unreadable::of_xml)?;
+    let is_envelope = root.name() == "StandardBusinessDocument";
+    if !is_envelope {
+        syntax_of(root)?;
     }
-    let envelope = parser.finish()?;
-    let is_payload = |part: &Node<'_>| part.local_name() != "StandardBusinessDocumentHeader";
-    let payload = envelope.root().children().find(is_payload);
-    let payload = payload.ok_or_else(|| refuse(root.offset, Cause::EmptyEnvelope))?;
-    let syntax = Syntax::of_root(payload.namespace(), payload.local_name());
-    let syntax = syntax.map_err(|cause| refuse(payload.offset(), cause))?;
-    let payload = payload.id();
-    Ok((syntax, envelope.narrow_to(payload)))
+
+    let xml = parser.finish().map_err(Unreadable::of_xml)?;
+    let mut invoice = xml.root();
+    if is_envelope {
+        let is_payload = |part: &Element<'_>| part.name() != "StandardBusinessDocumentHeader";
+        let payload = invoice.children().find(is_payload);
+        invoice = payload.ok_or_else(|| Unreadable::new(invoice.line(), Cause::EmptyEnvelope))?;
+    }
+    let syntax = syntax_of(invoice)?;
+    let root = invoice.id();
+    Ok((syntax, Document::new(xml, root, &RULEBOOK.vocabulary)))
 }
 
 /// The result of checking one invoice.
@@ -131,7 +143,7 @@ impl Syntax {
             (_, "CrossIndustryInvoice") => Err(Cause::WrongNamespace(names::RSM)),
             (_, "CrossIndustryDocument") => Err(Cause::Zugferd1),
             (_, "html" | "HTML") => Err(Cause::Html),
-            _ => Err(Cause::OtherDocument(value::excerpt(local_name))),
+            _ => Err(Cause::OtherDocument(excerpt(local_name))),
         }
     }
 }
@@ -158,8 +170,11 @@ impl Unreadable {
         Self { line, cause }
     }
 
-    fn at(source: &[u8], offset: usize, cause: Cause) -> Self {
-        Self::new(1 + xml::line_breaks(&source[..offset]), cause)
+    fn of_xml(error: holdfast_xml::Error) -> Self {
+        match error.kind {
+            ErrorKind::Html => Self::new(error.line, Cause::Html),
+            kind => Self::new(error.line, Cause::Xml(kind)),
+        }
     }
 }
 
@@ -167,10 +182,6 @@ impl Unreadable {
 enum Cause {
     #[error("the file is larger than {} MiB", MAX_BYTES >> 20)]
     TooLarge,
-    #[error("the file is empty")]
-    Empty,
-    #[error("the file is not XML: it does not start with a tag")]
-    NotXml,
     #[error("the file is a PDF; check the XML invoice that is attached to it, if it has one")]
     Pdf,
     #[error("the file is an HTML page, not an invoice in UBL or CII")]
@@ -183,18 +194,6 @@ enum Cause {
     WrongNamespace(&'static str),
     #[error("the StandardBusinessDocument envelope holds no document")]
     EmptyEnvelope,
-    #[error("the encoding \"{0}\" is unknown; save the file as UTF-8")]
-    UnknownEncoding(String),
-    #[error(
-        "the text is not valid {0}; save the file in the encoding that it declares, or as UTF-8 if it declares none"
-    )]
-    WrongEncoding(&'static str),
-    #[error(
-        "the document type declaration defines entities or other markup, which is not accepted"
-    )]
-    Dtd,
-    #[error("the XML has more than {0} {1}")]
-    Limit(usize, &'static str),
-    #[error("the XML is not well-formed: {0}")]
-    Malformed(String),
+    #[error(transparent)]
+    Xml(ErrorKind),
 }

@@ -45,7 +45,7 @@ impl Namespace {
 pub(crate) struct Symbol(u16);
 
 impl Symbol {
-    const UNKNOWN: Self = Self(0);
+    pub const UNKNOWN: Self = Self(0);
 
     pub fn is_known(self) -> bool {
         self != Self::UNKNOWN

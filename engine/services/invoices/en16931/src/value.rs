@@ -175,19 +175,3 @@ fn natural(digits: &[u8]) -> Option<i64> {
     };
     digits.iter().try_fold(0, add)
 }
-
-/// Returns the start of a text from the document, on one line, for use in a message.
-pub(crate) fn excerpt(text: &str) -> String {
-    let mut characters = text.chars().map(|character| {
-        if character.is_control() {
-            ' '
-        } else {
-            character
-        }
-    });
-    let mut excerpt: String = characters.by_ref().take(60).collect();
-    if characters.next().is_some() {
-        excerpt.push_str("...");
-    }
-    excerpt
-}

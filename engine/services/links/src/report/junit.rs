@@ -10,15 +10,32 @@
 //! page with more has several suites.
 
 use super::{
-    Change, ReportOptions, Writer, escape, kind_name, occurrences::Occurrences, page_of, severity,
-    title,
+    Change, ReportOptions, Writer, kind_name, occurrences::Occurrences, page_of, severity, title,
 };
 use crate::{CheckJob, LinkResult, Verdict};
 use holdfast_api::time::Rfc3339;
+use holdfast_xml::{Style, Writer as Xml};
 use std::fmt::Write;
 
 /// Cases in one suite.
 const MAX_CASES: u64 = 1_000;
+
+/// Characters that XML 1.0 forbids even as references (section 2.2, production `Char`) are replaced; line ends and tabs are
+/// written as references, which attributes keep (section 3.3.3) and line-end handling does not touch (section 2.11).
+const STYLE: Style = {
+    let mut style = Style::COMPACT;
+    style.escape = |c| match c {
+        '"' => Some("&quot;"),
+        '\'' => Some("&apos;"),
+        '\t' => Some("&#9;"),
+        '\n' => Some("&#10;"),
+        '\r' => Some("&#13;"),
+        // C1 controls are allowed, but terminals obey them.
+        ..' ' | '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => Some("\u{fffd}"),
+        _ => None,
+    };
+    style
+};
 
 /// A page's suite, so far.
 pub(super) struct Junit {
@@ -26,7 +43,7 @@ pub(super) struct Junit {
     page: Option<String>,
     /// Which suite of the page it is, from 0.
     part: u32,
-    cases: String,
+    cases: Xml,
     counts: Counts,
     occurrences: Occurrences,
 }
@@ -41,27 +58,34 @@ struct Counts {
 
 impl Junit {
     pub fn begin(job: &CheckJob, options: &ReportOptions, out: &mut String) -> Junit {
-        out.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites");
-        attribute("name", &format!("links of {}", job.target_domain), out);
-        match &options.totals {
-            Some(totals) => {
-                let skipped = totals.of(Verdict::Unverifiable) + totals.pending();
-                number("tests", totals.links(), out);
-                number("failures", totals.broken(), out);
-                number("skipped", skipped, out);
-            }
-            None => {
-                number("tests", job.total_links, out);
-                number("failures", job.broken_count, out);
-            }
-        }
-        number("errors", 0, out);
-        out.push_str(">\n");
+        let mut counts = match &options.totals {
+            Some(totals) => vec![
+                ("tests", totals.links()),
+                ("failures", totals.broken()),
+                (
+                    "skipped",
+                    totals.of(Verdict::Unverifiable) + totals.pending(),
+                ),
+            ],
+            None => vec![("tests", job.total_links), ("failures", job.broken_count)],
+        };
+        counts.push(("errors", 0));
+        let counts: Vec<_> = counts
+            .iter()
+            .map(|(name, count)| (*name, count.to_string()))
+            .collect();
+        let name = format!("links of {}", job.target_domain);
+        let mut attributes = vec![("name", name.as_str())];
+        attributes.extend(counts.iter().map(|(name, count)| (*name, count.as_str())));
+
+        let mut xml = Xml::with_declaration(STYLE);
+        xml.start("testsuites", &attributes);
+        out.extend([xml.as_str(), "\n"]);
         Junit {
             timestamp: Rfc3339(job.started_at.unwrap_or(job.created_at)).to_string(),
             page: None,
             part: 0,
-            cases: String::new(),
+            cases: Xml::new(STYLE),
             counts: Counts::default(),
             occurrences: Occurrences::default(),
         }
@@ -73,21 +97,29 @@ impl Junit {
             return;
         };
         let counts = std::mem::take(&mut self.counts);
-        out.push_str("  <testsuite");
-        match self.part {
-            0 => attribute("name", page, out),
-            part => attribute("name", &format!("{page} (part {})", part + 1), out),
-        }
-        number("tests", counts.tests, out);
-        number("failures", counts.failures, out);
-        number("errors", 0, out);
-        number("skipped", counts.skipped, out);
-        attribute("time", &seconds(counts.millis), out);
-        attribute("timestamp", &self.timestamp, out);
-        out.push_str(">\n");
-        out.push_str(&self.cases);
-        out.push_str("  </testsuite>\n");
-        self.cases.clear();
+        let name = match self.part {
+            0 => page.clone(),
+            part => format!("{page} (part {})", part + 1),
+        };
+        let attributes = [
+            ("name", name.as_str()),
+            ("tests", &counts.tests.to_string()),
+            ("failures", &counts.failures.to_string()),
+            ("errors", "0"),
+            ("skipped", &counts.skipped.to_string()),
+            ("time", &seconds(counts.millis)),
+            ("timestamp", &self.timestamp),
+        ];
+
+        let mut xml = Xml::new(STYLE);
+        xml.start("testsuite", &attributes);
+        out.extend([
+            "  ",
+            xml.as_str(),
+            "\n",
+            &self.cases.take(),
+            "  </testsuite>\n",
+        ]);
     }
 
     fn case(&mut self, result: &LinkResult) {
@@ -100,32 +132,38 @@ impl Junit {
         self.counts.tests += 1;
         self.counts.millis += millis;
         let out = &mut self.cases;
-        out.push_str("    <testcase");
-        attribute("name", &format!("{name} ({})", kind_name(result)), out);
-        attribute("classname", page_of(result), out);
-        attribute("time", &seconds(millis), out);
-        out.push('>');
+        let name = format!("{name} ({})", kind_name(result));
+        let attributes = [
+            ("name", name.as_str()),
+            ("classname", page_of(result)),
+            ("time", &seconds(millis)),
+        ];
+        out.raw("    ");
+        out.start("testcase", &attributes);
         match result.verdict {
             None => {
                 self.counts.skipped += 1;
-                element("skipped", &[("message", "no verdict yet")], "", out);
+                out.empty("skipped", &[("message", "no verdict yet")]);
             }
             Some(Verdict::Unverifiable) => {
                 self.counts.skipped += 1;
-                element("skipped", &[("message", &result.detail)], "", out);
+                out.empty("skipped", &[("message", &result.detail)]);
             }
             Some(verdict) if verdict.is_broken() => {
                 self.counts.failures += 1;
                 let message = format!("{}: {}", title(verdict), result.detail);
                 let attributes = [("type", &*result.reason), ("message", &*message)];
-                element("failure", &attributes, &facts(result, verdict), out);
+                out.element("failure", &attributes, |out| {
+                    lines(&facts(result, verdict), out)
+                });
             }
             Some(verdict) if severity(verdict) > super::Severity::Fine => {
-                element("system-out", &[], &facts(result, verdict), out);
+                out.element("system-out", &[], |out| lines(&facts(result, verdict), out));
             }
             Some(_) => {}
         }
-        out.push_str("</testcase>\n");
+        out.end("testcase");
+        out.raw("\n");
     }
 }
 
@@ -185,37 +223,12 @@ fn seconds(millis: u64) -> String {
     format!("{}.{:03}", millis / 1_000, millis % 1_000)
 }
 
-fn attribute(name: &str, value: &str, out: &mut String) {
-    out.push(' ');
-    out.push_str(name);
-    out.push_str("=\"");
-    escape::xml(value, out);
-    out.push('"');
-}
-
-fn number(name: &str, value: u64, out: &mut String) {
-    attribute(name, &value.to_string(), out);
-}
-
-fn element(name: &str, attributes: &[(&str, &str)], text: &str, out: &mut String) {
-    out.push('<');
-    out.push_str(name);
-    for (name, value) in attributes {
-        attribute(name, value, out);
-    }
-    if text.is_empty() {
-        out.push_str("/>");
-        return;
-    }
-    out.push('>');
-    // Line ends of our own stay as they are: what is inside a line cannot make one.
+/// Line ends of our own stay as they are: what is inside a line cannot make one.
+fn lines(text: &str, out: &mut Xml) {
     for (n, line) in text.lines().enumerate() {
         if n > 0 {
-            out.push('\n');
+            out.raw("\n");
         }
-        escape::xml(line, out);
+        out.characters(line);
     }
-    out.push_str("</");
-    out.push_str(name);
-    out.push('>');
 }

@@ -7,7 +7,7 @@ mod values;
 mod xml;
 
 use crate::{Body, Fault, Message};
-use holdfast_money::text::decode;
+use holdfast_xml::decode_lenient;
 use xml::{Element, Fate};
 
 /// The element below `Document`, and the name of its message. The oldest versions have that name as the element.
@@ -26,7 +26,7 @@ const MESSAGES: [(&str, &str); 10] = [
 
 /// Tells whether bytes begin like XML, in UTF-8 or UTF-16.
 pub fn is_xml(bytes: &[u8]) -> bool {
-    let start = decode(&bytes[..bytes.len().min(1024)]);
+    let start = decode_lenient(&bytes[..bytes.len().min(1024)]);
     start.trim_start().starts_with('<')
 }
 
@@ -36,7 +36,7 @@ pub fn is_xml(bytes: &[u8]) -> bool {
 /// The whole message is refused if it is damaged, or if a count, a sum or a balance is wrong.
 pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
     let mut reading = Reading::default();
-    xml::parse(&decode(bytes), |element| reading.visit(element))?;
+    xml::parse(bytes, |element| reading.visit(element))?;
     reading.message.ok_or_else(|| Fault {
         line: 1,
         path: String::new(),
@@ -55,13 +55,12 @@ pub fn read(bytes: &[u8]) -> Result<Message, Fault> {
 /// The XML is damaged. Counts and sums are not checked.
 pub fn fields(bytes: &[u8]) -> Result<Vec<(String, String)>, Fault> {
     let mut fields = Vec::new();
-    xml::parse(&decode(bytes), |element| {
+    xml::parse(bytes, |element| {
         if element.last_child().is_none() {
             let path = element.path();
             fields.push((path.clone(), element.content().to_owned()));
-            let attributes = element.attributes();
-            for (name, value) in attributes.filter(|(name, _)| !name.starts_with("xmlns")) {
-                fields.push((format!("{path}/@{name}"), value.into_owned()));
+            for (name, value) in element.attributes() {
+                fields.push((format!("{path}/@{name}"), value.to_owned()));
             }
         }
         Ok(Fate::Drop)

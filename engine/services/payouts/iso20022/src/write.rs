@@ -2,7 +2,7 @@
 
 use crate::{Order, Party, Recall, Service, Transfer, uetr};
 use holdfast_money::{Currency, Date, text::latin};
-use std::fmt::Write;
+use holdfast_xml::{Style, Writer};
 
 const NOT_PROVIDED: &str = "NOTPROVIDED";
 const SECONDS_PER_DAY: u64 = 86_400;
@@ -32,7 +32,7 @@ pub fn write_order(order: &Order) -> Vec<u8> {
             xml.required_bank("DbtrAgt", &order.debtor);
             xml.charge_bearer();
             for transfer in &order.transfers {
-                xml.out.push('\n');
+                xml.out.raw("\n");
                 xml.group("CdtTrfTxInf", |xml| {
                     xml.group("PmtId", |xml| {
                         xml.id("EndToEndId", &transfer.end_to_end);
@@ -45,7 +45,7 @@ pub fn write_order(order: &Order) -> Vec<u8> {
             }
         });
     });
-    xml.out.into_bytes()
+    xml.out.take().into_bytes()
 }
 
 /// Writes the transfers of an order as a bank sends them to a clearing system: pacs.008.001.08. `TxId` repeats the end-to-end id.
@@ -66,7 +66,7 @@ pub fn write_transfer(order: &Order) -> Vec<u8> {
             xml.leaf("SttlmInf/SttlmMtd", "CLRG");
         });
         for transfer in &order.transfers {
-            xml.out.push('\n');
+            xml.out.raw("\n");
             xml.group("CdtTrfTxInf", |xml| {
                 xml.group("PmtId", |xml| {
                     xml.id("InstrId", &transfer.end_to_end);
@@ -95,7 +95,7 @@ pub fn write_transfer(order: &Order) -> Vec<u8> {
             });
         }
     });
-    xml.out.into_bytes()
+    xml.out.take().into_bytes()
 }
 
 /// Writes a recall: camt.056.001.08. That of a pacs.008 goes from bank to bank, any other from the payer to its bank.
@@ -155,7 +155,7 @@ pub fn write_recall(recall: &Recall) -> Vec<u8> {
             });
         });
     });
-    xml.out.into_bytes()
+    xml.out.take().into_bytes()
 }
 
 fn total(order: &Order) -> String {
@@ -228,15 +228,18 @@ fn cut(text: &str, length: usize) -> &str {
 
 /// A message that is being written. Its methods take a path such as `Id/IBAN`, and write nothing for an empty value.
 struct Xml {
-    out: String,
+    out: Writer,
     service: Service,
     currency: Currency,
 }
 
 impl Xml {
     fn new(service: Service, currency: Currency) -> Xml {
+        let mut style = Style::COMPACT;
+        // Control characters, and the others that XML forbids, are left out.
+        style.escape = |c| matches!(c, ..' ' | '\u{fffe}' | '\u{ffff}').then_some("");
         Xml {
-            out: String::new(),
+            out: Writer::with_declaration(style),
             service,
             currency,
         }
@@ -247,63 +250,21 @@ impl Xml {
     }
 
     fn document(&mut self, name: &str, root: &str, fill: impl FnOnce(&mut Xml)) {
-        self.out += "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
-        let namespace = "<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:";
-        self.out.extend([namespace, name, "\">"]);
+        let namespace = format!("urn:iso:std:iso:20022:tech:xsd:{name}");
+        self.out.start("Document", &[("xmlns", &namespace)]);
         self.group(root, fill);
-        self.out += "</Document>\n";
+        self.out.end("Document");
+        self.out.raw("\n");
     }
 
-    // Inlined, so that the compiler splits the constant paths and copies the names without calls.
-    #[inline(always)]
     fn group(&mut self, path: &str, fill: impl FnOnce(&mut Xml)) {
-        let before = self.out.len();
-        let mut rest = path;
-        while let Some(slash) = rest.bytes().position(|byte| byte == b'/') {
-            self.tag("<", &rest[..slash]);
-            rest = &rest[slash + 1..];
-        }
-        self.tag("<", rest);
-        let start = self.out.len();
+        let group = self.out.start_group(path);
         fill(self);
-        if self.out.len() == start {
-            return self.out.truncate(before);
-        }
-        let mut rest = path;
-        while let Some(slash) = rest.bytes().rposition(|byte| byte == b'/') {
-            self.tag("</", &rest[slash + 1..]);
-            rest = &rest[..slash];
-        }
-        self.tag("</", rest);
+        self.out.end_group(group);
     }
 
-    #[inline(always)]
-    fn tag(&mut self, opening: &str, name: &str) {
-        self.out += opening;
-        self.out += name;
-        self.out.push('>');
-    }
-
-    #[inline(always)]
     fn leaf(&mut self, path: &str, value: &str) {
-        self.group(path, |xml| xml.escaped(value));
-    }
-
-    /// Writes a value without the characters that XML forbids.
-    fn escaped(&mut self, value: &str) {
-        let is_plain = |byte| matches!(byte, b' '..=b'~') && !matches!(byte, b'&' | b'<' | b'>');
-        if value.bytes().all(is_plain) {
-            return self.out.push_str(value);
-        }
-        for c in value.chars() {
-            match c {
-                '&' => self.out += "&amp;",
-                '<' => self.out += "&lt;",
-                '>' => self.out += "&gt;",
-                '\0'..' ' | '\u{fffe}' | '\u{ffff}' => {}
-                c => self.out.push(c),
-            }
-        }
+        self.out.group(path, |xml| xml.characters(value));
     }
 
     /// Writes a reference. It is not respelled, since answers are matched by it.
@@ -327,7 +288,7 @@ impl Xml {
 
     fn money(&mut self, name: &str, number: &str) {
         let code = self.currency.code();
-        write!(self.out, "<{name} Ccy=\"{code}\">{number}</{name}>").expect("a string grows");
+        self.out.text_with(name, &[("Ccy", code)], number);
     }
 
     fn amount(&mut self, name: &str, transfer: &Transfer) {
@@ -359,9 +320,9 @@ impl Xml {
     }
 
     fn name(&mut self, path: &str, party: &Party) {
-        let before = self.out.len();
+        let before = self.out.as_str().len();
         self.text(path, &party.name, if self.is_sepa() { 70 } else { 140 });
-        if self.out.len() == before {
+        if self.out.as_str().len() == before {
             self.leaf(path, NOT_PROVIDED);
         }
     }
@@ -407,9 +368,9 @@ impl Xml {
     }
 
     fn required_bank(&mut self, path: &str, party: &Party) {
-        let before = self.out.len();
+        let before = self.out.as_str().len();
         self.bank(path, party);
-        if self.out.len() == before {
+        if self.out.as_str().len() == before {
             self.group(path, |xml| xml.leaf("FinInstnId/Othr/Id", NOT_PROVIDED));
         }
     }

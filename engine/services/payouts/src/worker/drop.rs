@@ -5,6 +5,7 @@ use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use holdfast_host::{Disk, Host, OpenMode, read_file, write_all_at};
 use holdfast_http::{BodyPolicy, Client, Request, Response};
+use holdfast_xml::{Element, Options, Parser};
 use http::Method;
 use std::{
     fmt, io,
@@ -259,18 +260,15 @@ impl Dav {
             .await?
             .map(|answer| answer.body)
             .unwrap_or_default();
-        let text = String::from_utf8_lossy(&answer);
-        let listing = roxmltree::Document::parse(&text)
+        let text = holdfast_xml::decode_lenient(&answer);
+        let listing = Parser::new(&text, Options::STRICT)
+            .and_then(Parser::finish)
             .map_err(|error| format!("its listing is not WebDAV's: {error}"))?;
-        let file = |response: roxmltree::Node<'_, '_>| {
-            let part = |name: &str| {
-                response
-                    .descendants()
-                    .find(|node| node.tag_name().name() == name)
-            };
+        let file = |response: Element<'_>| {
+            let part = |name: &str| response.descendants().find(|node| node.name() == name);
             let name = part("href")
                 .filter(|_| part("collection").is_none())?
-                .text()?
+                .text()
                 .trim()
                 .rsplit('/')
                 .next()?;
@@ -282,8 +280,9 @@ impl Dav {
             .filter(|name| !name.is_empty() && !name.contains('/'))
         };
         let mut names: Vec<String> = listing
+            .root()
             .descendants()
-            .filter(|node| node.tag_name().name() == "response")
+            .filter(|node| node.name() == "response")
             .filter_map(file)
             .collect();
         names.sort();

@@ -1,9 +1,9 @@
 //! Writes CII. The order of the elements is the schema's.
 
 use crate::{
-    Address, Adjustment, Currency, Date, Document, Line, Party, Period, Tax, TaxTotal, syntax,
-    xml::Writer,
+    Address, Adjustment, Currency, Date, Document, Line, Party, Period, Tax, TaxTotal, syntax, xml,
 };
+use holdfast_xml::Writer;
 
 const NAMESPACES: [(&str, &str); 4] = [
     (
@@ -26,7 +26,7 @@ const NAMESPACES: [(&str, &str); 4] = [
 
 /// Writes a document as CII D16B that follows EN 16931, and so the Factur-X profile of that name. A draft gets the number `DRAFT`.
 pub fn write(document: &Document) -> String {
-    Writer::document("rsm:CrossIndustryInvoice", &NAMESPACES, |xml| {
+    xml::document("rsm:CrossIndustryInvoice", &NAMESPACES, |xml| {
         xml.text(
             "rsm:ExchangedDocumentContext/ram:GuidelineSpecifiedDocumentContextParameter/ram:ID",
             syntax::SPECIFICATION,
@@ -52,7 +52,7 @@ pub fn write(document: &Document) -> String {
             xml.group("ram:ApplicableHeaderTradeAgreement", |xml| {
                 agreement(xml, document)
             });
-            xml.required_group("ram:ApplicableHeaderTradeDelivery", |xml| {
+            xml.element("ram:ApplicableHeaderTradeDelivery", &[], |xml| {
                 delivery(xml, document)
             });
             xml.group("ram:ApplicableHeaderTradeSettlement", |xml| {

@@ -1,8 +1,7 @@
 //! Writes UBL. The order of the elements is the schema's.
 
-use crate::{
-    Address, Adjustment, Currency, Document, Kind, Line, Party, Period, Tax, syntax, xml::Writer,
-};
+use crate::{Address, Adjustment, Currency, Document, Kind, Line, Party, Period, Tax, syntax, xml};
+use holdfast_xml::Writer;
 
 const NAMESPACE: &str = "urn:oasis:names:specification:ubl:schema:xsd";
 /// The code of UNTDID 4461 for a means of payment that is not defined.
@@ -47,7 +46,7 @@ pub fn write(document: &Document) -> String {
         ("xmlns:cac", &*aggregate),
         ("xmlns:cbc", &*basic),
     ];
-    Writer::document(names.root, &namespaces, |xml| {
+    xml::document(names.root, &namespaces, |xml| {
         header(xml, document);
         let (seller, buyer) = syntax::parties(document);
         party(xml, "cac:AccountingSupplierParty/cac:Party", &seller);

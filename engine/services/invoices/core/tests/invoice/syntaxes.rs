@@ -221,7 +221,7 @@ fn an_error_names_the_element_and_its_line() {
         (
             "Kreis Druck",
             "Kreis & Druck",
-            "line 6: this is not well-formed XML",
+            "line 6: the XML is not well-formed",
         ),
     ] {
         let error = read(MINIMUM.replace(from, to).as_bytes())

@@ -4,6 +4,7 @@
 //! the finished file, and corrects what depends on the packet's size: its stream's length and the offsets of the objects after it.
 
 use super::FILE_NAME;
+use holdfast_xml::{Style, Writer};
 
 const NAMESPACE: &str = "urn:factur-x:pdfa:CrossIndustryDocument:invoice:1p0#";
 /// The name, value and description of each property.
@@ -61,31 +62,38 @@ pub(super) fn declare_factur_x(pdf: &[u8]) -> Option<Vec<u8>> {
 
 /// Adds the properties and their PDF/A extension schema to an XMP packet.
 fn extend(packet: &str) -> Option<String> {
-    let (mut values, mut descriptions) = (String::new(), String::new());
-    for [name, value, description] in PROPERTIES {
-        values += &format!("<fx:{name}>{value}</fx:{name}>");
-        descriptions += &format!(
-            "<rdf:li rdf:parseType=\"Resource\">\
-             <pdfaProperty:name>{name}</pdfaProperty:name>\
-             <pdfaProperty:valueType>Text</pdfaProperty:valueType>\
-             <pdfaProperty:category>external</pdfaProperty:category>\
-             <pdfaProperty:description>{description}</pdfaProperty:description>\
-             </rdf:li>"
-        );
-    }
-    let schema = format!(
-        "<rdf:li rdf:parseType=\"Resource\">\
-         <pdfaSchema:schema>Factur-X PDFA Extension Schema</pdfaSchema:schema>\
-         <pdfaSchema:namespaceURI>{NAMESPACE}</pdfaSchema:namespaceURI>\
-         <pdfaSchema:prefix>fx</pdfaSchema:prefix>\
-         <pdfaSchema:property><rdf:Seq>{descriptions}</rdf:Seq></pdfaSchema:property>\
-         </rdf:li>"
-    );
-    let values = format!(
-        "<rdf:Description rdf:about=\"\" xmlns:fx=\"{NAMESPACE}\">{values}</rdf:Description>"
-    );
-    let packet = insert_before(packet, "</rdf:Bag></pdfaExtension:schemas>", &schema)?;
-    insert_before(&packet, "</rdf:RDF>", &values)
+    let resource = [("rdf:parseType", "Resource")];
+    let mut schema = Writer::new(Style::COMPACT);
+    schema.element("rdf:li", &resource, |xml| {
+        xml.leaf("pdfaSchema:schema", "Factur-X PDFA Extension Schema");
+        xml.leaf("pdfaSchema:namespaceURI", NAMESPACE);
+        xml.leaf("pdfaSchema:prefix", "fx");
+        xml.group("pdfaSchema:property/rdf:Seq", |xml| {
+            for [name, _, description] in PROPERTIES {
+                xml.element("rdf:li", &resource, |xml| {
+                    xml.leaf("pdfaProperty:name", name);
+                    xml.leaf("pdfaProperty:valueType", "Text");
+                    xml.leaf("pdfaProperty:category", "external");
+                    xml.leaf("pdfaProperty:description", description);
+                });
+            }
+        });
+    });
+
+    let mut values = Writer::new(Style::COMPACT);
+    let attributes = [("rdf:about", ""), ("xmlns:fx", NAMESPACE)];
+    values.element("rdf:Description", &attributes, |xml| {
+        for [name, value, _] in PROPERTIES {
+            xml.leaf(&format!("fx:{name}"), value);
+        }
+    });
+
+    let packet = insert_before(
+        packet,
+        "</rdf:Bag></pdfaExtension:schemas>",
+        schema.as_str(),
+    )?;
+    insert_before(&packet, "</rdf:RDF>", values.as_str())
 }
 
 fn insert_before(text: &str, marker: &str, addition: &str) -> Option<String> {

@@ -16,9 +16,9 @@ fn a_file_that_is_cut_anywhere_is_refused() {
 
 #[test]
 fn sizes_are_bounded_but_the_number_of_payments_is_not() {
-    assert!(fault(&"<a>".repeat(100)).contains("nested deeper"));
-    assert!(fault(&format!("<a>{}</a>", "<b/>".repeat(3_000))).contains("too many"));
-    assert!(fault(&format!("<a>{}</a>", "x".repeat(70_000))).contains("longer than"));
+    assert!(fault(&"<a>".repeat(100)).contains("more than 48 levels"));
+    assert!(fault(&format!("<a>{}</a>", "<b/>".repeat(3_000))).contains("more than 2000 children"));
+    assert!(fault(&format!("<a>{}</a>", "x".repeat(70_000))).contains("more than 65536 bytes"));
     let many = statement().replacen(
         "<TxDtls>",
         &format!("{}<TxDtls>", "<TxDtls/>".repeat(3_000)),
@@ -50,7 +50,7 @@ proptest! {
         match read(&bytes) {
             Ok(_) => prop_assert!(fields(&bytes).is_ok()),
             Err(fault) => {
-                let lines = bytes.split(|byte| *byte == b'\n').count();
+                let lines = bytes.split(|byte| matches!(byte, b'\n' | b'\r')).count();
                 prop_assert!((1..=lines).contains(&fault.line) && !fault.rule.is_empty());
             }
         }

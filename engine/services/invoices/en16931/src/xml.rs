@@ -1,63 +1,75 @@
-//! The parsed document: elements in document order in one vector, and all character data in one string.
+//! An invoice in a parsed document, with its names interned for the rules.
 
-use crate::names::{Namespace, Symbol};
-use std::{borrow::Cow, collections::BTreeMap, fmt::Write as _, iter, ops::Range};
+use crate::names::{Namespace, Symbol, Vocabulary};
+use holdfast_xml::Element;
+use std::{collections::BTreeMap, fmt::Write as _, iter};
 
 /// The position of an element in document order.
 pub(crate) type NodeId = u32;
 
 /// The id that stands for no element.
-pub(super) const NONE: NodeId = NodeId::MAX;
+const NONE: NodeId = NodeId::MAX;
 
-pub(super) struct Element {
-    pub symbol: Symbol,
-    pub namespace: Namespace,
-    pub depth: u8,
-    pub parent: NodeId,
+/// The facts about an element that a search for a path reads, packed for the cache.
+#[derive(Clone, Copy)]
+struct Entry {
+    symbol: Symbol,
+    namespace: Namespace,
+    depth: u8,
     /// The first element after this one that is not its descendant.
-    pub end: NodeId,
+    end: NodeId,
     /// The next element with the same symbol.
-    pub namesake: NodeId,
-    /// A range of the source.
-    pub local_name: Range<u32>,
-    /// A range of [`Document::text`], which includes the text of all descendants.
-    pub text: Range<u32>,
-    /// A range of [`Document::attributes`].
-    pub attributes: Range<u32>,
+    namesake: NodeId,
 }
 
-/// An attribute whose name is in the vocabulary. The parser drops the others.
-pub(super) struct Attribute<'s> {
-    pub symbol: Symbol,
-    pub value: Cow<'s, str>,
-}
-
-/// A well-formed XML document, or the part of one that lies below some element.
+/// The part of an XML document that lies below some element.
 pub(crate) struct Document<'s> {
-    pub(super) source: &'s str,
-    pub(super) elements: Vec<Element>,
-    pub(super) attributes: Vec<Attribute<'s>>,
-    pub(super) text: String,
+    xml: holdfast_xml::Document<'s>,
+    vocabulary: &'s Vocabulary,
+    /// The entry of each element, by its id.
+    entries: Vec<Entry>,
     /// The first element of each symbol.
-    pub(super) firsts: Vec<NodeId>,
-    pub(super) root: NodeId,
+    firsts: Vec<NodeId>,
+    root: NodeId,
 }
 
-impl Document<'_> {
+impl<'s> Document<'s> {
     /// Makes an element the root, and links the elements of each symbol below it.
-    pub fn narrow_to(mut self, root: NodeId) -> Self {
-        self.root = root;
-        self.elements[root as usize].parent = NONE;
-        self.firsts.fill(NONE);
-        for id in (root..self.elements[root as usize].end).rev() {
-            let element = &mut self.elements[id as usize];
-            element.namesake = std::mem::replace(&mut self.firsts[element.symbol.index()], id);
+    pub fn new(xml: holdfast_xml::Document<'s>, root: NodeId, vocabulary: &'s Vocabulary) -> Self {
+        let end = xml.element(root).end();
+        let unknown = Entry {
+            symbol: Symbol::UNKNOWN,
+            namespace: Namespace::Other,
+            depth: 0,
+            end: NONE,
+            namesake: NONE,
+        };
+        let mut entries = vec![unknown; end as usize];
+        let mut firsts = vec![NONE; vocabulary.len()];
+        for id in (root..end).rev() {
+            let element = xml.element(id);
+            let namespace = Namespace::of_uri(element.namespace());
+            let symbol = vocabulary.find(namespace, element.name());
+            entries[id as usize] = Entry {
+                symbol,
+                namespace,
+                depth: element.depth() as u8,
+                end: element.end(),
+                namesake: std::mem::replace(&mut firsts[symbol.index()], id),
+            };
         }
-        self
+
+        Self {
+            xml,
+            vocabulary,
+            entries,
+            firsts,
+            root,
+        }
     }
 
     pub fn source(&self) -> &str {
-        self.source
+        self.xml.source()
     }
 
     pub fn root(&self) -> Node<'_> {
@@ -70,13 +82,13 @@ impl Document<'_> {
 
     /// Returns all elements in document order.
     pub fn nodes(&self) -> impl Iterator<Item = Node<'_>> {
-        (self.root..self.root().element().end).map(|id| self.node(id))
+        (self.root..self.root().entry().end).map(|id| self.node(id))
     }
 
     /// Returns the elements of one name at any depth, without visiting the others.
     pub fn every(&self, symbol: Symbol) -> impl Iterator<Item = Node<'_>> {
         let first = self.link(self.firsts[symbol.index()]);
-        iter::successors(first, |node| self.link(node.element().namesake))
+        iter::successors(first, |node| self.link(node.entry().namesake))
     }
 
     /// Returns the elements at a path below every element of one name.
@@ -101,8 +113,12 @@ pub(crate) struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    fn element(self) -> &'a Element {
-        &self.document.elements[self.id as usize]
+    fn element(self) -> Element<'a> {
+        self.document.xml.element(self.id)
+    }
+
+    fn entry(self) -> &'a Entry {
+        &self.document.entries[self.id as usize]
     }
 
     pub fn id(self) -> NodeId {
@@ -110,32 +126,31 @@ impl<'a> Node<'a> {
     }
 
     pub fn symbol(self) -> Symbol {
-        self.element().symbol
+        self.entry().symbol
     }
 
     pub fn namespace(self) -> Namespace {
-        self.element().namespace
+        self.entry().namespace
     }
 
     pub fn local_name(self) -> &'a str {
-        &self.document.source[widen(&self.element().local_name)]
+        self.element().name()
     }
 
     /// Returns whether the local name ends in a word. It is inlined, so that a constant word needs no call to `memcmp`.
     #[inline(always)]
     pub fn name_ends_with<const N: usize>(self, word: &[u8; N]) -> bool {
-        let name = &self.document.source.as_bytes()[widen(&self.element().local_name)];
-        name.last_chunk() == Some(word)
+        self.local_name().as_bytes().last_chunk() == Some(word)
     }
 
     /// Returns an offset in the source that lies on the first line of the start tag.
     pub fn offset(self) -> usize {
-        self.element().local_name.start as usize
+        self.element().offset()
     }
 
     /// Returns the character data as written.
     pub fn text(self) -> &'a str {
-        &self.document.text[widen(&self.element().text)]
+        self.element().text()
     }
 
     /// Returns the character data without the white space around it.
@@ -143,9 +158,12 @@ impl<'a> Node<'a> {
         self.text().trim_ascii()
     }
 
+    /// Returns the attributes whose names are in the vocabulary.
     pub fn attributes(self) -> impl Iterator<Item = (Symbol, &'a str)> {
-        let attributes = self.document.attributes[widen(&self.element().attributes)].iter();
-        attributes.map(|attribute| (attribute.symbol, &*attribute.value))
+        self.element().attributes().filter_map(|(name, value)| {
+            let symbol = self.document.vocabulary.find(Namespace::Attribute, name);
+            symbol.is_known().then_some((symbol, value))
+        })
     }
 
     pub fn attribute(self, symbol: Symbol) -> Option<&'a str> {
@@ -154,13 +172,14 @@ impl<'a> Node<'a> {
     }
 
     pub fn parent(self) -> Option<Self> {
-        self.document.link(self.element().parent)
+        let parent = self.element().parent()?.id();
+        (parent >= self.document.root).then(|| self.document.node(parent))
     }
 
     pub fn children(self) -> impl Iterator<Item = Self> {
-        let end = self.element().end;
+        let end = self.entry().end;
         let child = move |id| (id < end).then(|| self.document.node(id));
-        iter::successors(child(self.id + 1), move |node| child(node.element().end))
+        iter::successors(child(self.id + 1), move |node| child(node.entry().end))
     }
 
     fn ancestors(self) -> impl Iterator<Item = Self> {
@@ -169,7 +188,7 @@ impl<'a> Node<'a> {
 
     /// Returns whether the other element is this one or lies below it.
     pub fn contains(self, other: Self) -> bool {
-        (self.id..self.element().end).contains(&other.id)
+        (self.id..self.entry().end).contains(&other.id)
     }
 
     /// Returns whether any ancestor has this name.
@@ -185,18 +204,18 @@ impl<'a> Node<'a> {
 
     /// Returns whether the ancestors between the root and this element have exactly these names.
     pub fn is_at<const N: usize>(self, path: [Symbol; N]) -> bool {
-        let depth = self.element().depth - self.document.root().element().depth;
+        let depth = self.entry().depth - self.document.root().entry().depth;
         usize::from(depth) == N + 1 && self.is_in(path)
     }
 
     /// Returns the elements at a path below this one, in document order.
     pub fn all<const N: usize>(self, path: [Symbol; N]) -> impl Iterator<Item = Self> {
-        let &Element { end, depth, .. } = self.element();
+        let &Entry { end, depth, .. } = self.entry();
         let mut next = self.id + 1;
         iter::from_fn(move || {
             while next < end {
                 let node = self.document.node(next);
-                let element = node.element();
+                let element = node.entry();
                 let step = usize::from(element.depth - depth);
                 let is_on_path = element.symbol == path[step - 1];
                 next = if is_on_path && step < N {
@@ -230,10 +249,6 @@ impl<'a> Node<'a> {
         let step = |node: Self, &symbol| node.first([symbol]).ok_or(node);
         path.iter().try_fold(self, step).unwrap_or_else(|last| last)
     }
-}
-
-fn widen(range: &Range<u32>) -> Range<usize> {
-    range.start as usize..range.end as usize
 }
 
 /// A writer of paths such as `/Invoice/InvoiceLine[2]/Price`. It numbers the children of each parent only once.
