@@ -1,18 +1,18 @@
-//! Tables in CSV as people and banks save them: the cells, the header, and the values in all their spellings.
+//! Tables as people and banks save them: the cells, the header, and the values in all their spellings.
 
 mod cells;
 mod dates;
 mod numbers;
 
-pub use dates::{DateOrder, Day};
-pub use numbers::{Currencies, Figure, Mark, Marks};
+pub use dates::Day;
+pub use holdfast_tabular::{DateOrder, Mark, Options};
+pub use numbers::{Currencies, Figure, Marks};
 
-use crate::text::decode;
-use cells::Records;
+use cells::{records, texts};
+use holdfast_tabular::{Rows, Separators, top_lines};
 
-const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
-/// The header is among the first so many rows that are not empty.
-const MAX_TITLE_ROWS: usize = 50;
+/// A compressed table may have so many bytes for each line that its shape allows.
+const MAX_LINE_BYTES: usize = 512;
 /// The rows beyond its lines that a table may have, for headings, notes and totals.
 const MAX_OTHER_ROWS: usize = 1_000;
 /// A message quotes so many characters of a cell.
@@ -28,6 +28,12 @@ pub struct SheetError {
     pub column: Option<String>,
     /// The cause, and what would be right.
     pub cause: String,
+}
+
+impl From<holdfast_tabular::Error> for SheetError {
+    fn from(error: holdfast_tabular::Error) -> SheetError {
+        SheetError::of_file(error.to_string())
+    }
 }
 
 impl SheetError {
@@ -115,20 +121,33 @@ pub struct Table {
 impl Table {
     /// Reads a file. The separator and the header are those with which most columns are known.
     pub fn read(bytes: &[u8], shape: &Shape) -> Result<Table, SheetError> {
-        refuse_other_formats(bytes)?;
-        let text = decode(bytes).replace("\r\n", "\n").replace('\r', "\n");
-        // Old programs end a file with Ctrl-Z, and files that were joined have further byte order marks.
+        Table::read_with(bytes, shape, &Options::default())
+    }
+
+    /// Like [`Table::read`], with options. A column that they map has the name of its field in the header.
+    pub fn read_with(bytes: &[u8], shape: &Shape, options: &Options) -> Result<Table, SheetError> {
+        let limit = (shape.max_lines + MAX_OTHER_ROWS) * MAX_LINE_BYTES;
+        let text = holdfast_tabular::read(bytes.to_vec(), &options.with_limit(limit as u64))?;
+        // Files that were joined have further byte order marks.
         let text = text
-            .trim_end_matches(['\u{1A}', '\0'])
+            .replace("\r\n", "\n")
+            .replace('\r', "\n")
             .replace('\u{FEFF}', "");
-        let (separators, text) = match declared_separator(&text) {
-            Some((separator, rest)) => (vec![separator], rest),
-            None => (SEPARATORS.to_vec(), text.as_str()),
+        // Excel does not count a first line such as `sep=;` as a row.
+        let mut separators = Separators::new(options.delimiter);
+        let text = match text.split_once('\n') {
+            Some((first, rest)) if separators.declare(first) => rest,
+            _ => &text,
         };
-        let (separator, position) = find_header(text, &separators, shape)?;
-        let mut records = Records::new(text, separator);
-        let titles = records.by_ref().take(position).collect::<Result<_, _>>()?;
-        let header = records.next().expect("the header was found here")?;
+
+        let (byte, offset) = find_header(text, separators, shape, options)?;
+        let separator = char::from(byte);
+        let (above, below) = text.split_at(offset);
+        let titles = records(above, byte, 1).collect::<Result<_, _>>()?;
+        let mut records = records(below, byte, 1 + Rows::new(above, byte).count());
+        let mut header = records.next().expect("the header was found here")?;
+        options.check_header(&header.cells)?;
+
         let mut rows = Vec::new();
         for record in records {
             let record = record?;
@@ -147,6 +166,8 @@ impl Table {
                 rows.push(record);
             }
         }
+
+        header.cells = fields(&header.cells, options);
         Ok(Table {
             titles,
             header,
@@ -211,45 +232,31 @@ fn letters(column: usize) -> String {
     }
 }
 
-fn refuse_other_formats(bytes: &[u8]) -> Result<(), SheetError> {
-    let format = match bytes {
-        [b'P', b'K', 3, 4, ..] => "an .xlsx, .ods or ZIP file",
-        [0xD0, 0xCF, 0x11, 0xE0, ..] => "an .xls file",
-        [b'%', b'P', b'D', b'F', ..] => "a PDF file",
-        _ => return Ok(()),
-    };
-    let cause = format!("this is {format}, which is not read: save the table as CSV");
-    Err(SheetError::of_file(cause))
+fn fields(header: &[String], options: &Options) -> Vec<String> {
+    let fields = header.iter().map(|column| options.field(column).to_owned());
+    fields.collect()
 }
 
-/// Reads a first line such as `sep=;`, which Excel does not count as a row.
-fn declared_separator(text: &str) -> Option<(char, &str)> {
-    let (first, rest) = text.split_once('\n')?;
-    let (name, value) = first.trim_start_matches('"').split_once('=')?;
-    let separator = value.chars().next().filter(|c| *c != '"')?;
-    name.eq_ignore_ascii_case("sep")
-        .then_some((separator, rest))
-}
-
-/// Returns the separator, and the number of records above the header.
+/// Returns the separator, and the number of bytes before the header.
 fn find_header(
     text: &str,
-    separators: &[char],
+    separators: Separators,
     shape: &Shape,
-) -> Result<(char, usize), SheetError> {
+    options: &Options,
+) -> Result<(u8, usize), SheetError> {
     let (mut best, mut best_score) = (None, 0);
     let (mut nearest, mut widest) = (None, 0);
-    for &separator in separators {
-        let records = Records::new(text, separator).map_while(Result::ok);
-        for (position, record) in records.take(MAX_TITLE_ROWS).enumerate() {
-            let score = (shape.score)(&record.cells);
+    for line in top_lines(text, separators) {
+        for split in line.splits().rev() {
+            let names = fields(&texts(&split.cells), options);
+            let score = (shape.score)(&names);
             if score > best_score {
-                (best, best_score) = (Some((separator, position)), score);
+                (best, best_score) = (Some((split.separator, line.offset)), score);
             }
-            if record.cells.len() > widest
-                && let Some(missing) = (shape.missing)(&record.cells)
+            if names.len() > widest
+                && let Some(missing) = (shape.missing)(&names)
             {
-                (nearest, widest) = (Some((record.number, missing)), record.cells.len());
+                (nearest, widest) = (Some((line.number, missing)), names.len());
             }
         }
     }

@@ -1,25 +1,12 @@
 //! Text in the encodings and spellings in which people save it.
 
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
-use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
+pub use holdfast_text::{Vocabulary, decode, is_invisible, key, words};
+
+use std::{collections::BTreeMap, sync::LazyLock};
 use unicode_normalization::{
     UnicodeNormalization,
     char::{decompose_compatible, is_combining_mark},
 };
-
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark. Anything else is taken as windows-1252.
-pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    let encoding = match (Encoding::for_bom(bytes), bytes) {
-        (Some((encoding, _)), _) => encoding,
-        (None, [1..=255, 0, _, 0, ..]) => UTF_16LE,
-        (None, [0, 1..=255, 0, _, ..]) => UTF_16BE,
-        (None, _) => match str::from_utf8(bytes) {
-            Ok(text) => return text.into(),
-            Err(_) => WINDOWS_1252,
-        },
-    };
-    encoding.decode(bytes).0
-}
 
 /// The Latin spellings of small letters and of signs. Other letters lose their accents first.
 const SPELLINGS: &str = "ä=ae ö=oe ü=ue ß=ss æ=ae œ=oe ø=o ł=l đ=d ð=d þ=th ħ=h ı=i ŋ=ng ŧ=t ə=e \
@@ -27,11 +14,6 @@ const SPELLINGS: &str = "ä=ae ö=oe ü=ue ß=ss æ=ae œ=oe ø=o ł=l đ=d ð=d
     а=a б=b в=v г=g д=d е=e ж=zh з=z и=i й=y к=k л=l м=m н=n о=o п=p р=r с=s т=t у=u ф=f х=kh ц=ts ч=ch ш=sh щ=shch \
     ъ=a ы=y ь= э=e ю=yu я=ya є=ye і=i ґ=g ђ=dj ј=j љ=lj њ=nj ћ=c џ=dz ѕ=dz \
     ‘=' ’=' ‚=' ‛=' ʼ=' ʻ=' ´=' ′=' ‹=' ›=' “=\" ”=\" „=\" «=\" »=\" ‐=- ‒=- –=- —=- ―=- −=- •=- ·=. ⁄=/ ×=x °=o €=EUR £=GBP";
-
-/// Returns true for a character that only steers the layout, such as a soft hyphen or a mark of direction.
-pub fn is_invisible(c: char) -> bool {
-    matches!(c, '\u{AD}' | '\u{200B}'..='\u{200F}' | '\u{202A}'..='\u{202E}' | '\u{2060}'..='\u{2069}' | '\u{FEFF}')
-}
 
 /// Spells a text in printable ASCII, as banks want it: `Jürgen Łoś` becomes `Juergen Los`.
 ///
@@ -90,57 +72,6 @@ fn spell(c: char, plain: &mut String) -> bool {
         return is_combining_mark(c) || is_invisible(c);
     }
     true
-}
-
-/// Splits a text into lower-case words without accents, for comparison with a vocabulary. `%` and `#` are words.
-pub fn words(text: &str) -> Vec<String> {
-    let mut plain = String::with_capacity(text.len());
-    for c in text.nfkd().flat_map(char::to_lowercase) {
-        match c {
-            'ß' => plain += "ss",
-            '%' | '#' => plain.extend([' ', c, ' ']),
-            c if is_combining_mark(c) => {}
-            c if c.is_alphanumeric() => plain.push(c),
-            _ => plain.push(' '),
-        }
-    }
-    let without_umlauts = |word: &str| {
-        word.replace("ae", "a")
-            .replace("oe", "o")
-            .replace("ue", "u")
-    };
-    plain.split_whitespace().map(without_umlauts).collect()
-}
-
-/// Joins the [`words`] of a text, so that `Stück-Preis`, `STUECKPREIS` and `stuck_preis` are equal.
-pub fn key(text: &str) -> String {
-    words(text).concat()
-}
-
-/// The meanings of phrases, which are looked up by their [`key`].
-pub struct Vocabulary<T>(BTreeMap<String, (T, usize)>);
-
-impl<T: Copy> Vocabulary<T> {
-    /// Takes each meaning with its phrases, separated by `|`.
-    pub fn new(meanings: &[(T, &str)]) -> Vocabulary<T> {
-        let mut known = BTreeMap::new();
-        for (meaning, phrases) in meanings {
-            for (rank, phrase) in phrases.split('|').enumerate() {
-                known.entry(key(phrase)).or_insert((*meaning, rank));
-            }
-        }
-        Vocabulary(known)
-    }
-
-    /// Returns the meaning of a [`key`].
-    pub fn get(&self, key: &str) -> Option<T> {
-        self.ranked(key).map(|(meaning, _)| meaning)
-    }
-
-    /// Returns the meaning, and the phrase's position among those of that meaning.
-    pub fn ranked(&self, key: &str) -> Option<(T, usize)> {
-        self.0.get(key).copied()
-    }
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use crate::text::is_space;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED};
+use holdfast_text::guess;
 use std::borrow::Cow;
 
 /// How many bytes are searched for a `<meta charset>` (HTML standard, section 13.2.3.2).
@@ -17,7 +18,7 @@ pub enum Source {
     Header,
     /// A `<meta charset>` among the first [`PRESCAN_BYTES`], or an XML declaration.
     Document,
-    /// Nobody: UTF-8 if it can be, or else windows-1252.
+    /// Nobody: UTF-16 or UTF-8 if it can be, or else windows-1252.
     Guess,
 }
 
@@ -95,15 +96,6 @@ fn decode<'a>(
 pub fn charset_of(content_type: &str) -> Option<&'static Encoding> {
     crate::header::parameter(content_type, "charset")
         .and_then(|label| Encoding::for_label(label.as_bytes()))
-}
-
-/// UTF-8 if the bytes can be that. A document that was cut may end within a character.
-fn guess(bytes: &[u8]) -> &'static Encoding {
-    match std::str::from_utf8(bytes) {
-        Ok(_) => UTF_8,
-        Err(error) if error.error_len().is_none() && error.valid_up_to() > 0 => UTF_8,
-        Err(_) => WINDOWS_1252,
-    }
 }
 
 /// The encoding that a document declares in a `<meta>` near its start: "prescan a byte stream to determine its

@@ -4,6 +4,7 @@ use holdfast_experiment::{
     Design, Mutant,
     events::{self, Fault, Kind, Options, Row, Summary, format_time},
 };
+use holdfast_tabular::{Quoting, RowWriter};
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     fmt::Write,
@@ -16,45 +17,58 @@ const PIECE_BYTES: usize = 16 << 20;
 /// The most experiments that one file names.
 const MAX_EXPERIMENTS: usize = 200;
 
+/// The options of an upload.
+#[derive(Clone, Debug)]
+pub(crate) struct FileOptions {
+    pub events: Options,
+    pub table: holdfast_tabular::Options,
+}
+
+impl FileOptions {
+    fn read(
+        &self,
+        kind: Kind,
+        mut file: &[u8],
+        each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+    ) -> Result<Summary, Fault> {
+        events::read_with(kind, &mut file, &self.events, &self.table, each)
+    }
+}
+
 /// Rows in CSV, in pieces that are stored one by one.
 #[derive(Debug, Default)]
-pub(crate) struct Rows(pub Vec<String>);
+pub(crate) struct Rows(pub Vec<Vec<u8>>);
 
 impl Rows {
     /// Adds a row of either table: a text, the time, and three more cells.
     pub fn push(&mut self, first: &str, time: i64, rest: [Option<&str>; 3]) {
         if self.0.last().is_none_or(|piece| piece.len() > PIECE_BYTES) {
-            self.0.push(String::new());
+            self.0.push(Vec::new());
         }
         let piece = self.0.last_mut().expect("there is one");
-        let quote = |piece: &mut String, text: &str| {
-            piece.push('"');
-            match text.contains('"') {
-                true => piece.push_str(&text.replace('"', "\"\"")),
-                false => piece.push_str(text),
-            }
-            piece.push('"');
-        };
-        quote(piece, first);
-        let _ = write!(piece, ",{}", format_time(time));
+        let mut row = RowWriter::new(piece, Quoting::Always);
+        row.text(first);
+        row.value(Some(format_time(time)));
         for cell in rest {
-            piece.push(',');
-            cell.into_iter().for_each(|text| quote(piece, text));
+            match cell {
+                Some(text) => row.text(text),
+                None => row.value(cell),
+            }
         }
-        piece.push('\n');
+        row.end();
     }
 }
 
 /// Reads events. One without an id gets one from its content and the number of its equals before it in the file. So it counts once if
 /// the file comes again, or within a longer export.
 pub(crate) fn of_events(
-    mut file: &[u8],
-    options: &Options,
+    file: &[u8],
+    options: &FileOptions,
     mutant: Option<Mutant>,
 ) -> Result<(Rows, Summary), Fault> {
     let (mut rows, mut text) = (Rows::default(), String::new());
     let mut equals: HashMap<u64, u32, BuildHasherDefault<Xxh3Default>> = HashMap::default();
-    let summary = events::read(Kind::Events, &mut file, options, &mut |row| {
+    let summary = options.read(Kind::Events, file, &mut |row| {
         let value = row.value.map(|value| format!("{value:?}"));
         if row.id.is_none() {
             text.clear();
@@ -87,9 +101,9 @@ fn experiment_of<'r>(row: &Row<'r>) -> Result<&'r str, String> {
 }
 
 /// Returns the experiments that a file of exposures names.
-pub(crate) fn experiments(mut file: &[u8], options: &Options) -> Result<BTreeSet<String>, Fault> {
+pub(crate) fn experiments(file: &[u8], options: &FileOptions) -> Result<BTreeSet<String>, Fault> {
     let mut names = BTreeSet::new();
-    events::read(Kind::Exposures, &mut file, options, &mut |row| {
+    options.read(Kind::Exposures, file, &mut |row| {
         let name = experiment_of(row)?;
         match names.contains(name) {
             true => Ok(()),
@@ -107,13 +121,13 @@ pub(crate) fn experiments(mut file: &[u8], options: &Options) -> Result<BTreeSet
 
 /// Reads exposures. `only` is the experiment of the whole file. An experiment without a design has the reason for that.
 pub(crate) fn of_exposures(
-    mut file: &[u8],
-    options: &Options,
+    file: &[u8],
+    options: &FileOptions,
     only: Option<&str>,
     designs: &BTreeMap<String, Result<Design, String>>,
 ) -> Result<(Rows, Summary), Fault> {
     let mut rows = Rows::default();
-    let summary = events::read(Kind::Exposures, &mut file, options, &mut |row| {
+    let summary = options.read(Kind::Exposures, file, &mut |row| {
         let id = row
             .experiment
             .or(only)

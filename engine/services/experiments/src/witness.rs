@@ -179,12 +179,12 @@ impl Lab {
                 return Ok(());
             }
             let pieces = pending.rows.0.clone();
-            pending.rows.0.push(String::new());
+            pending.rows.0.push(Vec::new());
             (pieces, pending.waiting)
         };
         let stored = async {
             self.store()?
-                .append(Table::EXPOSURES, pieces.concat().as_bytes())
+                .append(Table::EXPOSURES, &pieces.concat())
                 .await
         }
         .await;

@@ -1,43 +1,7 @@
 //! Dates as people and banks write them.
 
-use crate::{
-    Date,
-    text::{Vocabulary, words},
-};
-use std::{ops::RangeInclusive, sync::LazyLock};
-
-static MONTHS: LazyLock<Vocabulary<i8>> = LazyLock::new(|| {
-    Vocabulary::new(&[
-        (
-            1,
-            "jan|january|januar|jänner|janv|janvier|januari|ene|enero",
-        ),
-        (2, "feb|february|februar|fév|févr|février|februari|febrero"),
-        (3, "mar|march|mrz|märz|mars|mrt|maart|marzo"),
-        (4, "apr|april|avr|avril|abr|abril"),
-        (5, "may|mai|mei|mayo"),
-        (6, "jun|june|juni|juin|junio"),
-        (7, "jul|july|juli|juil|juillet|julio"),
-        (8, "aug|august|août|augustus|ago|agosto"),
-        (9, "sep|sept|september|septembre|septiembre"),
-        (10, "oct|october|okt|oktober|octobre|octubre"),
-        (11, "nov|november|novembre|noviembre"),
-        (12, "dec|december|dez|dezember|décembre|dic|diciembre"),
-    ])
-});
-
-/// The days from 1982 to 2064 as spreadsheets count them, in which 1970-01-01 is [`SERIAL_OF_1970`].
-const SERIALS: RangeInclusive<i64> = 30_000..=60_000;
-const SERIAL_OF_1970: i64 = 25_569;
-
-/// The order of the day and the month in a date that ends with its year.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DateOrder {
-    /// As in 31/01/2027.
-    DayFirst,
-    /// As in 01/31/2027.
-    MonthFirst,
-}
+use crate::Date;
+use holdfast_tabular::DateOrder;
 
 /// A cell with a date, whose order may still be open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,62 +22,31 @@ pub enum Day {
 impl Day {
     /// Reads a date. A weekday before it and a time after it are ignored.
     pub fn parse(cell: &str) -> Option<Day> {
-        let words = words(cell);
-        let mut parts = words.iter().filter_map(|word| {
-            let digits = word
-                .find(|c: char| !c.is_ascii_digit())
-                .unwrap_or(word.len());
-            match digits {
-                0 => MONTHS.get(word).map(Part::Month),
-                _ => Some(Part::Digits(&word[..digits])),
-            }
-        });
-        use Part::*;
-        let date = match [
-            parts.next()?,
-            parts.next().unwrap_or(End),
-            parts.next().unwrap_or(End),
-        ] {
-            [Digits(all), ..] if all.len() == 8 => {
-                date(&all[..4], all[4..6].parse().ok()?, &all[6..])
-            }
-            [Digits(serial), ..] if serial.len() == 5 => {
-                let serial = serial
-                    .parse()
-                    .ok()
-                    .filter(|serial| SERIALS.contains(serial))?;
-                Some(Date::new(1970, 1, 1)?.plus(serial - SERIAL_OF_1970))
-            }
-            [Digits(year), Digits(month), Digits(day)] if year.len() == 4 => {
-                date(year, month.parse().ok()?, day)
-            }
-            [Digits(year), Month(month), Digits(day)] if year.len() == 4 => date(year, month, day),
-            [Digits(day), Month(month), Digits(year)]
-            | [Month(month), Digits(day), Digits(year)] => date(year, month, day),
-            // Dates with points begin with the day.
-            [Digits(day), Digits(month), Digits(year)] if cell.contains(&format!("{day}.")) => {
-                date(year, month.parse().ok()?, day)
-            }
-            [Digits(first), Digits(second), Digits(year)] => {
-                return Day::in_either_order(first, second, year);
-            }
-            _ => None,
-        };
-        date.map(Day::Plain)
+        Day::parse_in(cell, None)
     }
 
-    fn in_either_order(first: &str, second: &str, year: &str) -> Option<Day> {
-        let day_first = date(year, second.parse().ok()?, first);
-        let month_first = date(year, first.parse().ok()?, second);
-        Some(match (day_first, month_first) {
-            (Some(one), Some(other)) if one == other => Day::Plain(one),
-            (Some(day_first), Some(month_first)) => Day::Open {
-                day_first,
-                month_first,
+    /// Like [`Day::parse`], but a date that ends with its year must have the order that an option names, if there is one.
+    pub fn parse_in(cell: &str, requested: Option<DateOrder>) -> Option<Day> {
+        let day = holdfast_tabular::Day::find(cell)?;
+        let read = |order| {
+            let date = day.date(Some(order))?;
+            Date::new(date.year(), date.month(), date.day())
+        };
+        if let Some(order) = requested.or(day.is_dotted.then_some(DateOrder::DayFirst)) {
+            return read(order).map(Day::Plain);
+        }
+
+        Some(
+            match (read(DateOrder::DayFirst), read(DateOrder::MonthFirst)) {
+                (Some(one), Some(other)) if one == other => Day::Plain(one),
+                (Some(day_first), Some(month_first)) => Day::Open {
+                    day_first,
+                    month_first,
+                },
+                (Some(date), None) => Day::Ordered(date, DateOrder::DayFirst),
+                (None, date) => Day::Ordered(date?, DateOrder::MonthFirst),
             },
-            (Some(date), None) => Day::Ordered(date, DateOrder::DayFirst),
-            (None, date) => Day::Ordered(date?, DateOrder::MonthFirst),
-        })
+        )
     }
 
     /// Returns the order that this date proves.
@@ -137,21 +70,6 @@ impl Day {
             }),
         }
     }
-}
-
-#[derive(Clone, Copy)]
-enum Part<'a> {
-    Digits(&'a str),
-    Month(i8),
-    End,
-}
-
-fn date(year: &str, month: i8, day: &str) -> Option<Date> {
-    let year = match (year.len(), year.parse().ok()?) {
-        (2, year) => 2000 + year,
-        (_, year) => year,
-    };
-    Date::new(year, month, day.parse().ok()?)
 }
 
 #[cfg(test)]

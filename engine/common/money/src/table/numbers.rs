@@ -2,6 +2,7 @@
 
 use super::{Record, SheetError, Table};
 use crate::{Currency, Number};
+use holdfast_tabular::{Mark, Numeral, is_gap, is_minus};
 use rust_decimal::Decimal;
 
 /// Signs and words, in lower case, with the currencies for which each may stand.
@@ -77,15 +78,6 @@ impl Currencies {
     }
 }
 
-/// A decimal mark.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
-    /// As in 1,234.50.
-    Point,
-    /// As in 1.234,50.
-    Comma,
-}
-
 /// A cell with a number, whose decimal mark may still be open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Figure {
@@ -98,37 +90,26 @@ pub struct Figure {
 impl Figure {
     /// Reads a cell such as `1.234,50 €`, `(12.00)`, `12,50-` or `19 %`.
     pub fn parse(cell: &str) -> Option<Figure> {
-        let mut start = cell.find(|c: char| c.is_ascii_digit())?;
-        // The point of `.5` belongs to the number, and that of `Fr.5` does not.
-        if let Some(before) = cell[..start].strip_suffix(['.', ','])
-            && !before.ends_with(char::is_alphabetic)
-        {
-            start = before.len();
-        }
-        let is_numeric = |c: char| c.is_ascii_digit() || matches!(c, '.' | ',') || is_gap(c);
-        let tail = cell[start..].trim_start_matches(is_numeric);
-        let digits = cell[start..cell.len() - tail.len()].trim_end_matches(is_gap);
-        let (factor, tail) = exponent(tail).unwrap_or((Decimal::ONE, tail));
-        // `12,-` is a whole amount.
-        let tail = match digits.ends_with(['.', ',']) {
-            true => tail.trim_start_matches(is_minus),
-            false => tail,
-        };
-        let around = [&cell[..start], tail].concat();
-        let in_brackets = cell[..start].contains('(') && tail.contains(')');
-        let minuses = around.matches(is_minus).count() + usize::from(in_brackets);
-        let is_ornament =
-            |c| is_minus(c) || is_gap(c) || c == '+' || (in_brackets && "()".contains(c));
-        let read = |mark, group| {
-            let number = Number(plain(digits, mark, group)?.0.checked_mul(factor)?);
-            Some(if minuses == 1 { -number } else { number })
+        let numeral = Numeral::parse(cell)?;
+        let factor = power_of_ten(numeral.exponent())?;
+        let read = |mark| {
+            let mantissa: Number = numeral.mantissa(mark)?.parse().ok()?;
+            Some(Number(mantissa.0.checked_mul(factor)?))
         };
         let figure = Figure {
-            with_point: read('.', ','),
-            with_comma: read(',', '.'),
-            label: around.replace(is_ornament, ""),
+            with_point: read(Mark::Point),
+            with_comma: read(Mark::Comma),
+            label: numeral.label().collect(),
         };
-        (minuses <= 1 && figure.with_point.or(figure.with_comma).is_some()).then_some(figure)
+        figure.with_point.or(figure.with_comma).map(|_| figure)
+    }
+
+    /// Returns the number, if the cell has this decimal mark or none.
+    pub fn with_mark(&self, mark: Mark) -> Option<Number> {
+        match mark {
+            Mark::Point => self.with_point,
+            Mark::Comma => self.with_comma,
+        }
     }
 
     /// Returns the decimal mark, if only one gives a number.
@@ -143,8 +124,7 @@ impl Figure {
     /// Returns the number. `usual` decides only if the two marks give different ones.
     pub fn value(&self, usual: Option<Mark>) -> Option<Number> {
         match self.mark().or(usual) {
-            Some(Mark::Point) => self.with_point,
-            Some(Mark::Comma) => self.with_comma,
+            Some(mark) => self.with_mark(mark),
             None => self
                 .with_point
                 .filter(|_| self.with_point == self.with_comma),
@@ -152,45 +132,12 @@ impl Figure {
     }
 }
 
-/// Reads an exponent such as `E+03` into its factor, and returns the text after it.
-fn exponent(text: &str) -> Option<(Decimal, &str)> {
-    let signed = text.strip_prefix(['E', 'e'])?;
-    let digits = signed.strip_prefix(['+', '-']).unwrap_or(signed);
-    let rest = digits.trim_start_matches(|c: char| c.is_ascii_digit());
-    let power: i8 = signed[..signed.len() - rest.len()].parse().ok()?;
-    let size = u32::from(power.unsigned_abs());
-    let factor = match power < 0 {
-        true => Decimal::try_new(1, size).ok()?,
-        false => Decimal::from(10_i64.checked_pow(size)?),
-    };
-    Some((factor, rest))
-}
-
-fn is_minus(c: char) -> bool {
-    matches!(c, '-' | '−' | '–' | '—')
-}
-
-/// Returns true for a character that groups digits with either decimal mark.
-fn is_gap(c: char) -> bool {
-    matches!(c, ' ' | '\u{A0}' | '\u{202F}' | '\u{2009}' | '\'' | '’')
-}
-
-/// Reads digits with this decimal mark. Groups have three digits, or two as in India.
-fn plain(digits: &str, mark: char, group: char) -> Option<Number> {
-    let (whole, decimals) = digits.split_once(mark).unwrap_or((digits, ""));
-    let groups: Vec<&str> = whole.split(|c| c == group || is_gap(c)).collect();
-    if let [first, middle @ .., last] = groups.as_slice() {
-        let starts_well = (1..=3).contains(&first.len()) && !first.starts_with('0');
-        let is_even = middle.iter().all(|group| matches!(group.len(), 2 | 3));
-        let has_one_kind = !(whole.contains(group) && whole.contains(is_gap));
-        if !(starts_well && is_even && has_one_kind && last.len() == 3) {
-            return None;
-        }
+fn power_of_ten(exponent: i16) -> Option<Decimal> {
+    let size = u32::from(exponent.unsigned_abs());
+    if exponent < 0 {
+        return Decimal::try_new(1, size).ok();
     }
-    let point = if decimals.is_empty() { "" } else { "." };
-    format!("0{}{point}{decimals}", groups.concat())
-        .parse()
-        .ok()
+    10_i64.checked_pow(size).map(Decimal::from)
 }
 
 /// The decimal mark of each column with numbers: its own if its cells agree on one, or else that of the whole file.
@@ -198,6 +145,7 @@ pub struct Marks {
     columns: Vec<(usize, Option<Mark>)>,
     /// The mark on which all cells agree, if there is one.
     pub of_file: Option<Mark>,
+    requested: Option<Mark>,
 }
 
 impl Marks {
@@ -224,7 +172,14 @@ impl Marks {
         Marks {
             columns: columns.collect(),
             of_file,
+            requested: None,
         }
+    }
+
+    /// Requires the mark that an option names, if there is one, of every cell.
+    #[must_use]
+    pub fn requiring(self, requested: Option<Mark>) -> Marks {
+        Marks { requested, ..self }
     }
 
     /// Reads a cell into its number and its label. An empty one gives `None`.
@@ -245,6 +200,13 @@ impl Marks {
             }
             return Err(table.error(row, column, "is no number such as 1234.50 or 1.234,50"));
         };
+        if let Some(mark) = self.requested {
+            let cause = "does not have the decimal mark that `decimal` names";
+            let number = figure.with_mark(mark);
+            let number = number.ok_or_else(|| table.error(row, column, cause))?;
+            return Ok(Some((number, figure.label)));
+        }
+
         let usual = self.columns.iter().find(|(own, _)| *own == column);
         let Some(number) = figure.value(usual.and_then(|(_, mark)| *mark)) else {
             let both = [figure.with_point, figure.with_comma].map(Option::unwrap_or_default);

@@ -1,15 +1,14 @@
 //! Reads lists of URLs as people and programs save them.
 
 use super::Listing;
+use holdfast_tabular::{
+    Cell, Error, Line, Options, Reader, Separators, Split, Splitter, top_lines,
+};
 use serde::Deserialize;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::io::{self, BufRead, Read};
 
-/// The most bytes of a line.
-const LINE_BYTES: u64 = 1 << 20;
-/// The most bytes of a list in UTF-16, which is decoded as a whole.
-const WIDE_BYTES: u64 = 1 << 30;
-/// The bytes at the beginning that decide the format.
-const BEGINNING: u64 = 64 << 10;
+/// The header is among the first so many lines that are not empty.
+const TOP_LINES: usize = 10;
 /// The names of the columns for the URL, `lastmod`, `changefreq` and `priority`, in lower case and without anything but letters.
 const COLUMNS: [&[&str]; 4] = [
     &[
@@ -38,80 +37,59 @@ pub fn read_list(
     input: &mut dyn Read,
     each: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut begin = Vec::new();
-    input.take(BEGINNING).read_to_end(&mut begin)?;
-    if let Some((encoding, mark)) = encoding_rs::Encoding::for_bom(&begin) {
-        begin.drain(..mark);
-        if encoding != encoding_rs::UTF_8 {
-            input.take(WIDE_BYTES).read_to_end(&mut begin)?;
-            begin = encoding
-                .decode_without_bom_handling(&begin)
-                .0
-                .into_owned()
-                .into();
-        }
-    }
-    let mut rest: Box<dyn Read> = Box::new(input);
-    if !begin.contains(&b'\n') {
-        to_line_feeds(&mut begin);
-        rest = Box::new(LineFeeds(rest));
-    }
-    let is_remark = |line: &&[u8]| matches!(line.trim_ascii(), [] | [b'#' | b'`', ..]);
-    let remarks = begin
-        .split_inclusive(|byte| *byte == b'\n')
-        .take_while(is_remark);
-    let start: usize = remarks.map(<[u8]>::len).sum();
-    let first = begin[start..].trim_ascii_start().first().copied();
-    if matches!(first, Some(b'{' | b'[')) {
-        begin.drain(..start);
-    }
-    let header = find_header(&begin).or_else(|| guess_header(name, &begin));
-    let mut input = BufReader::with_capacity(1 << 16, Cursor::new(begin).chain(rest));
+    let mut input = holdfast_tabular::open(input, &Options::default()).map_err(unreadable)?;
+    let begin = input.text();
+    let is_remark = |line: &&str| matches!(line.trim_ascii().as_bytes(), [] | [b'#' | b'`', ..]);
+    let remarks = begin.split_inclusive(['\n', '\r']).take_while(is_remark);
+    let start: usize = remarks.map(str::len).sum();
+    let first = begin[start..].trim_ascii_start().bytes().next();
+    let header = find_header(begin).or_else(|| guess_header(name, begin));
+
     match (first, header) {
         (Some(b'<'), _) => Err(refusal(1, "this is XML or HTML, and no list of URLs")),
-        (Some(b'{' | b'['), _) => read_json(input, each),
-        (_, Some(header)) => read_table(input, &header, each),
-        _ => read_lines(&mut input, each),
+        (Some(b'{' | b'['), _) => {
+            input.consume(start);
+            read_json(input, each)
+        }
+        (_, Some(header)) => {
+            input.consume(header.length);
+            let rows = Reader::new(input, Splitter::lenient(header.separator));
+            read_table(rows, &header, each)
+        }
+        // No URL has this separator, so each line is one cell.
+        _ => read_lines(Reader::new(input, Splitter::lenient(0)), each),
     }
 }
 
-fn to_line_feeds(bytes: &mut [u8]) {
-    bytes
-        .iter_mut()
-        .filter(|byte| **byte == b'\r')
-        .for_each(|byte| *byte = b'\n');
-}
-
-/// Reads a file whose lines end with carriage returns as one with line feeds.
-struct LineFeeds<R>(R);
-
-impl<R: Read> Read for LineFeeds<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0
-            .read(buffer)
-            .inspect(|count| to_line_feeds(&mut buffer[..*count]))
+fn unreadable(error: Error) -> io::Error {
+    match error {
+        Error::Io(error) => error,
+        other => io::Error::new(io::ErrorKind::InvalidData, other),
     }
 }
 
-fn text_of(bytes: &[u8]) -> String {
-    let text = std::str::from_utf8(bytes).map(Into::into);
-    let text = text.unwrap_or_else(|_| encoding_rs::WINDOWS_1252.decode(bytes).0);
+/// Goes to the next row, after `above` lines that the reader has not seen. Returns its line, or `None` at the end.
+fn next_row(rows: &mut Reader<'_>, above: u64) -> io::Result<Option<u64>> {
+    match rows.advance() {
+        Ok(false) => Ok(None),
+        Ok(true) if !rows.extent().has_open_quote => Ok(Some(above + rows.line())),
+        Ok(true) | Err(Error::OpenQuote(_)) => {
+            Err(unreadable(Error::OpenQuote(above + rows.line())))
+        }
+        Err(error) => Err(unreadable(error)),
+    }
+}
+
+fn text_of(text: &str) -> String {
     text.trim().trim_matches('"').to_owned()
 }
 
 fn read_lines(
-    input: &mut dyn BufRead,
+    mut lines: Reader<'_>,
     each: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut line = Vec::new();
-    for number in 1.. {
-        line.clear();
-        match input.take(LINE_BYTES).read_until(b'\n', &mut line)? as u64 {
-            0 => break,
-            LINE_BYTES => return Err(refusal(number, "it is longer than 1 MiB")),
-            _ => {}
-        }
-        let mut url = text_of(&line);
+    while let Some(number) = next_row(&mut lines, 0)? {
+        let mut url = text_of(lines.text());
         url.truncate(
             url.find(" #")
                 .map_or(url.len(), |remark| url[..remark].trim_end().len()),
@@ -140,38 +118,47 @@ fn has_columns(line: &str) -> bool {
 
 struct Header {
     /// The number of lines before the first row.
-    lines: usize,
+    lines: u64,
+    /// The number of their bytes.
+    length: usize,
     separator: u8,
     /// The places of the [`COLUMNS`].
     places: [Option<usize>; 4],
 }
 
+/// Splits a line at the preferred separator that it has, or else at commas.
+fn split(line: Line<'_>) -> Option<Split<'_>> {
+    let rank = |split: &Split<'_>| match split.cells.len() {
+        1 => u8::from(split.separator == b','),
+        _ if split.separator == b',' => 2,
+        _ => 3,
+    };
+    line.splits().max_by_key(rank)
+}
+
 /// Looks for a header in the first lines, since a title may stand above it.
-fn find_header(begin: &[u8]) -> Option<Header> {
-    let mut lines = begin.split(|byte| *byte == b'\n').take(10).enumerate();
-    lines.find_map(|(line, text)| {
-        let separator = separator(text);
-        let places = places(text, separator);
-        let is_header = places[0].is_some() && !text.windows(2).any(|pair| pair == b"//");
+fn find_header(begin: &str) -> Option<Header> {
+    let mut lines = top_lines(begin, Separators::new(None)).take(TOP_LINES);
+    lines.find_map(|line| {
+        let split = split(line)?;
+        let places = places(&split.cells);
+        let is_header = places[0].is_some() && !line.text.contains("//");
         is_header.then_some(Header {
-            lines: line + 1,
-            separator,
+            lines: line.number - 1 + split.extent.lines,
+            length: line.offset + split.extent.length,
+            separator: split.separator,
             places,
         })
     })
 }
 
 /// Finds the [`COLUMNS`] in a header.
-fn places(text: &[u8], separator: u8) -> [Option<usize>; 4] {
-    let name = |cell: &[u8]| {
-        let letters = cell
-            .iter()
-            .filter(|byte| byte.is_ascii_alphabetic() || **byte == b'/');
-        letters
-            .map(|byte| char::from(byte.to_ascii_lowercase()))
-            .collect::<String>()
+fn places(cells: &[Cell<'_>]) -> [Option<usize>; 4] {
+    let name = |cell: &Cell<'_>| {
+        let name = cell.text.to_ascii_lowercase();
+        name.replace(|c: char| !c.is_ascii_alphabetic() && c != '/', "")
     };
-    let names: Vec<String> = text.split(|byte| *byte == separator).map(name).collect();
+    let names: Vec<String> = cells.iter().map(name).collect();
     let place = |known: &[&str]| {
         known
             .iter()
@@ -180,66 +167,54 @@ fn places(text: &[u8], separator: u8) -> [Option<usize>; 4] {
     COLUMNS.map(place)
 }
 
-fn separator(line: &[u8]) -> u8 {
-    let known = [b'\t', b';', b'|']
-        .into_iter()
-        .find(|one| line.contains(one));
-    known.unwrap_or(b',')
-}
-
 /// Finds the column of URLs in a table whose header has no known name for it, or that has no header.
-fn guess_header(name: &str, begin: &[u8]) -> Option<Header> {
+fn guess_header(name: &str, begin: &str) -> Option<Header> {
     let name = name.to_ascii_lowercase();
-    let is_url = |cell: &[u8]| {
-        cell.starts_with(b"http://") || cell.starts_with(b"https://") || cell.starts_with(b"/")
-    };
-    let mut above: &[u8] = b"";
-    for (lines, line) in begin.split(|byte| *byte == b'\n').take(10).enumerate() {
-        let separator = separator(line);
-        let mut reader = csv::ReaderBuilder::new()
-            .delimiter(separator)
-            .from_reader(line);
-        if let Some(place) = reader
-            .byte_headers()
-            .ok()?
+    let is_url = |cell: &Cell<'_>| {
+        ["http://", "https://", "/"]
             .iter()
-            .position(|cell| is_url(cell.trim_ascii()))
+            .any(|start| cell.text.starts_with(start))
+    };
+    let mut above: Option<Line<'_>> = None;
+    for line in top_lines(begin, Separators::new(None)).take(TOP_LINES) {
+        if let Some(row) = split(line)
+            && let Some(place) = row.cells.iter().position(is_url)
         {
-            let has_header =
-                line.contains(&separator) && above.contains(&separator) && !above.starts_with(b"#");
-            let mut places = places(above, separator).map(|place| place.filter(|_| has_header));
+            let above = above.filter(|above| row.cells.len() > 1 && !above.text.starts_with('#'));
+            let mut splits = above.into_iter().flat_map(Line::splits);
+            let header =
+                splits.find(|split| split.separator == row.separator && split.cells.len() > 1);
+            let mut places = header
+                .as_ref()
+                .map_or([None; 4], |header| places(&header.cells));
             places[0] = Some(place);
-            let is_table = has_header || name.contains(".csv") || name.contains(".tsv");
+
+            let is_table = header.is_some()
+                || [".csv", ".tsv", ".xlsx"]
+                    .iter()
+                    .any(|end| name.contains(end));
             return is_table.then_some(Header {
-                lines,
-                separator,
+                lines: line.number - 1,
+                length: line.offset,
+                separator: row.separator,
                 places,
             });
         }
-        above = line;
+        above = Some(line);
     }
     None
 }
 
 fn read_table(
-    mut input: impl BufRead,
+    mut rows: Reader<'_>,
     header: &Header,
     each: &mut dyn FnMut(Listing) -> io::Result<()>,
 ) -> io::Result<()> {
-    for _ in 0..header.lines {
-        input.skip_until(b'\n')?;
-    }
-    let mut rows = csv::ReaderBuilder::new();
-    let mut rows = rows
-        .has_headers(false)
-        .flexible(true)
-        .delimiter(header.separator)
-        .from_reader(input);
-    let mut row = csv::ByteRecord::new();
-    while rows.read_byte_record(&mut row)? {
-        let line = row.position().map_or(0, csv::Position::line) + header.lines as u64;
-        let cell =
-            |place: Option<usize>| Some(text_of(row.get(place?)?)).filter(|cell| !cell.is_empty());
+    while let Some(line) = next_row(&mut rows, header.lines)? {
+        let cell = |place: Option<usize>| {
+            let text = text_of(&rows.cells().nth(place?)?.unescaped());
+            Some(text).filter(|text| !text.is_empty())
+        };
         let [Some(url), lastmod, frequency, priority] = header.places.map(cell) else {
             continue;
         };

@@ -19,10 +19,10 @@ use std::{
 /// The most bytes from a pipe, which are held in memory so that they can be sent again.
 const MAX_PIPED_BYTES: u64 = 2 << 30;
 
-/// Add the rows of CSV, JSON, Parquet or Arrow files to a table, which is made if there is none
+/// Add the rows of CSV, xlsx, JSON, Parquet or Arrow files to a table, which is made if there is none
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Each file is one transaction: the table gets all its rows or none. Separator, encoding, header and types are found out, and gzip, zstd
+Each file is one transaction: the table gets all its rows or none. Separator, encoding, header and types are found out, and gzip, zip, zstd
 and LZ4 are unpacked.
 
 Examples:
@@ -47,15 +47,11 @@ pub struct Import {
     /// The type of a column of a new table, such as zip=text; may be repeated
     #[arg(long = "type", value_name = "COLUMN=TYPE")]
     types: Vec<String>,
-    /// Say whether 1/2/2027 is in February or in January, where no date proves it
-    #[arg(long, value_parser = ["dmy", "mdy"])]
-    dates: Option<String>,
+    #[command(flatten)]
+    options: holdfast_tabular::Options,
     /// Say whether the first line has the names of the columns, where it is guessed wrongly
     #[arg(long, value_parser = ["true", "false"])]
     header: Option<String>,
-    /// The character between two values, where it is guessed wrongly
-    #[arg(long, value_name = "CHARACTER")]
-    delimiter: Option<String>,
     /// The format, where the content does not tell it
     #[arg(long, value_parser = ["csv", "jsonl", "parquet", "arrow"])]
     format: Option<String>,
@@ -91,6 +87,8 @@ fn table_of(file: &Path) -> Result<String, Failure> {
 fn in_flags(message: &str) -> String {
     let flags = [
         ("dates=", "--dates "),
+        ("decimal=", "--decimal "),
+        ("encoding=", "--encoding "),
         ("header=", "--header "),
         (
             "give its type, or say what happens to bad rows",
@@ -113,15 +111,15 @@ impl Import {
         let wishes = [
             ("on_error", &self.on_error),
             ("order_by", &self.order_by),
-            ("dates", &self.dates),
             ("header", &self.header),
-            ("delimiter", &self.delimiter),
             ("format", &self.format),
             ("types", &types),
             ("replace", &replace),
         ];
+        let shared = self.options.values();
         let query: Vec<String> = wishes
             .into_iter()
+            .chain(shared.iter().map(|(name, value)| (*name, value)))
             .filter_map(|(name, value)| {
                 Some(format!(
                     "{name}={}",

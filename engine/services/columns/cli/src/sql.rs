@@ -61,14 +61,7 @@ impl Sql {
         let path = self.file.as_deref().unwrap_or(Path::new("-"));
         let bytes = read_input(path, MAX_BYTES)
             .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))?;
-        // Editors on Windows save UTF-16 with its mark, or their own code page.
-        let is_marked = encoding_rs::Encoding::for_bom(&bytes).is_some();
-        Ok(if is_marked || str::from_utf8(&bytes).is_err() {
-            encoding_rs::WINDOWS_1252.decode(&bytes).0
-        } else {
-            String::from_utf8_lossy(&bytes)
-        }
-        .into_owned())
+        Ok(holdfast_text::decode(&bytes).into_owned())
     }
 
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {

@@ -19,6 +19,7 @@ use holdfast_columnar::sql::{
     Statement, parse_type,
     statement::{CopyOptions, Target},
 };
+use holdfast_tabular::{Options, help};
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,20 +67,16 @@ pub(super) const IMPORT: Operation = Operation {
             "A row that does not fit refuses the whole file (the default), is left out, or gets a null.",
         ),
         Parameter::query(
-            "dates",
-            Kind::Choice(&["dmy", "mdy"]),
-            "Tells whether 1/2/2027 is in February or in January, where no date proves it.",
-        ),
-        Parameter::query(
             "header",
             Kind::Choice(&["true", "false"]),
             "Tells whether the first line has the names of the columns, where it is guessed wrongly.",
         ),
-        Parameter::query(
-            "delimiter",
-            Kind::Text,
-            "The character between two values, where it is guessed wrongly.",
-        ),
+        Parameter::query("encoding", Kind::Text, help::ENCODING),
+        Parameter::query("delimiter", Kind::Text, help::DELIMITER),
+        Parameter::query("decimal", Kind::Choice(help::MARKS), help::DECIMAL),
+        Parameter::query("dates", Kind::Choice(help::ORDERS), help::DATES),
+        Parameter::query("columns", Kind::Text, help::COLUMNS),
+        Parameter::query("sheet", Kind::Text, help::SHEET),
         Parameter::query(
             "types",
             Kind::Text,
@@ -101,7 +98,7 @@ pub(super) const IMPORT: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Stream("columns.upload_bytes"),
-        about: "CSV, JSON objects, Parquet or Arrow, also within gzip, zstd or LZ4.",
+        about: "xlsx; or CSV, JSON objects, Parquet or Arrow, also within gzip, zip, zstd or LZ4.",
     }),
     reply: Reply::json::<ImportReply>("All rows are in the table."),
     refusals: OF_CHANGES,
@@ -165,7 +162,7 @@ fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
             ],
         )?
         .unwrap_or_default(),
-        is_day_first: choice(&mut query, "dates", &[("dmy", true), ("mdy", false)])?,
+        table: Options::parse(|name| query.text(name), Problem::bad_request)?,
         has_header: choice(&mut query, "header", &[("true", true), ("false", false)])?,
         types: query
             .text("types")?
@@ -175,19 +172,8 @@ fn wishes(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
             .map(typed)
             .collect::<Result<_, Problem>>()?,
     };
-    let delimiter = match query.text("delimiter")?.as_deref().map(str::as_bytes) {
-        None => None,
-        Some(b"\\t" | b"tab") => Some(b'\t'),
-        Some([only]) => Some(*only),
-        Some(_) => {
-            return Err(Problem::bad_request(
-                "the delimiter must be one ASCII character",
-            ));
-        }
-    };
     let options = CopyOptions {
         format: query.text("format")?.unwrap_or_default(),
-        delimiter,
         ..CopyOptions::default()
     };
     query.finish().map(|()| (options, import))

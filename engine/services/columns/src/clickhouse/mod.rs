@@ -183,7 +183,7 @@ async fn read(
     columns
         .job(Patience::default(), move |job| {
             let body = match encoding.filter(|_| body.len() > 0) {
-                Some(encoding) => unpacked(job, &body)?.ok_or_else(|| {
+                Some(encoding) => unpacked(job, &body, &Default::default())?.ok_or_else(|| {
                     Error::unsupported(format!(
                         "a body in {encoding:?} that is not gzip, zstd or lz4"
                     ))

@@ -1,20 +1,26 @@
 //! The cells of a CSV or JSON file as they were written, for programs that need no table.
 
-pub use super::cells::{is_blank, number};
 use super::{
     BoxedRecords, Import, READ_BYTES, Report,
     guess::Guess,
     json::Objects,
-    layout::{Layout, has_objects, table_layout},
-    packing::{recoder, unpacker},
+    layout::{Layout, has_objects, table_layout, window_of},
+    packing::unpack,
     records::{Cell, Record, Records},
     separated::Separated,
+    table_error,
 };
 use holdfast_columnar::sql::{ErrorKind, Result};
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use holdfast_tabular::{Mark, Options, Window};
+use std::{
+    borrow::Cow,
+    io::{BufReader, Read},
+};
+
+pub use holdfast_tabular::is_missing as is_blank;
 
 /// The bytes by which the layout is chosen. A row of a hundred thousand numbers fits.
-const BEGIN_BYTES: u64 = 4 << 20;
+const BEGIN_BYTES: usize = 4 << 20;
 /// A separator that no line of JSON has.
 const NO_SEPARATOR: u8 = 0x1f;
 
@@ -39,50 +45,24 @@ pub struct TextRows {
     has_names: bool,
 }
 
-/// A text whose pieces are rewritten as they are read.
-struct Recoded<F> {
-    from: Box<dyn Read>,
-    recode: F,
-    piece: Cursor<Vec<u8>>,
-    is_over: bool,
+/// Rewrites a number as SQL has it. It may have a currency, groups of thousands, and parentheses for its minus.
+pub fn number(text: &str, mark: u8) -> Option<Cow<'_, str>> {
+    let mark = if mark == b',' {
+        Mark::Comma
+    } else {
+        Mark::Point
+    };
+    holdfast_tabular::number(text, mark)
 }
 
-impl<F: FnMut(&[u8]) -> Vec<u8>> Read for Recoded<F> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.piece.fill_buf()?.is_empty() && !self.is_over {
-            let mut bytes = vec![0; READ_BYTES];
-            let read = self.from.read(&mut bytes)?;
-            (self.piece, self.is_over) = (Cursor::new((self.recode)(&bytes[..read])), read == 0);
-        }
-        self.piece.read(buffer)
-    }
-}
-
-/// Returns the first bytes of a stream, and the whole stream.
-fn peek(mut from: Box<dyn Read>, most: u64) -> Result<(Vec<u8>, Box<dyn Read>)> {
-    let mut begin = Vec::new();
-    from.by_ref().take(most).read_to_end(&mut begin)?;
-    Ok((begin.clone(), Box::new(Cursor::new(begin).chain(from))))
-}
-
-/// Unpacks and recodes a file. Returns the first bytes of the text, and the whole text.
-fn plain(file: Box<dyn Read>) -> Result<(Vec<u8>, Box<dyn BufRead>)> {
-    let (mark, mut file) = peek(file, 4)?;
-    if unpacker(&mark, io::empty())?.is_some() {
-        let packed = BufReader::with_capacity(READ_BYTES, file);
-        file = unpacker(&mark, packed)?.expect("the mark is the same");
-    }
-    let (mut begin, mut text) = peek(file, BEGIN_BYTES)?;
-    if let Some(recode) = recoder(&begin) {
-        let recoded = Recoded {
-            from: text,
-            recode,
-            piece: Cursor::default(),
-            is_over: false,
-        };
-        (begin, text) = peek(Box::new(recoded), BEGIN_BYTES)?;
-    }
-    Ok((begin, Box::new(BufReader::with_capacity(READ_BYTES, text))))
+/// Unpacks and decodes a file, and reads its beginning.
+fn plain(file: Box<dyn Read>) -> Result<Window<'static>> {
+    let (magic, file) = holdfast_tabular::peek(file)?;
+    let packed = BufReader::with_capacity(READ_BYTES, file);
+    let content = unpack(&magic, packed, &Options::default())?;
+    let mut text = holdfast_tabular::decode(content, None).map_err(table_error)?;
+    text.fill_to(BEGIN_BYTES).map_err(table_error)?;
+    Ok(text)
 }
 
 /// True for a cell that is a value rather than a name.
@@ -90,14 +70,14 @@ fn is_value(text: &str) -> bool {
     Guess::is_data(text)
         || is_blank(text)
         || text.parse::<f64>().is_ok()
-        || ["true", "false", "\\N"]
+        || ["true", "false"]
             .iter()
             .any(|word| word.eq_ignore_ascii_case(text))
         || text.starts_with('[') && serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok()
 }
 
 /// Returns the cells of the first two rows, of which the first may be a header.
-fn top(begin: &[u8], layout: &Layout) -> [Vec<String>; 2] {
+fn top(begin: &str, layout: &Layout) -> [Vec<String>; 2] {
     let Layout::Table {
         syntax,
         above,
@@ -108,7 +88,7 @@ fn top(begin: &[u8], layout: &Layout) -> [Vec<String>; 2] {
         return Default::default();
     };
     let (mut records, mut record) = (
-        Separated::new(Box::new(begin), syntax.clone()),
+        Separated::new(window_of(begin), syntax.clone()),
         Record::default(),
     );
     records.keeps_spaces = true;
@@ -153,24 +133,22 @@ fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<
 impl TextRows {
     /// Finds out how a file is packed, encoded and laid out. A first row with one of the `expected` names is a header.
     pub fn open(file: Box<dyn Read>, expected: &[String]) -> Result<TextRows> {
-        let (begin, text) = plain(file)?;
-        if begin.contains(&0) {
+        let text = plain(file)?;
+        let begin = text.text();
+        if begin.contains('\0') {
             return Err(ErrorKind::Value.because("the file is no CSV, JSON or Parquet"));
         }
-        let line = begin
-            .split(|byte| *byte == b'\n')
-            .next()
-            .unwrap_or_default();
-        let has_arrays = serde_json::from_slice::<Vec<serde_json::Value>>(line).is_ok();
+        let line = begin.split(['\n', '\r']).next().unwrap_or_default();
+        let has_arrays = serde_json::from_str::<Vec<serde_json::Value>>(line).is_ok();
         let lay_out = |has_header| {
-            let import = Import {
+            let mut import = Import {
                 has_header,
                 ..Import::default()
             };
-            let delimiter = has_arrays.then_some(NO_SEPARATOR);
-            table_layout(delimiter, &import, &begin, None, &mut Report::default())
+            import.table.delimiter = has_arrays.then_some(NO_SEPARATOR);
+            table_layout(&import, begin, None, &mut Report::default())
         };
-        if has_objects(&begin) {
+        if has_objects(begin) {
             return Ok(TextRows {
                 records: Box::new(Objects::new(text, Vec::new())),
                 record: Record::default(),
@@ -179,7 +157,7 @@ impl TextRows {
                 has_names: true,
             });
         }
-        let top = top(&begin, &lay_out(Some(true))?);
+        let top = top(begin, &lay_out(Some(true))?);
         let Layout::Table {
             mut syntax,
             above,

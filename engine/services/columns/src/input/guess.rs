@@ -2,13 +2,14 @@
 
 use super::{
     Import, OnError,
-    cells::{CURRENCIES, Reading, is_blank, moment, number},
+    cells::{Reading, moment},
     records::{Cell, Record},
 };
 use holdfast_columnar::sql::{
     Type, excerpt,
     time::{DAY, read_time},
 };
+use holdfast_tabular::{DateOrder, Mark, currency_sign, is_code, is_missing, number};
 
 /// The most digits after the point of a number that is taken for an exact one, such as an amount of money.
 const EXACT_SCALE: usize = 4;
@@ -17,9 +18,9 @@ const EXACT_SCALE: usize = 4;
 enum Way {
     Bool,
     /// With this mark before the fraction.
-    Number(u8),
+    Number(Mark),
     /// With the day before the month, or after it.
-    Date(bool),
+    Date(DateOrder),
     Time,
     Json,
 }
@@ -59,7 +60,7 @@ impl Candidate {
                 .iter()
                 .any(|word| word.eq_ignore_ascii_case(text)),
             (Way::Time, _) => read_time(text).is_some(),
-            (Way::Date(is_day_first), _) => moment(text, Some(is_day_first))
+            (Way::Date(order), _) => moment(text, Some(order))
                 .inspect(|written| {
                     self.has_time |= written.local % DAY != 0 || text.contains(':');
                     self.has_zone |= written.offset.is_some();
@@ -68,15 +69,7 @@ impl Candidate {
             (Way::Number(mark), _) => number(text, mark).is_some_and(|number| {
                 let unsigned = number.trim_start_matches('-');
                 let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-                // 007 and +4930123 are codes, and 12e45 is likelier one than a number. So is 10.100.200.123.
-                let is_code = text.parse::<std::net::Ipv4Addr>().is_ok()
-                    || whole.len() > 1 && whole.starts_with('0')
-                    || fraction.is_empty()
-                        && (text.starts_with('+')
-                            || whole.len() > usize::from(Type::MAX_DIGITS)
-                            || whole.len() > 5
-                                && whole.contains('e')
-                                && !text[1..].contains(['+', '-']));
+                let is_code = is_code(text, &number);
                 if !is_code {
                     (self.whole, self.scale, self.has_exponent) = (
                         self.whole.max(whole.len()),
@@ -84,9 +77,7 @@ impl Candidate {
                         self.has_exponent || unsigned.contains('e'),
                     );
                 }
-                let has_other_currency = text
-                    .chars()
-                    .find(|sign| CURRENCIES.contains(sign))
+                let has_other_currency = currency_sign(text)
                     .is_some_and(|sign| *self.currency.get_or_insert(sign) != sign);
                 is_known || !is_code && !has_other_currency
             }),
@@ -137,18 +128,19 @@ impl Candidate {
 
 impl Guess {
     pub fn new(known: Option<Type>, delimiter: u8, import: &Import) -> Guess {
-        let marks = if delimiter == b';' { *b",." } else { *b".," };
+        let customary = Mark::customary(delimiter);
         let ways = [
             Way::Bool,
-            Way::Number(marks[0]),
-            Way::Number(marks[1]),
-            Way::Date(true),
-            Way::Date(false),
+            Way::Number(customary),
+            Way::Number(customary.other()),
+            Way::Date(DateOrder::DayFirst),
+            Way::Date(DateOrder::MonthFirst),
             Way::Time,
             Way::Json,
         ];
         let is_possible = |way: &Way| match (way, known) {
-            (Way::Date(order), _) if import.is_day_first == Some(!order) => false,
+            (Way::Date(order), _) if import.table.dates.is_some_and(|own| own != *order) => false,
+            (Way::Number(mark), _) if import.table.decimal == Some(mark.other()) => false,
             (_, None) => true,
             (Way::Number(_), Some(ty)) => ty.is_number(),
             (Way::Date(_), Some(ty)) => ty == Type::Date || ty.is_timestamp(),
@@ -181,16 +173,20 @@ impl Guess {
 
     /// True if a header could not have this cell.
     pub fn is_data(text: &str) -> bool {
-        [b'.', b',']
+        [Mark::Point, Mark::Comma]
             .into_iter()
             .any(|mark| number(text, mark).is_some())
-            || [true, false]
+            || [DateOrder::DayFirst, DateOrder::MonthFirst]
                 .into_iter()
                 .any(|order| moment(text, Some(order)).is_some())
     }
 
     pub fn see(&mut self, record: &Record, at: usize) {
-        let Some(text) = record.get(at).map(str::trim).filter(|text| !is_blank(text)) else {
+        let Some(text) = record
+            .get(at)
+            .map(str::trim)
+            .filter(|text| !is_missing(text))
+        else {
             return;
         };
         self.values += 1;
@@ -258,14 +254,15 @@ impl Guess {
 
     /// Returns the type, the way to read it, and perhaps a note for the user.
     pub fn decide(&self, import: &Import) -> (Type, Reading, Option<String>) {
-        let (best, lenient) = (self.best(), |mark, is_day_first| Reading::Lenient {
-            mark,
-            is_day_first,
-        });
+        let best = self.best();
+        let lenient = |mark, order| Reading::Lenient { mark, order };
         let Some(first) = best[0] else {
             return (
                 self.known.unwrap_or(Type::Text),
-                lenient(b'.', import.is_day_first),
+                lenient(
+                    import.table.decimal.unwrap_or(Mark::Point),
+                    import.table.dates,
+                ),
                 None,
             );
         };
@@ -275,13 +272,13 @@ impl Guess {
                 lenient(mark, None),
                 (is_ambiguous && self.delimiter != b',').then(|| {
                     format!(
-                        "1{0}250 is read as 1250 and 1{1}250 as 1.25, though no number proves it; if that is wrong, import the column as text",
-                        if mark == b',' { '.' } else { ',' }, char::from(mark)
+                        "1{0}250 is read as 1250 and 1{1}250 as 1.25, though no number proves it; if that is wrong, say decimal=point or decimal=comma",
+                        mark.other().as_char(), mark.as_char()
                     )
                 }),
             ),
-            Way::Date(order) => (lenient(b'.', (!is_ambiguous).then_some(order)), None),
-            _ => (lenient(b'.', None), None),
+            Way::Date(order) => (lenient(Mark::Point, (!is_ambiguous).then_some(order)), None),
+            _ => (lenient(Mark::Point, None), None),
         };
         // A user who expects bad rows gets the type of the good ones.
         let is_tolerated = first.misfits * 2 < self.values && import.on_error != OnError::Refuse;

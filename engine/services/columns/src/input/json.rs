@@ -1,10 +1,11 @@
 //! Objects of JSON: one in each line, over many lines, or in one list.
 
 use super::{
-    records::{Cell, MAX_ROW_BYTES, Record, Records},
-    separated::decoded,
+    records::{Cell, Record, Records},
+    table_error,
 };
 use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
+use holdfast_tabular::{MAX_ROW_BYTES, Window};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, fmt, io::BufRead};
@@ -13,7 +14,7 @@ use std::{collections::BTreeMap, fmt, io::BufRead};
 const MAX_NAMES: usize = 1600;
 
 pub(super) struct Objects<'a> {
-    input: Box<dyn BufRead + 'a>,
+    input: Window<'a>,
     line: u64,
     bytes: Vec<u8>,
     names: Vec<String>,
@@ -42,7 +43,7 @@ impl<'de> Visitor<'de> for Members {
 
 impl<'a> Objects<'a> {
     /// These names get the first cells.
-    pub fn new(input: Box<dyn BufRead + 'a>, names: Vec<String>) -> Objects<'a> {
+    pub fn new(input: Window<'a>, names: Vec<String>) -> Objects<'a> {
         Objects {
             input,
             line: 1,
@@ -58,7 +59,7 @@ impl<'a> Objects<'a> {
         self.bytes.clear();
         let (mut began, mut depth, mut is_in_string, mut is_escaped) = (None, 0, false, false);
         loop {
-            let buffer = self.input.fill_buf()?;
+            let buffer = self.input.fill_buf().map_err(table_error)?;
             let (mut used, mut is_over) = (0, buffer.is_empty());
             while let Some(&byte) = buffer.get(used).filter(|_| !is_over) {
                 used += 1;
@@ -106,7 +107,7 @@ impl Records for Objects<'_> {
             return Ok(false);
         };
         record.clear(line);
-        let text = decoded(&self.bytes);
+        let text = String::from_utf8_lossy(&self.bytes);
         let members = serde_json::Deserializer::from_str(&text)
             .deserialize_map(Members)
             .unwrap_or_else(|error| {

@@ -2,25 +2,26 @@
 
 use super::{
     BoxedRecords, Import, Input, OnError, Reopen, Report, Targets,
-    cells::{Reading, number},
+    cells::Reading,
     find_target,
     guess::Guess,
     json::Objects,
     no_target, plain_name,
     records::{Converter, Filled, Record, Records},
     separated::{Separated, Syntax},
+    table_error,
 };
 use crate::job::Job;
 use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Field, Result, Value, quote};
+use holdfast_tabular::{Mark, UTF_8, Window};
 
-/// The number of rows by which separator and header are chosen.
+/// The number of rows that tell whether the first one is a header.
 const SAMPLE: usize = 50;
 /// The number of rows that tell how the numbers and dates for an existing table are written, unless they leave a doubt.
 const ENOUGH: u64 = 20_000;
 
 pub(super) fn open<'a>(
     input: &Input,
-    begin: &[u8],
     reopen: Reopen<'a, '_>,
     targets: Option<Targets>,
     job: &Job<'_, '_>,
@@ -29,29 +30,42 @@ pub(super) fn open<'a>(
     let Some(import) = &input.import else {
         return strict(input, reopen, targets.unwrap_or_default());
     };
-    let delimiter = input.options.delimiter;
+    let window = reopen()?;
+    let begin = window.text();
     let layout = match input.options.format.as_str() {
-        "" if begin.contains(&0) => {
+        "" if begin.contains('\0') => {
             return Err(ErrorKind::Value.because("the file is no CSV, JSON, Parquet or Arrow"));
         }
         "json" | "jsonl" | "ndjson" => Layout::Json,
         "" if has_objects(begin) => Layout::Json,
-        "" | "csv" | "tsv" => table_layout(delimiter, import, begin, targets.as_ref(), report)?,
+        "" | "csv" | "tsv" => table_layout(import, begin, targets.as_ref(), report)?,
         other => {
             return Err(ErrorKind::Unsupported.because(format!(
                 "there is no format {other}; there are csv, jsonl, parquet and arrow"
             )));
         }
     };
+    if window.has_windows_1252() {
+        report.note("the file is not UTF-8, so it is read as Windows-1252; name any other one as in encoding=windows-1250".into());
+    }
+    if matches!(layout, Layout::Json) && import.table.decimal == Some(Mark::Comma) {
+        import
+            .table
+            .reject(&["decimal"], "JSON")
+            .map_err(table_error)?;
+    }
+
     let (names, guesses) = survey(
-        layout.records(reopen, Vec::new())?,
+        layout.records(window, Vec::new())?,
         &layout,
         import,
         targets.as_ref(),
         job,
     )?;
+    import.table.check_header(&names).map_err(table_error)?;
     let mut columns: Vec<Filled> = Vec::new();
     for (cell, (name, guess)) in names.iter().zip(guesses).enumerate() {
+        let name = import.table.field(name);
         let (ty, reading, note) = guess.decide(import);
         let (field, default) = match targets
             .as_ref()
@@ -79,7 +93,7 @@ pub(super) fn open<'a>(
         return Err(ErrorKind::Value.because("the file has no rows that tell its columns"));
     }
     let converter = Converter {
-        records: layout.records(reopen, names)?,
+        records: layout.records(reopen()?, names)?,
         columns,
         on_error: import.on_error,
     };
@@ -99,7 +113,8 @@ pub(super) fn open<'a>(
 }
 
 /// True if a text that begins so has objects of JSON.
-pub(super) fn has_objects(begin: &[u8]) -> bool {
+pub(super) fn has_objects(begin: &str) -> bool {
+    let begin = begin.as_bytes();
     let first = begin
         .iter()
         .find(|byte| !b" \t\r\n[\xef\xbb\xbf".contains(byte));
@@ -131,7 +146,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
         .map(|(field, _)| field.name.clone())
         .collect();
     let records: BoxedRecords<'a> = match format {
-        "jsoneachrow" | "jsonlines" | "ndjson" => Box::new(Objects::new(reopen(), names.clone())),
+        "jsoneachrow" | "jsonlines" | "ndjson" => Box::new(Objects::new(reopen()?, names.clone())),
         "csv" | "text" | "tsv" | "tabseparated" => {
             let (has_quotes, mut header) = (format == "csv", Record::default());
             let null = options
@@ -139,7 +154,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
                 .clone()
                 .unwrap_or(if has_quotes { "" } else { "\\N" }.into());
             let mut records = Separated::new(
-                reopen(),
+                reopen()?,
                 Syntax {
                     delimiter: options
                         .delimiter
@@ -212,7 +227,7 @@ pub(super) enum Layout {
 
 impl Layout {
     /// Opens the rows. Objects have these names in their first cells.
-    fn records<'a>(&self, reopen: Reopen<'a, '_>, names: Vec<String>) -> Result<BoxedRecords<'a>> {
+    fn records<'a>(&self, input: Window<'a>, names: Vec<String>) -> Result<BoxedRecords<'a>> {
         let Layout::Table {
             syntax,
             above,
@@ -220,9 +235,9 @@ impl Layout {
             ..
         } = self
         else {
-            return Ok(Box::new(Objects::new(reopen(), names)));
+            return Ok(Box::new(Objects::new(input, names)));
         };
-        let mut records = Separated::new(reopen(), syntax.clone());
+        let mut records = Separated::new(input, syntax.clone());
         for _ in 0..*above {
             records.next(&mut Record::default())?;
         }
@@ -231,8 +246,12 @@ impl Layout {
     }
 }
 
+pub(super) fn window_of(text: &str) -> Window<'_> {
+    Window::open(text.as_bytes(), Some(UTF_8)).expect("a string is UTF-8")
+}
+
 /// The first rows, if this is the separator.
-fn sample(begin: &[u8], delimiter: u8) -> (Syntax, Vec<Record>) {
+fn sample(begin: &str, delimiter: u8) -> (Syntax, Vec<Record>) {
     let syntax = Syntax {
         delimiter,
         null: String::new(),
@@ -243,7 +262,7 @@ fn sample(begin: &[u8], delimiter: u8) -> (Syntax, Vec<Record>) {
         width: None,
     };
     let (mut records, mut record) = (
-        Separated::new(Box::new(begin), syntax.clone()),
+        Separated::new(window_of(begin), syntax.clone()),
         Record::default(),
     );
     (
@@ -259,61 +278,20 @@ fn sample(begin: &[u8], delimiter: u8) -> (Syntax, Vec<Record>) {
     )
 }
 
-/// The number of rows that have the commonest number of cells, and that number.
-fn usual_width(rows: &[Record]) -> (usize, usize) {
-    let count = |width: usize| {
-        rows.iter()
-            .filter(|row| row.cells.len() == width && row.fault.is_none())
-            .count()
-    };
-    let usual = rows
-        .iter()
-        .map(|row| row.cells.len())
-        .filter(|width| *width > 1)
-        .map(|width| (count(width), width))
-        .max();
-    usual
-        .filter(|(rows, _)| *rows >= count(1))
-        .unwrap_or((0, 1))
-}
-
 pub(super) fn table_layout(
-    delimiter: Option<u8>,
     import: &Import,
-    begin: &[u8],
+    begin: &str,
     targets: Option<&Targets>,
     report: &mut Report,
 ) -> Result<Layout> {
-    // Of equally good ones the last wins, and so for a single column one that texts do not have.
-    let delimiters = delimiter.map_or(b"|,;\t".to_vec(), |delimiter| vec![delimiter]);
-    let (mut syntax, mut rows) = delimiters
-        .into_iter()
-        .map(|delimiter| sample(begin, delimiter))
-        .max_by_key(|(_, rows)| usual_width(rows))
-        .expect("there is a separator");
-    // One name above 1,5 and 2,5 is one column.
-    let is_number = |row: &Record| number(row.text.trim(), b',').is_some();
-    if delimiter.is_none()
-        && syntax.delimiter == b','
-        && let [name, below @ ..] = &rows[..]
-        && name.cells.len() == 1
-        && below.iter().all(is_number)
-    {
-        (syntax, rows) = sample(begin, b';');
-    }
-    let width = usual_width(&rows).1;
-    let is_title = |row: &Record| {
-        row.text.starts_with("sep=")
-            || row.cells.len() + 1 < width
-            || row.filled().count() * 2 <= width
-                && row.get(0).is_some()
-                && width > 1
-                && (width > 2 || row.cells.len() == 1 || rows.len() > 2)
-    };
-    let titles = if import.has_header == Some(false) {
-        0
-    } else {
-        rows.iter().position(|row| !is_title(row)).unwrap_or(0)
+    let detected = holdfast_tabular::Layout::detect(begin, import.table.delimiter);
+    let width = detected.width;
+    let (mut syntax, rows) = sample(begin, detected.separator);
+    let rows_above = |line| rows.partition_point(|row| row.line < line);
+    let start = rows_above(detected.start);
+    let titles = match import.has_header {
+        Some(false) => start,
+        _ => rows_above(detected.header),
     };
     let first = rows.get(titles).ok_or_else(|| {
         ErrorKind::Value.because("the file is empty, or a quote in its first line is not closed")
@@ -335,7 +313,7 @@ pub(super) fn table_layout(
     let names_target = targets.map(|targets| {
         first
             .filled()
-            .any(|name| find_target(targets, name).is_some())
+            .any(|name| find_target(targets, import.table.field(name)).is_some())
     });
     let has_header = import.has_header.unwrap_or(
         names_target == Some(true)
@@ -343,20 +321,13 @@ pub(super) fn table_layout(
             || has_years
             || (0..width).any(labels_data),
     );
-    let titles = if has_header {
-        titles
-    } else {
-        usize::from(rows[0].text.starts_with("sep="))
-    };
-    rows[..titles]
-        .iter()
-        .filter(|row| !row.text.starts_with("sep="))
-        .for_each(|row| {
-            report.note(format!(
-                "line {} is skipped as a title above the header",
-                row.line
-            ))
-        });
+    let titles = if has_header { titles } else { start };
+    rows[start..titles].iter().for_each(|row| {
+        report.note(format!(
+            "line {} is skipped as a title above the header",
+            row.line
+        ))
+    });
     let names: Vec<String> = match targets {
         _ if has_header => (0..first.cells.len())
             .map(|at| first.get(at).unwrap_or_default().trim().to_owned())
@@ -375,9 +346,6 @@ pub(super) fn table_layout(
     let is_proven = names_target.is_some() || has_years || (0..width).any(labels_data);
     if has_header && import.has_header.is_none() && !is_proven {
         report.note("the first line is taken as the header, though nothing proves it; header=false says otherwise".into());
-    }
-    if str::from_utf8(begin).is_err_and(|error| error.error_len().is_some()) {
-        report.note("the file is not UTF-8, so it is read as Windows-1252; convert other encodings first, for example with iconv".into());
     }
     syntax.width = Some(names.len());
     Ok(Layout::Table {
@@ -401,6 +369,7 @@ fn survey(
         Layout::Table { syntax, names, .. } => (names.clone(), syntax.delimiter),
     };
     let known = |name: &String| {
+        let name = import.table.field(name);
         targets.map_or_else(
             || import.type_of(name),
             |targets| {

@@ -17,11 +17,12 @@ use holdfast_columnar::{
         statement::CopyOptions,
     },
 };
+use holdfast_tabular::{Options, Window};
 pub(crate) use packing::unpacked;
 use records::{Converter, Records};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::io::BufReader;
+use std::io::{self, BufReader};
 
 /// The bytes that are read from a spool at once.
 const READ_BYTES: usize = 256 << 10;
@@ -60,8 +61,7 @@ pub(crate) struct Import {
     pub replaces: bool,
     pub sort_by: Vec<String>,
     pub on_error: OnError,
-    /// Tells whether 1/2/2027 is in February.
-    pub is_day_first: Option<bool>,
+    pub table: Options,
     pub has_header: Option<bool>,
     /// The types of some columns of a new table.
     pub types: Vec<(String, Type)>,
@@ -185,6 +185,20 @@ fn no_target(targets: &Targets, name: &str) -> Error {
     ))
 }
 
+/// Tells a failure of the disk from a bad file.
+fn table_error(error: impl Into<holdfast_tabular::Error>) -> Error {
+    use holdfast_tabular::Error as E;
+
+    let error = error.into();
+    let kind = match &error {
+        E::Io(error) if error.kind() != io::ErrorKind::InvalidData => ErrorKind::Storage,
+        E::TooLarge(_) | E::RowTooLong(_) => ErrorKind::Limit,
+        E::Unsupported(..) => ErrorKind::Unsupported,
+        _ => ErrorKind::Value,
+    };
+    kind.because(error.to_string())
+}
+
 impl Import {
     /// The type that was asked for a column of a new table.
     fn type_of(&self, name: &str) -> Option<Type> {
@@ -192,6 +206,21 @@ impl Import {
             .iter()
             .find(|(own, _)| plain_name(own) == plain_name(name))
             .map(|(_, ty)| *ty)
+    }
+
+    /// Applies the options to the columns of Parquet or Arrow.
+    fn rename_typed(
+        &self,
+        fields: &mut [Field],
+    ) -> std::result::Result<(), holdfast_tabular::Error> {
+        self.table
+            .reject(&["encoding", "decimal"], "Parquet or Arrow")?;
+        let names: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
+        self.table.check_header(&names)?;
+        for field in fields {
+            field.name = self.table.field(&field.name).to_owned();
+        }
+        Ok(())
     }
 
     fn check_types(&self, fields: &[Field]) -> Result<()> {
@@ -209,13 +238,12 @@ impl Import {
 }
 
 impl Input {
-    /// Returns the content of an import, if it is compressed or not in UTF-8's family.
+    /// Returns the content of an import, if it is compressed.
     pub fn unpack(&self, job: &Job<'_, '_>) -> Result<Option<Spool>> {
-        if self.import.is_none() {
-            return Ok(None);
+        match &self.import {
+            Some(import) => unpacked(job, &self.spool, &import.table),
+            None => Ok(None),
         }
-        let plain = unpacked(job, &self.spool)?;
-        Ok(packing::recoded(job, plain.as_ref().unwrap_or(&self.spool))?.or(plain))
     }
 
     /// Begins to read. Without targets, the rows are for a new table.
@@ -231,7 +259,7 @@ impl Input {
         let begin = spool.read(*job.disk.borrow_mut(), self.start, READ_BYTES)?;
         let (format, budget) = (self.options.format.as_str(), &job.columns.budget);
         let is_exchange = matches!(format, "" | "parquet" | "arrow" | "arrowstream");
-        let (fields, batches) = match (
+        let (mut fields, batches) = match (
             Exchange::of(&begin).filter(|_| is_exchange),
             format,
             &targets,
@@ -248,14 +276,23 @@ impl Input {
                 targets.iter().map(|(field, _)| field.clone()).collect(),
             )?,
             _ => {
-                let converter =
-                    layout::open(self, &begin, &|| Box::new(reader()), targets, job, report)?;
+                let reopen = || match &self.import {
+                    Some(import) => holdfast_tabular::decode(reader(), import.table.encoding)
+                        .map_err(table_error),
+                    None => {
+                        Window::open(reader(), Some(holdfast_tabular::UTF_8)).map_err(table_error)
+                    }
+                };
+                let converter = layout::open(self, &reopen, targets, job, report)?;
                 return Ok(Source {
                     fields: converter.fields(),
                     rows: Rows::Texts(converter),
                 });
             }
         };
+        if let Some(import) = &self.import {
+            import.rename_typed(&mut fields).map_err(table_error)?;
+        }
         let types = fields.iter().map(|field| field.ty).collect();
         let field = |field: Field| match (&targets, &self.import) {
             (Some(targets), _) => find_target(targets, &field.name)
@@ -281,5 +318,5 @@ impl Input {
 }
 
 /// Opens the text again from its beginning.
-type Reopen<'a, 'r> = &'r dyn Fn() -> Box<dyn std::io::BufRead + 'a>;
+type Reopen<'a, 'r> = &'r dyn Fn() -> Result<Window<'a>>;
 type BoxedRecords<'a> = Box<dyn Records + 'a>;

@@ -4,8 +4,6 @@ use super::{BoxedRecords, OnError, Report, cells::Reading};
 use holdfast_columnar::sql::{Batch, Builder, Error, ErrorKind, Field, Result, Type, Value, quote};
 use std::ops::Range;
 
-/// The most bytes of one row.
-pub(super) const MAX_ROW_BYTES: usize = 32 << 20;
 /// The rows, and the bytes of their texts, at which a batch is full.
 const BATCH: (usize, usize) = (8192, 4 << 20);
 

@@ -3,6 +3,7 @@
 use super::Encode;
 use crate::clickhouse::type_name;
 use holdfast_columnar::sql::{Array, Batch, Field, Result, Type, Value};
+use holdfast_tabular::{Quoting, write_cell};
 
 /// The system whose way of writing values is followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,25 +100,16 @@ impl Separated {
                     _ => out.push(*byte),
                 }
             }
-        } else if cell == self.null
-            // Without quotes, these are a null to many readers, and the end of the data of `COPY`.
-            || cell == b"\\N"
-            || cell == b"\\." && self.types.len() == 1
-            || cell.trim_ascii() != cell
-            || cell
-                .iter()
-                .any(|byte| [b'"', b'\n', b'\r', self.delimiter].contains(byte))
-        {
-            out.push(b'"');
-            cell.iter().for_each(|byte| {
-                out.extend(std::iter::repeat_n(
-                    *byte,
-                    if *byte == b'"' { 2 } else { 1 },
-                ))
-            });
-            out.push(b'"');
         } else {
-            out.extend_from_slice(cell);
+            // Without quotes, these are a null to many readers, and the end of the data of `COPY`.
+            let is_special =
+                cell == self.null || cell == b"\\N" || cell == b"\\." && self.types.len() == 1;
+            let quoting = if is_special {
+                Quoting::Always
+            } else {
+                Quoting::Minimal
+            };
+            write_cell(cell, self.delimiter, quoting, out);
         }
     }
 

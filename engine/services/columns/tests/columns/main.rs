@@ -4,6 +4,7 @@ mod clients;
 mod cluster;
 mod files;
 mod honoured;
+mod importers;
 mod odd_input;
 mod postgres;
 mod precedence;

@@ -82,7 +82,7 @@ pub enum Experiments {
 
 #[derive(Debug, Args)]
 pub struct Files {
-    /// CSV, JSON lines or a JSON array; `-` reads standard input
+    /// CSV, xlsx, JSON lines or a JSON array; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -94,15 +94,8 @@ pub struct Choices {
     /// The zone of times that name none, such as Europe/Paris [default: UTC]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
-    /// The order of day and month, where no date proves it
-    #[arg(long, value_parser = ["dmy", "mdy"])]
-    dates: Option<String>,
-    /// The decimal mark, where no number proves it
-    #[arg(long, value_parser = ["point", "comma"])]
-    decimal: Option<String>,
-    /// The names of columns that are not guessed, such as unit=customer,value=total
-    #[arg(long, value_name = "FIELD=NAME", value_delimiter = ',')]
-    columns: Vec<String>,
+    #[command(flatten)]
+    table: holdfast_tabular::Options,
     /// A faulty row refuses the whole file, or is left out [default: refuse]
     #[arg(long, value_parser = ["refuse", "skip"])]
     on_error: Option<String>,
@@ -119,13 +112,8 @@ pub struct Form {
 }
 
 impl Choices {
-    fn words(&self) -> [(&'static str, Option<&str>); 4] {
-        let all = [
-            ("time_zone", &self.time_zone),
-            ("dates", &self.dates),
-            ("decimal", &self.decimal),
-            ("on_error", &self.on_error),
-        ];
+    fn words(&self) -> [(&'static str, Option<&str>); 2] {
+        let all = [("time_zone", &self.time_zone), ("on_error", &self.on_error)];
         all.map(|(name, value)| (name, value.as_deref()))
     }
 
@@ -135,17 +123,8 @@ impl Choices {
         for (name, value) in self.words() {
             value.into_iter().for_each(|value| all[name] = value.into());
         }
-        let mut options: Options =
-            serde_json::from_value(all).expect("the command line was checked");
-        for pair in &self.columns {
-            let wrong = || {
-                Failure::Invalid("--columns: write FIELD=NAME, such as unit=customer".to_owned())
-            };
-            let (field, name) = pair.split_once('=').ok_or_else(wrong)?;
-            options
-                .columns
-                .insert(field.trim().to_owned(), name.trim().to_owned());
-        }
+        let options: Options = serde_json::from_value(all).expect("the command line was checked");
+        let options = options.merged(&self.table);
         options.check().map(|()| options).map_err(Failure::Invalid)
     }
 }
@@ -239,12 +218,12 @@ impl Files {
         host: &Host,
         connection: &Connection,
     ) -> Result<(), Failure> {
-        let columns = Some(self.choices.columns.join(",")).filter(|list| !list.is_empty());
-        let parameters = [
-            &self.choices.words()[..],
-            &[("columns", columns.as_deref()), ("experiment", experiment)],
-        ]
-        .concat();
+        let shared = self.choices.table.values();
+        let shared = shared.iter().map(|(name, value)| (*name, value.as_deref()));
+        let parameters: Vec<_> = shared
+            .chain(self.choices.words())
+            .chain([("experiment", experiment)])
+            .collect();
         for file in &self.files {
             let taken: Taken = upload(host, connection, file, path, &parameters)
                 .await
@@ -276,18 +255,12 @@ impl Files {
 fn read(
     file: &Path,
     kind: Kind,
-    options: &Options,
+    (options, table): (&Options, &holdfast_tabular::Options),
     each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Vec<String>, Failure> {
     let mut source: Box<dyn Read> = open_input(file).map_err(|error| about(file, error))?;
-    if file
-        .extension()
-        .is_some_and(|ending| ending.eq_ignore_ascii_case("gz"))
-    {
-        source = Box::new(flate2::read::MultiGzDecoder::new(source));
-    }
-    let summary =
-        events::read(kind, &mut source, options, each).map_err(|fault| about(file, fault))?;
+    let summary = events::read_with(kind, &mut source, options, table, each)
+        .map_err(|fault| about(file, fault))?;
     summary
         .notes
         .iter()
@@ -351,9 +324,12 @@ fn analyse(
         Vec::new(),
     );
     for file in exposures {
-        warnings.extend(read(file, Kind::Exposures, &options, &mut |row| {
-            exposed.take(row)
-        })?);
+        warnings.extend(read(
+            file,
+            Kind::Exposures,
+            (&options, &choices.table),
+            &mut |row| exposed.take(row),
+        )?);
     }
     let mut join = exposed.join();
     loop {
@@ -363,7 +339,7 @@ fn analyse(
                 Ok(())
             };
             warnings.extend(
-                read(file, Kind::Events, &options, &mut take)?
+                read(file, Kind::Events, (&options, &choices.table), &mut take)?
                     .into_iter()
                     .filter(|new| !warnings.contains(new))
                     .collect::<Vec<_>>(),

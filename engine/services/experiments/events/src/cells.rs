@@ -1,6 +1,4 @@
-//! Cells with texts: blanks, words for a missing cell, and ids that other programs have changed.
-
-use holdfast_money::text::is_invisible;
+//! Cells with texts: words for a missing cell, and ids that other programs have changed.
 
 /// The largest size of a text, in bytes.
 const MAX_TEXT: usize = 512;
@@ -22,20 +20,6 @@ const MISSING: [&str; 13] = [
     "<null>",
     "-",
 ];
-
-/// Returns true for a character that means nothing around a cell. Old programs end a file with Ctrl-Z.
-pub fn is_blank(c: char) -> bool {
-    c.is_whitespace() || is_invisible(c) || c == '\u{1A}'
-}
-
-/// Removes the blanks around a cell.
-#[inline]
-pub fn trim(cell: &str) -> &str {
-    match cell.as_bytes() {
-        [] | [b'!'..=b'~'] | [b'!'..=b'~', .., b'!'..=b'~'] => cell,
-        _ => cell.trim_matches(is_blank),
-    }
-}
 
 /// Returns true for an empty cell, and for the words that programs write in its place.
 pub fn is_missing(cell: &str) -> bool {

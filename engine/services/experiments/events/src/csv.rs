@@ -1,17 +1,18 @@
 //! Records in CSV.
 
 mod header;
-mod split;
 
 use crate::{
-    Fault, Kind, Options,
-    cells::{is_digits, quote, trim},
+    Fault, Kind, MAX_ROW, Options,
+    cells::{is_digits, quote},
     columns::{FIELDS, Field},
-    input::{Ending, Input, MAX_ROW, line_breaks},
     rows::{Record, Scanner, Sink},
 };
 use header::Header;
-use split::{Cell, Form, Stop};
+use holdfast_tabular::{
+    Cell, Ending, Form, Mark, Separators, Splitter, Stop, Window, is_empty_line, line_breaks, trim,
+};
+use std::io::BufRead;
 
 const OPEN_QUOTE: &str =
     "a quote is not closed: double each quote within a cell, and put quotes around the cell";
@@ -23,7 +24,7 @@ pub struct Csv<'a> {
     header: Header,
     /// The lines above the first header, which exports that were joined repeat.
     titles: Vec<String>,
-    declared: Option<u8>,
+    separators: Separators,
     line: u64,
     /// The least number of empty cells by which the rows are wider than the header, if a row has shown it.
     padding: Option<usize>,
@@ -35,9 +36,10 @@ impl<'a> Csv<'a> {
     pub fn open(
         kind: Kind,
         options: &'a Options,
-        input: &mut Input<'_>,
+        delimiter: Option<u8>,
+        input: &mut Window<'_>,
     ) -> Result<Option<Csv<'a>>, Fault> {
-        let start = header::find(kind, options, input.text())?;
+        let start = header::find(kind, options, delimiter, input.text())?;
         let reaches_end = start
             .as_ref()
             .is_none_or(|start| start.length == input.text().len());
@@ -50,7 +52,7 @@ impl<'a> Csv<'a> {
                 options,
                 header: start.header,
                 titles: start.titles,
-                declared: start.declared,
+                separators: start.separators,
                 line: start.line,
                 padding: None,
                 is_announced: false,
@@ -85,6 +87,7 @@ impl<'a> Csv<'a> {
             layout,
             cells: [""; FIELDS],
             has_json_number: false,
+            customary_mark: Mark::customary(self.header.separator),
         };
         let mut has_escapes = false;
         for &(field, column) in &layout.used {
@@ -159,11 +162,10 @@ impl<'a> Csv<'a> {
     #[cold]
     fn other(&mut self, text: &str, fault: Fault, sink: &mut impl Sink) -> Result<(), Fault> {
         let line = trim(text);
-        if header::is_empty(line) || self.titles.iter().any(|title| title == line) {
-            return Ok(());
-        }
-        if let Some(separator) = header::declared_separator(text) {
-            self.declared = Some(separator);
+        if is_empty_line(line)
+            || self.titles.iter().any(|title| title == line)
+            || self.separators.declare(text)
+        {
             return Ok(());
         }
         let count = line
@@ -174,7 +176,7 @@ impl<'a> Csv<'a> {
             sink.note("Lines with a comment or with the number of rows are passed over.");
             return Ok(());
         }
-        match Header::best(self.header.layout.kind, self.options, text, self.declared) {
+        match Header::best(self.header.layout.kind, self.options, text, self.separators) {
             Some((header, _)) if header.layout.missing().is_none() => {
                 self.header = header;
                 self.announce(sink);
@@ -215,7 +217,12 @@ impl Scanner for Csv<'_> {
         let (mut at, mut cells) = (0, Vec::new());
         while at < text.len() {
             let rest = &text[at..];
-            let extent = match split::record(rest, self.header.separator, ending, &mut cells) {
+            let extent = match Splitter::lenient(self.header.separator)
+                .row(rest, ending, &mut cells)
+            {
+                Ok(extent) if extent.has_open_quote => {
+                    return Err(Fault::of_line(self.line, OPEN_QUOTE));
+                }
                 Ok(extent) if extent.length <= MAX_ROW => extent,
                 Err(Stop::More) if rest.len() <= MAX_ROW => break,
                 Err(Stop::OpenQuote)

@@ -3,14 +3,14 @@
 mod cursor;
 
 use crate::{
-    Fault, Kind, Options,
-    cells::{quote, shorten, trim},
+    Fault, Kind, MAX_ROW, Options,
+    cells::{quote, shorten},
     columns::{FIELDS, Field, Layout},
-    input::{Ending, MAX_ROW, line_breaks},
     rows::{Record, Scanner, Sink},
 };
 use cursor::{Cursor, Member, Place, Reached, Stop, Type};
 use holdfast_money::text::key;
+use holdfast_tabular::{Ending, Mark, line_breaks, trim};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The layouts are forgotten when their keys take more bytes.
@@ -141,6 +141,7 @@ impl<'a> Json<'a> {
             layout,
             cells: [""; FIELDS],
             has_json_number: false,
+            customary_mark: Mark::Point,
         };
         for &(field, column) in &layout.used {
             let member = &members[column];

@@ -3,8 +3,8 @@
 //! [`read`] streams a file of any size in constant memory. It reads a row right, or refuses it with its line and the reason. The notes
 //! of the [`Summary`] tell of its guesses.
 //!
-//! - **Formats.** CSV with `,`, `;`, tab or `|`; JSON lines; a JSON array, alone or under `events`, `exposures` or `batch`. The text is
-//!   UTF-8 or UTF-16, and bytes that are no UTF-8 are Windows-1252. Titles and empty rows are passed over, and a further header sets the
+//! - **Formats.** CSV with `,`, `;`, tab or `|`; xlsx; JSON lines; a JSON array, alone or under `events`, `exposures` or `batch`.
+//!   [`holdfast_tabular`] unpacks and decodes the file. Titles and empty rows are passed over, and a further header sets the
 //!   columns anew. A row with more cells than the header is refused.
 //! - **Columns.** [`Options::columns`] decides first, then a ranked list of the usual names. `id` is the unit if no other column is. A
 //!   member of an inner JSON object has a name such as `properties.value`.
@@ -13,7 +13,7 @@
 //!   a spreadsheet's days, or seconds, milliseconds, microseconds or nanoseconds since 1970. Years are from 1990 to 2200.
 //! - **Day and month, point and comma.** The options decide, or else the cells in the first 4 MiB that have only one reading. A cell that
 //!   stays ambiguous or contradicts them is refused. Without such evidence `02.03.2026` begins with the day, and `1.234` has a decimal
-//!   point. All values of a file have one currency.
+//!   point, except between semicolons. All values of a file have one currency.
 //! - **Missing cells.** An empty cell and words such as `NULL`, `\N` or `NaN` refuse the row as its time, unit or name, and are `None`
 //!   elsewhere. `none` may name a variant or an event. The id `123.0` is `123`, and `1.23E+11` is refused as damaged.
 //! - **Limits.** A text has at most 512 bytes and no control characters, a row at most 1 MiB, and a value at most [`MAX_VALUE`].
@@ -25,7 +25,6 @@ mod cells;
 mod columns;
 mod csv;
 mod evidence;
-mod input;
 mod json;
 mod numbers;
 mod options;
@@ -35,12 +34,19 @@ mod zones;
 
 pub use options::{Dates, Decimal, OnError, Options};
 
-use input::Input;
+use holdfast_tabular::{Ending, Window};
 use rows::{Rows, Scanner, Survey};
-use std::{fmt, io::Read};
+use std::{
+    fmt,
+    io::{BufRead, Read},
+};
 
 /// The largest size of a value.
 pub const MAX_VALUE: f64 = 1e15;
+/// The first window has so much text, in which the reader looks for evidence.
+const LOOK_AHEAD: usize = 4 << 20;
+/// The largest size of a row.
+const MAX_ROW: usize = 1 << 20;
 
 /// The two kinds of file of an experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +131,10 @@ impl fmt::Display for Fault {
 
 impl std::error::Error for Fault {}
 
+fn unreadable(error: impl fmt::Display) -> Fault {
+    Fault::of_file(format!("the file cannot be read: {error}"))
+}
+
 /// Reads a file and hands its rows to `each`, in order. An error of `each` is a fault of that row.
 ///
 /// `each` has seen the rows before a fault, so a caller that wants all or nothing must hold them back.
@@ -134,12 +144,27 @@ pub fn read(
     options: &Options,
     each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Summary, Fault> {
+    read_with(kind, source, options, &Default::default(), each)
+}
+
+/// Like [`read`], with the options that all importers share. They take precedence.
+pub fn read_with(
+    kind: Kind,
+    source: &mut dyn Read,
+    options: &Options,
+    table: &holdfast_tabular::Options,
+    each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
+) -> Result<Summary, Fault> {
+    let options = &options.merged(table);
     options.check().map_err(Fault::of_file)?;
-    let mut input = Input::open(source)?;
+    let mut input = holdfast_tabular::open(source, table).map_err(unreadable)?;
+    input.fill_to(LOOK_AHEAD).map_err(unreadable)?;
+
     if json::is_json(input.text()) {
+        table.reject(&["delimiter"], "JSON").map_err(unreadable)?;
         return scan(json::Json::new(kind, options), input, options, each);
     }
-    match csv::Csv::open(kind, options, &mut input)? {
+    match csv::Csv::open(kind, options, table.delimiter, &mut input)? {
         Some(csv) => scan(csv, input, options, each),
         None => Ok(Summary::default()),
     }
@@ -148,7 +173,7 @@ pub fn read(
 /// Surveys the start of the input for evidence, then reads all of it.
 fn scan<S: Scanner>(
     mut scanner: S,
-    mut input: Input<'_>,
+    mut input: Window<'_>,
     options: &Options,
     each: &mut dyn FnMut(&Row<'_>) -> Result<(), String>,
 ) -> Result<Summary, Fault> {
@@ -160,18 +185,19 @@ fn scan<S: Scanner>(
     let mut rows = Rows::new(survey, options.on_error, each);
     loop {
         let used = scanner.scan(input.text(), input.ending(), &mut rows)?;
-        if input.ending() == input::Ending::Final {
-            return Ok(rows.finish(input.note()));
+        if input.ending() == Ending::Final {
+            let note = "Bytes that are not UTF-8 are read as Windows-1252.";
+            return Ok(rows.finish(input.has_windows_1252().then_some(note)));
         }
         input.consume(used);
-        input.fill()?;
+        input.fill().map_err(unreadable)?;
     }
 }
 
 /// Reads one time, in any spelling that a file may have, into microseconds since 1970.
 pub fn parse_time(text: &str, options: &Options) -> Result<i64, String> {
     let mut times = times::Times::new(options)?;
-    times.read(cells::trim(text), &zones::HeaderZone::None, 0)
+    times.read(holdfast_tabular::trim(text), &zones::HeaderZone::None, 0)
 }
 
 /// Writes microseconds since 1970 as RFC 3339 in UTC, with a fraction only if it is not zero.

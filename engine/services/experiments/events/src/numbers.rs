@@ -54,7 +54,7 @@ impl Numbers {
 
     /// Reads a cell. Returns `None` if it is missing.
     #[inline]
-    pub fn read(&mut self, cell: &str, line: u64) -> Result<Option<f64>, String> {
+    pub fn read(&mut self, cell: &str, line: u64, customary: Mark) -> Result<Option<f64>, String> {
         let reading = match short(cell.as_bytes()) {
             Some(reading) => reading,
             None if is_missing(cell) => return Ok(None),
@@ -70,7 +70,7 @@ impl Numbers {
                 self.prove(mark, cell, line)?;
                 value
             }
-            Reading::Open { point, comma } => match self.decide(cell, line)? {
+            Reading::Open { point, comma } => match self.decide(cell, line, customary)? {
                 Mark::Point => point,
                 Mark::Comma => comma,
             },
@@ -89,11 +89,12 @@ impl Numbers {
         proved.map_err(|source| format!("the decimal mark of {} contradicts {source}", quote(cell)))
     }
 
-    fn decide(&mut self, cell: &str, line: u64) -> Result<Mark, String> {
+    fn decide(&mut self, cell: &str, line: u64, customary: Mark) -> Result<Mark, String> {
         if let Some(mark) = self.mark.choice() {
             return Ok(mark);
         }
-        if self.mark.is_open() && cell.parse::<f64>().is_ok() {
+        // Between semicolons, other importers read 1.250 as 1250.
+        if self.mark.is_open() && customary == Mark::Point && cell.parse::<f64>().is_ok() {
             self.assumed.get_or_insert(line);
             return Ok(Mark::Point);
         }

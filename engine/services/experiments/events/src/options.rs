@@ -1,6 +1,7 @@
 //! The settings for reading a file.
 
 use crate::{columns::SETTABLE, zones};
+use holdfast_tabular::{DateOrder, Mark};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +25,25 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns these options with the date order, decimal mark and columns that the shared options set.
+    #[must_use]
+    pub fn merged(&self, table: &holdfast_tabular::Options) -> Options {
+        let dates = table.dates.map(|order| match order {
+            DateOrder::DayFirst => Dates::Dmy,
+            DateOrder::MonthFirst => Dates::Mdy,
+        });
+        let decimal = table.decimal.map(|mark| match mark {
+            Mark::Point => Decimal::Point,
+            Mark::Comma => Decimal::Comma,
+        });
+
+        let mut merged = self.clone();
+        merged.dates = dates.or(self.dates);
+        merged.decimal = decimal.or(self.decimal);
+        merged.columns.extend(table.columns.iter().cloned());
+        merged
+    }
+
     /// Checks the time zone and the names of the fields.
     pub fn check(&self) -> Result<(), String> {
         zones::of_options(self)?;

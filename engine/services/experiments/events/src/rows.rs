@@ -4,10 +4,10 @@ use crate::{
     Fault, OnError, Options, Row, Summary,
     cells::{self, is_missing_name},
     columns::{FIELDS, Field, Layout},
-    input::Ending,
     numbers::{self, Numbers},
     times::Times,
 };
+use holdfast_tabular::{Ending, Mark};
 
 const MAX_NOTES: usize = 20;
 const MAX_SKIPPED_NOTES: usize = 10;
@@ -21,6 +21,8 @@ pub struct Record<'a> {
     pub cells: [&'a str; FIELDS],
     /// True if the value is a number of JSON.
     pub has_json_number: bool,
+    /// The decimal mark that the separator suggests.
+    pub customary_mark: Mark,
 }
 
 impl<'a> Record<'a> {
@@ -117,7 +119,7 @@ impl Survey {
         let value = match record.get(Field::Value) {
             "" => return Ok(None),
             number if record.has_json_number => numbers::of_json(number).map(Some),
-            cell => self.numbers.read(cell, record.line),
+            cell => self.numbers.read(cell, record.line, record.customary_mark),
         };
         let value = value.map_err(|reason| record.fault(Field::Value, reason))?;
         let has_currency =

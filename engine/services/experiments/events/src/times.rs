@@ -45,7 +45,7 @@ const NOTES: [&str; 7] = [
     "The header's zone is read as a region with summer time: set `time_zone` if its offset is fixed",
     "Dates without a time are read as midnight",
     "Numbers of five digits are read as the days of a spreadsheet",
-    "Years of two digits are read as the last part of the date, from 2000 on",
+    "Years of two digits are read as the last part of the date, from 1969 to 2068",
     "Local times that the clocks skip for summer time are read with the offset before the change",
     "Local times that occur twice at the end of summer time are read as the earlier one",
 ];

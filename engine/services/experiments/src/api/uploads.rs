@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, OF_READS, READS, SENDS, lab, results};
 use crate::{
     Lab, Table,
-    intake::{self, Rows},
+    intake::{self, FileOptions, Rows},
     record::Record,
 };
 use holdfast_api::{
@@ -15,6 +15,7 @@ use holdfast_api::{
     },
 };
 use holdfast_experiment::events::{Fault, Options, Summary};
+use holdfast_tabular::help;
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -49,16 +50,11 @@ const PARAMETERS: &[Parameter] = &[
         Kind::Text,
         "The zone of times that name none, such as Europe/Paris. Without it, UTC.",
     ),
-    Parameter::query(
-        "dates",
-        Kind::Choice(&["dmy", "mdy"]),
-        "The order of day and month, where no date proves it.",
-    ),
-    Parameter::query(
-        "decimal",
-        Kind::Choice(&["point", "comma"]),
-        "The decimal mark, where no number proves it.",
-    ),
+    Parameter::query("encoding", Kind::Text, help::ENCODING),
+    Parameter::query("delimiter", Kind::Text, help::DELIMITER),
+    Parameter::query("decimal", Kind::Choice(help::MARKS), help::DECIMAL),
+    Parameter::query("dates", Kind::Choice(help::ORDERS), help::DATES),
+    Parameter::query("sheet", Kind::Text, help::SHEET),
     Parameter::query(
         "columns",
         Kind::Text,
@@ -83,7 +79,7 @@ const EXPOSURES: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Stream("experiments.upload_bytes"),
-        about: "CSV, JSON lines or a JSON array.",
+        about: "CSV, xlsx, JSON lines or a JSON array; text also in gzip or zip.",
     }),
     reply: Reply::json::<Taken>("The rows are stored."),
     refusals: OF_CHANGES,
@@ -140,27 +136,21 @@ pub(super) const PATHS: &[Path] = &[
     },
 ];
 
-fn options(mut query: Query) -> Result<Options, Problem> {
+fn options(mut query: Query, lab: &Lab) -> Result<FileOptions, Problem> {
     let mut given = Map::new();
-    for name in ["time_zone", "dates", "decimal", "on_error"] {
+    for name in ["time_zone", "on_error"] {
         given.extend(query.text(name)?.map(|text| (name.to_owned(), text.into())));
     }
-    let mut options: Options = serde_json::from_value(Value::Object(given))
+    let events: Options = serde_json::from_value(Value::Object(given))
         .map_err(|error| Problem::bad_request(error.to_string()))?;
-    for pair in query
-        .text("columns")?
-        .iter()
-        .flat_map(|list| list.split(','))
-    {
-        let (field, name) = pair.split_once('=').ok_or_else(|| {
-            Problem::bad_request("columns: write FIELD=NAME, such as unit=customer")
-        })?;
-        options
-            .columns
-            .insert(field.trim().to_owned(), name.trim().to_owned());
-    }
-    options.check().map_err(Problem::bad_request)?;
-    query.finish().map(|()| options)
+    let table = holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?;
+    events
+        .merged(&table)
+        .check()
+        .map_err(Problem::bad_request)?;
+
+    let table = table.with_limit(lab.section.upload_bytes);
+    query.finish().map(|()| FileOptions { events, table })
 }
 
 fn refused(fault: Fault) -> Problem {
@@ -197,7 +187,7 @@ async fn keep(
 ) -> Result<Response<ReplyBody>, Problem> {
     for (number, piece) in rows.0.into_iter().enumerate() {
         lab.store()?
-            .append(table, piece.as_bytes())
+            .append(table, &piece)
             .await
             .map_err(|problem| match number {
                 0 => problem,
@@ -218,10 +208,8 @@ async fn keep(
 }
 
 async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let (options, lab) = (
-        options(Query::parse(call.head.uri.query())?)?,
-        lab(call.parts),
-    );
+    let lab = lab(call.parts);
+    let options = options(Query::parse(call.head.uri.query())?, lab)?;
     let (file, mutant) = (uploaded(&mut call).await?, lab.mutant);
     let read = lab
         .backend
@@ -232,7 +220,8 @@ async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
 
 async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let mut query = Query::parse(call.head.uri.query())?;
-    let (only, options, lab) = (query.text("experiment")?, options(query)?, lab(call.parts));
+    let lab = lab(call.parts);
+    let (only, options) = (query.text("experiment")?, options(query, lab)?);
     let (file, host) = (uploaded(&mut call).await?, &lab.backend.host);
     let ids = match &only {
         Some(id) => [id.clone()].into(),

@@ -25,13 +25,15 @@ use std::{
 A spreadsheet has a row for each line, under headers such as Description, Quantity, Unit, Price, VAT and Discount."#
 )]
 pub struct Create {
-    /// The invoice in JSON, or its lines in CSV; `-` reads standard input
+    /// The invoice in JSON, or its lines in CSV or xlsx; `-` reads standard input
     file: Option<PathBuf>,
     /// A further line, such as '{"name": "Design", "quantity": 8, "price": "95.00"}'
     #[arg(long = "line", value_name = "JSON", value_parser = |text: &str| serde_json::from_str::<Value>(text))]
     lines: Vec<Value>,
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten)]
+    options: holdfast_tabular::Options,
     /// Change this draft: what is given replaces what it has
     #[arg(long, value_name = "ID")]
     replace: Option<String>,
@@ -84,23 +86,10 @@ struct Flags {
     send: bool,
 }
 
-/// Decodes UTF-8 or, after its mark, UTF-16, as PowerShell writes it. Anything else is not JSON.
-fn unicode(bytes: &[u8]) -> Option<String> {
-    let wide = |units: &[u8], read: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = units.as_chunks().0.iter().copied().map(read).collect();
-        String::from_utf16(&units).ok()
-    };
-    match bytes {
-        [0xff, 0xfe, units @ ..] => wide(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => wide(units, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => String::from_utf8(text.to_vec()).ok(),
-    }
-}
-
 /// Reads the members of a draft from JSON or from a spreadsheet.
-fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
+fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, Value>, Failure> {
     let bytes = contents(file)?;
-    let text = unicode(&bytes);
+    let text = holdfast_text::decode_unicode(bytes.to_vec()).ok();
     let first = text
         .as_ref()
         .map_or(&bytes[..], |text| text.as_bytes())
@@ -112,6 +101,8 @@ fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
             .extension()
             .is_some_and(|end| end.eq_ignore_ascii_case("json"))
     {
+        let names = options.values().map(|(name, _)| name);
+        options.reject(&names, "JSON").map_err(about(file))?;
         let text = text.ok_or_else(|| about(file)("JSON must be UTF-8: save it so"))?;
         return match serde_json::from_str(&text).map_err(about(file))? {
             Value::Object(members) => Ok(members),
@@ -121,7 +112,7 @@ fn read(file: &Path) -> Result<Map<String, Value>, Failure> {
             )),
         };
     }
-    let sheet = sheet::read(&bytes).map_err(about(file))?;
+    let sheet = sheet::read_with(&bytes, options).map_err(about(file))?;
     if !sheet.ignored.is_empty() {
         eprintln!(
             "note: these columns are not used: {}",
@@ -141,7 +132,7 @@ impl Create {
         let mut all = self
             .file
             .as_deref()
-            .map(read)
+            .map(|file| read(file, &self.options))
             .transpose()?
             .unwrap_or_default();
         all.extend(

@@ -1,4 +1,4 @@
-//! The lines of an invoice from a spreadsheet that was saved as CSV.
+//! The lines of an invoice from a spreadsheet, in CSV or xlsx.
 
 mod columns;
 mod layout;
@@ -11,7 +11,7 @@ pub use crate::table::SheetError;
 use crate::{
     Currency, Number, Prices,
     money::rounded,
-    table::{Currencies, Figure, Mark, Marks, Record, Shape, Table},
+    table::{Currencies, Figure, Mark, Marks, Options, Record, Shape, Table},
 };
 use columns::{Column, Columns, cell};
 use layout::Layout;
@@ -74,12 +74,21 @@ pub struct Sheet {
 /// # Errors
 /// The file is no table of lines, a cell is wrong or has more than one reading, or a total does not follow from the lines.
 pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
-    let table = Table::read(bytes, &SHAPE)?;
+    read_with(bytes, &Options::default())
+}
+
+/// Like [`read`], with options that override detection.
+///
+/// # Errors
+/// Those of [`read`], or the file contradicts an option.
+pub fn read_with(bytes: &[u8], options: &Options) -> Result<Sheet, SheetError> {
+    let table = Table::read_with(bytes, &SHAPE, options)?;
     let columns = Columns::of(&table)?;
     let mut reader = Reader {
         table: &table,
         columns: &columns,
-        marks: Marks::of(&table, columns.numeric().map(|column| column.index)),
+        marks: Marks::of(&table, columns.numeric().map(|column| column.index))
+            .requiring(options.decimal),
         currencies: None,
         totals_add_tax: false,
     };
@@ -106,14 +115,16 @@ pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
     let prices = reader.check_totals(&layout.closings, &mut rows, prices)?;
     let unused = (0..table.header.cells.len())
         .filter(|index| columns.all().all(|used| used.index != *index));
+    let ignored: Vec<_> = unused
+        .filter_map(|index| table.header.get(index))
+        .map(str::to_owned)
+        .collect();
+    options.check_used(&ignored)?;
     Ok(Sheet {
         rows,
         prices,
         currency: reader.currency(),
-        ignored: unused
-            .filter_map(|index| table.header.get(index))
-            .map(str::to_owned)
-            .collect(),
+        ignored,
     })
 }
 

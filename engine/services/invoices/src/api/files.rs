@@ -21,6 +21,7 @@ use holdfast_api::{
     },
 };
 use holdfast_invoice::sheet;
+use holdfast_tabular::{Options, help};
 use http::{HeaderValue, Method, Response, StatusCode, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -93,16 +94,29 @@ const VALIDATE: Operation = upload(
     |call| Box::pin(validate(call)),
 );
 
-const SHEET: Operation = upload(
-    Method::POST,
-    [
-        "invoicesReadSheet",
-        "Read the lines of an invoice from a spreadsheet",
-        "CSV.",
-    ],
-    Reply::json::<SheetReply>("A draft that lacks only its customer. Nothing is stored."),
-    |call| Box::pin(read_sheet(call)),
-);
+const SHEET_PARAMETERS: &[Parameter] = &[
+    Parameter::query("encoding", Kind::Text, help::ENCODING),
+    Parameter::query("delimiter", Kind::Text, help::DELIMITER),
+    Parameter::query("decimal", Kind::Choice(help::MARKS), help::DECIMAL),
+    Parameter::query("dates", Kind::Choice(help::ORDERS), help::DATES),
+    Parameter::query("columns", Kind::Text, help::COLUMNS),
+    Parameter::query("sheet", Kind::Text, help::SHEET),
+];
+
+const SHEET: Operation = {
+    let mut operation = upload(
+        Method::POST,
+        [
+            "invoicesReadSheet",
+            "Read the lines of an invoice from a spreadsheet",
+            "CSV or xlsx; CSV also in gzip or zip.",
+        ],
+        Reply::json::<SheetReply>("A draft that lacks only its customer. Nothing is stored."),
+        |call| Box::pin(read_sheet(call)),
+    );
+    operation.parameters = SHEET_PARAMETERS;
+    operation
+};
 
 const SET_LOGO: Operation = upload(
     Method::PUT,
@@ -214,7 +228,11 @@ struct SheetReply {
 }
 
 async fn read_sheet(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
-    let sheet = sheet::read(&uploaded(&mut call).await?)
+    let mut query = Query::parse(call.head.uri.query())?;
+    let options = Options::parse(|name| query.text(name), Problem::bad_request)?;
+    query.finish()?;
+
+    let sheet = sheet::read_with(&call.read_body().await?, &options)
         .map_err(|error| Problem::bad_request(error.to_string()))?;
     let mut reply = SheetReply {
         draft: Draft::default(),

@@ -23,22 +23,10 @@ pub struct Parsed {
 /// The text of a file in UTF-8, or in UTF-16 as PowerShell writes it.
 pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
     bytes.shrink_to_fit();
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ if bytes.starts_with(MAGIC) => {
-            return Err("this is a backup, which `engine restore` reads".to_owned());
-        }
-        _ => {
-            return String::from_utf8(bytes).map_err(|error| {
-                let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-                let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-                format!("line {line} is not UTF-8: save the file as UTF-8")
-            });
-        }
-    };
-    let units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
-    String::from_utf16(&units).map_err(|error| error.to_string())
+    if bytes.starts_with(MAGIC) {
+        return Err("this is a backup, which `engine restore` reads".to_owned());
+    }
+    holdfast_text::decode_unicode(bytes).map_err(|error| error.to_string())
 }
 
 /// A line of ours, an entry of Consul's export, or etcd's answer to a range read or one of its pairs.

@@ -1,4 +1,4 @@
-//! Lists of payments in CSV, as people save them.
+//! Lists of payments in CSV or xlsx, as people save them.
 //!
 //! Money leaves by such a file, so anything with two possible meanings is refused.
 
@@ -10,7 +10,7 @@ mod words;
 use columns::{SHAPE, cell};
 use holdfast_money::{
     Currency, Date, Number,
-    table::{Record, SheetError, Table},
+    table::{Options, Record, SheetError, Table},
 };
 use rows::Reader;
 use std::collections::BTreeMap;
@@ -79,8 +79,25 @@ pub struct List {
 /// # Errors
 /// One error for each faulty row, up to 20, or one for the whole file.
 pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
-    let table = Table::read(bytes, &SHAPE).map_err(|error| vec![error])?;
-    let reader = Reader::new(&table, usual).map_err(|error| vec![error])?;
+    read_with(bytes, usual, &Options::default())
+}
+
+/// Like [`read`], with options that override detection.
+///
+/// # Errors
+/// Those of [`read`], or the file contradicts an option.
+pub fn read_with(
+    bytes: &[u8],
+    usual: &[Currency],
+    options: &Options,
+) -> Result<List, Vec<SheetError>> {
+    let table = Table::read_with(bytes, &SHAPE, options).map_err(|error| vec![error])?;
+    let reader = Reader::new(&table, usual, options).map_err(|error| vec![error])?;
+    let ignored = reader.columns.ignored();
+    options
+        .check_used(&ignored)
+        .map_err(|error| vec![error.into()])?;
+
     let mut rows = Vec::with_capacity(table.rows.len());
     let mut records = Vec::with_capacity(table.rows.len());
     let (mut is_named, mut totals, mut errors) = (Vec::new(), Vec::new(), Vec::new());
@@ -120,10 +137,7 @@ pub fn read(bytes: &[u8], usual: &[Currency]) -> Result<List, Vec<SheetError>> {
         0 => Err(vec![SheetError::of_file(
             "the file has a header, but no payments",
         )]),
-        1..=MAX_ROWS => Ok(List {
-            rows,
-            ignored: reader.columns.ignored(),
-        }),
+        1..=MAX_ROWS => Ok(List { rows, ignored }),
         _ => Err(vec![SHAPE.too_long()]),
     }
 }

@@ -51,7 +51,7 @@ pub enum Payouts {
     },
 }
 
-/// Order a list of payouts from CSV. All rows are checked first, and a row that comes again counts once
+/// Order a list of payouts from CSV or xlsx. All rows are checked first, and a row that comes again counts once
 #[derive(Debug, Args)]
 pub struct Import {
     /// A table with an amount, and a name and bank details or a recipient; `-` reads standard input
@@ -80,6 +80,8 @@ pub struct Import {
     /// The aim by which rails are chosen
     #[arg(long, value_parser = ["cheapest", "fastest"])]
     speed: Option<String>,
+    #[command(flatten)]
+    options: holdfast_tabular::Options,
 }
 
 impl Payouts {
@@ -106,6 +108,9 @@ impl Import {
             ("source", self.source.as_deref()),
             ("speed", self.speed.as_deref()),
         ];
+        let shared = self.options.values();
+        let shared = shared.iter().map(|(name, value)| (*name, value.as_deref()));
+        let parameters: Vec<_> = parameters.into_iter().chain(shared).collect();
         let reply = upload(host, connection, &self.file, IMPORT_PATH, &parameters).await;
         if let Err(Failure::Client(ClientError::Unknown(_))) = reply {
             eprintln!(

@@ -36,6 +36,7 @@ pub(super) struct Options {
     pub on: Option<Date>,
     pub is_only_new: bool,
     pub is_dry_run: bool,
+    pub table: holdfast_tabular::Options,
 }
 
 /// The result of an import.
@@ -216,7 +217,7 @@ fn items(
     options: &Options,
     check: impl Fn(Wish) -> Result<Wish, String>,
 ) -> Result<(Vec<Item>, ImportReply), Vec<String>> {
-    let list = list::read(bytes, usual)
+    let list = list::read_with(bytes, usual, &options.table)
         .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>())?;
     let (mut seen, mut items, mut faults, mut content) =
         (BTreeMap::new(), Vec::new(), Vec::new(), String::new());

@@ -21,6 +21,7 @@ use holdfast_api::{
         Reply, RequestBody, Run,
     },
 };
+use holdfast_tabular::help;
 use http::{HeaderValue, Method, Response, header};
 use serde::de::DeserializeOwned;
 
@@ -63,7 +64,7 @@ const IMPORT: Operation = upload(
     [
         "payoutsImport",
         "Order a list of payouts; a row that comes again counts once",
-        "CSV.",
+        "CSV or xlsx; CSV also in gzip or zip.",
     ],
     WRITES,
     &[
@@ -91,6 +92,12 @@ const IMPORT: Operation = upload(
             "Import the other rows if some were in an earlier list.",
         ),
         Parameter::query("dry_run", Kind::Switch, "Only check the list."),
+        Parameter::query("encoding", Kind::Text, help::ENCODING),
+        Parameter::query("delimiter", Kind::Text, help::DELIMITER),
+        Parameter::query("decimal", Kind::Choice(help::MARKS), help::DECIMAL),
+        Parameter::query("dates", Kind::Choice(help::ORDERS), help::DATES),
+        Parameter::query("columns", Kind::Text, help::COLUMNS),
+        Parameter::query("sheet", Kind::Text, help::SHEET),
     ],
     Reply::json::<ImportReply>("The numbers and sums of the payouts."),
     |call| Box::pin(import_list(call)),
@@ -186,6 +193,7 @@ async fn import_list(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem>
         on: parameter(&mut query, "on")?,
         is_only_new: query.switch("only_new")?,
         is_dry_run: query.switch("dry_run")?,
+        table: holdfast_tabular::Options::parse(|name| query.text(name), Problem::bad_request)?,
     };
     query.finish()?;
     let (bytes, books) = (uploaded(&mut call).await?, books(call.parts)?.clone());

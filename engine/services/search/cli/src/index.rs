@@ -15,7 +15,7 @@ use holdfast_search::{
         Create, CreateRequest, IndexReply, IndexRequest, Put, Show, Writes, WritesReply,
         WritesRequest,
     },
-    import::{Format, Known, MAX_FILE_BYTES, decode},
+    import::{Format, Known, MAX_FILE_BYTES, decode_found, decode_named},
 };
 use http::Method;
 use indicatif::ProgressBar;
@@ -33,7 +33,7 @@ const TOLD: u64 = 100;
 
 /// Add the documents in files or folders to an index
 ///
-/// Each row of a CSV file and each object of a JSON file is a document. Any other text, Markdown or HTML file is one document.
+/// Each row of a CSV or xlsx file and each object of a JSON file is a document. Any other text, Markdown or HTML file is one document.
 /// A document replaces the one with the same id.
 #[derive(Debug, Args)]
 pub struct Index {
@@ -54,9 +54,8 @@ pub struct Index {
     /// The type of a field, in place of a guess: text, keyword, long, double, date or boolean
     #[arg(long = "type", value_name = "FIELD=TYPE")]
     types: Vec<String>,
-    /// The order of day and month in dates such as 1/2/2027 [default: the one that fits all dates]
-    #[arg(long, value_parser = ["dmy", "mdy"])]
-    dates: Option<String>,
+    #[command(flatten)]
+    options: holdfast_tabular::Options,
 }
 
 /// An import under way.
@@ -86,7 +85,7 @@ impl Index {
         let known = Known {
             index: self.index.clone(),
             fields: self.open(&client).await?.fields,
-            is_day_first: self.dates.as_ref().map(|order| order == "dmy"),
+            is_day_first: None,
         };
         let (written, progress) = (WritesReply::default(), progress());
         let mut import = Import {
@@ -169,12 +168,14 @@ impl Import<'_> {
     async fn add_file(&mut self, file: &Path) -> Result<(), Failure> {
         let name = file.strip_prefix(".").unwrap_or(file).display().to_string();
         self.progress.set_message(name.clone());
+        let is_named = self.asked.paths.iter().any(|named| named == file);
+        let decode = if is_named { decode_named } else { decode_found };
         match read_input(file, MAX_FILE_BYTES)
             .map_err(|error| error.to_string())
-            .and_then(decode)
+            .and_then(|bytes| decode(bytes, &self.asked.options))
         {
             Ok(Some(text)) => self.add_text(&name, &text).await?,
-            Ok(None) if self.asked.paths.iter().any(|named| named == file) => {
+            Ok(None) if is_named => {
                 self.refuse(&name, "it is not text; save it as CSV, JSON or plain text")
             }
             Ok(None) => self.skipped += 1,
@@ -185,9 +186,9 @@ impl Import<'_> {
 
     async fn add_text(&mut self, name: &str, text: &str) -> Result<(), Failure> {
         let format = self.asked.format(name, text);
-        let mut read = format.read(name, text, &self.known);
+        let mut read = format.read_with(name, text, &self.known, &self.asked.options);
         if !read.mappings.is_empty() && self.learn_fields().await? {
-            read = format.read(name, text, &self.known);
+            read = format.read_with(name, text, &self.known, &self.asked.options);
         }
         self.define(read.mappings).await?;
         read.doubts

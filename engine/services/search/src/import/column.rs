@@ -5,31 +5,23 @@ use holdfast_fulltext::{
     date::{DateFormat, Rounding, Zone},
     options::excerpt,
 };
+use holdfast_tabular::{DateOrder, Day, Mark, Options, currency_sign, is_code, is_missing};
 use serde_json::{Value, json};
 
-/// Cells that stand for no value, in a column that is not text.
-const BLANKS: [&str; 12] = [
-    "#div/0!", "#ref!", "#value!", "-", "–", "n/a", "na", "nan", "null", "none", "#n/a", "\\n",
-];
-const DAYS: [&str; 11] = [
-    "yyyy-M-d",
-    "yyyy/M/d",
-    "d.M.yyyy",
-    "d/M/yyyy",
-    "M/d/yyyy",
-    "d-M-yyyy",
-    "d MMM yyyy",
-    "d-MMM-yyyy",
-    "d MMMM yyyy",
-    "MMM d, yyyy",
-    "MMMM d, yyyy",
-];
+/// The times that may follow a date, once that is rewritten with its year first.
+const TIMES: &str =
+    "iso8601||yyyy-M-d||yyyy-M-d H:mm||yyyy-M-d H:mm:ssXXX||yyyy-M-d H:mm:ss.SSSXXX";
 
 enum Reading {
     Boolean,
     /// With this mark before the fraction.
-    Number(char),
-    Date(DateFormat),
+    Number(Mark),
+    Date {
+        order: DateOrder,
+        /// The order of dates with points.
+        dotted: DateOrder,
+        format: DateFormat,
+    },
 }
 
 impl Reading {
@@ -40,11 +32,20 @@ impl Reading {
                 .find(|word| word.eq_ignore_ascii_case(cell))
                 .map(str::to_owned),
             Reading::Number(mark) => number(cell, *mark),
-            Reading::Date(format) => {
+            Reading::Date {
+                order,
+                dotted,
+                format,
+            } => {
+                let rewritten = Day::split_prefix(cell).and_then(|(day, time)| {
+                    let order = if day.is_dotted { dotted } else { order };
+                    Some(format!("{}{time}", day.date(Some(*order))?))
+                });
+                let text = rewritten.as_deref().unwrap_or(cell);
                 let date = format
-                    .read(cell, &Zone::UTC, Rounding::Down)
+                    .read(text, &Zone::UTC, Rounding::Down)
                     .ok()
-                    .filter(|_| cell.len() > 7)?;
+                    .filter(|_| text.len() > 7)?;
                 Some(format!(
                     "\"{}\"",
                     format
@@ -59,29 +60,16 @@ impl Reading {
         match self {
             Reading::Boolean => kind == "boolean",
             Reading::Number(_) => kind == "double" || super::WHOLE.contains(&kind),
-            Reading::Date(_) => kind == "date",
+            Reading::Date { .. } => kind == "date",
         }
     }
 }
 
-/// Reads a number whose thousands may be grouped. One with a leading zero or a plus is a code, and no number.
-fn number(cell: &str, mark: char) -> Option<String> {
-    let (whole, fraction) = cell
-        .split_once(mark)
-        .map_or((cell, String::new()), |(whole, fraction)| {
-            (whole, format!(".{fraction}"))
-        });
-    let groups: Vec<&str> = whole
-        .split([',', '.', '\'', '\u{a0}', '\u{202f}'])
-        .collect();
-    let is_grouped = (1..=3).contains(&groups[0].trim_start_matches('-').len())
-        && groups[1..].iter().all(|group| group.len() == 3);
-    let json = groups.concat() + &fraction;
-    let number: serde_json::Number = json
-        .parse()
-        .ok()
-        .filter(|_| groups.len() == 1 || is_grouped)?;
-    (number.is_i64() || !fraction.is_empty() || json[1..].contains(['+', '-'])).then_some(json)
+/// Returns the JSON of a number, unless the cell is more likely a code.
+fn number(cell: &str, mark: Mark) -> Option<String> {
+    let json = holdfast_tabular::number(cell, mark).filter(|json| !is_code(cell, json))?;
+    let number: serde_json::Number = json.parse().ok()?;
+    (number.is_i64() || json[1..].contains(['.', '+', '-'])).then(|| json.into_owned())
 }
 
 pub(super) struct Column {
@@ -99,28 +87,32 @@ pub(super) struct Column {
     misfit: String,
     /// The number of cells that are mostly digits, less that of the others.
     digits: i64,
+    /// The first cell with a currency sign.
+    first_amount: Option<String>,
 }
 
 impl Column {
-    pub fn new(name: String, separator: u8, known: &Known) -> Column {
-        let marks = if separator == b';' {
-            [',', '.']
-        } else {
-            ['.', ',']
-        };
-        let with_times =
-            |day| format!("iso8601||{day}||{day} H:mm||{day} H:mm:ssXXX||{day} H:mm:ss.SSSXXX");
-        let excluded = known
-            .is_day_first
-            .map(|is_day_first| if is_day_first { "M/d/yyyy" } else { "d/M/yyyy" });
-        let dates = DAYS
-            .iter()
-            .filter(|day| Some(**day) != excluded)
-            .filter_map(|day| DateFormat::new(&with_times(day)).ok())
-            .map(Reading::Date);
+    pub fn new(name: String, separator: u8, known: &Known, options: &Options) -> Column {
+        let customary = Mark::customary(separator);
+        let marks = options
+            .decimal
+            .map_or(vec![customary, customary.other()], |mark| vec![mark]);
+        let requested = options.dates.or(match known.is_day_first {
+            Some(true) => Some(DateOrder::DayFirst),
+            Some(false) => Some(DateOrder::MonthFirst),
+            None => None,
+        });
+        let orders = requested.map_or(vec![DateOrder::DayFirst, DateOrder::MonthFirst], |order| {
+            vec![order]
+        });
+        let dates = orders.into_iter().map(|order| Reading::Date {
+            order,
+            dotted: requested.unwrap_or(DateOrder::DayFirst),
+            format: DateFormat::new(TIMES).expect("the format is valid"),
+        });
         let readings = [Reading::Boolean]
             .into_iter()
-            .chain(marks.map(Reading::Number))
+            .chain(marks.into_iter().map(Reading::Number))
             .chain(dates);
         let readings = readings
             .filter(|reading| {
@@ -139,11 +131,12 @@ impl Column {
             is_ambiguous: false,
             misfit: String::new(),
             digits: 0,
+            first_amount: None,
         }
     }
 
     pub fn see(&mut self, cell: &str) {
-        if is_blank(cell) {
+        if is_missing(cell) {
             return;
         }
         self.digits += if cell.len() < 40
@@ -156,10 +149,15 @@ impl Column {
         if self.readings.is_empty() {
             return;
         }
+        // Amounts in two currencies cannot be compared.
+        let has_other_currency = currency_sign(cell).is_some_and(|sign| {
+            let first = self.first_amount.get_or_insert_with(|| excerpt(cell));
+            currency_sign(first) != Some(sign)
+        });
         let read: Vec<Option<String>> = self
             .readings
             .iter()
-            .map(|reading| reading.json(cell))
+            .map(|reading| reading.json(cell).filter(|_| !has_other_currency))
             .collect();
         let mut values = read.iter().flatten();
         match values.next() {
@@ -180,7 +178,7 @@ impl Column {
     /// `None` for text. Dates stay text if no cell tells days from months.
     fn reading(&self) -> Option<&Reading> {
         match &self.readings[..] {
-            [Reading::Date(_), _, ..] if self.is_ambiguous => None,
+            [Reading::Date { .. }, _, ..] if self.is_ambiguous => None,
             readings => readings
                 .first()
                 .filter(|_| self.has_values || self.is_known),
@@ -193,13 +191,21 @@ impl Column {
                 "`{}` is no number or date like the others, so all are text; --type changes that",
                 self.misfit
             ),
-            _ if !self.is_ambiguous => return None,
-            [Reading::Date(_), _, ..] => {
+            [Reading::Date { .. }, _, ..] if self.is_ambiguous => {
                 "no date tells days from months, so they stay text; say --dates dmy or --dates mdy"
                     .to_owned()
             }
-            [Reading::Number(mark), _] => {
-                format!("`{mark}` is taken as the decimal mark, though no number proves it")
+            [Reading::Number(mark), _] if self.is_ambiguous => {
+                let mark = mark.as_char();
+                format!(
+                    "`{mark}` is taken as the decimal mark, though no number proves it; see --decimal"
+                )
+            }
+            [Reading::Number(_), ..] => {
+                format!(
+                    "values such as `{}` are numbers, without their currency",
+                    self.first_amount.as_ref()?
+                )
             }
             _ => return None,
         };
@@ -211,8 +217,10 @@ impl Column {
             _ if !self.has_values || self.name == "_id" => return None,
             None => return Some(text_mapping()),
             Some(Reading::Boolean) => "boolean",
-            Some(Reading::Date(_)) => "date",
-            Some(Reading::Number(mark)) if self.marks.contains([*mark, 'e', 'E']) => "double",
+            Some(Reading::Date { .. }) => "date",
+            Some(Reading::Number(mark)) if self.marks.contains([mark.as_char(), 'e', 'E']) => {
+                "double"
+            }
             Some(Reading::Number(_)) => "long",
         };
         Some(json!({"type": kind}))
@@ -221,15 +229,11 @@ impl Column {
     /// The JSON of a cell, unless it has no value.
     pub fn json(&self, cell: &str) -> Option<String> {
         let reading = self.reading();
-        if cell.is_empty() || reading.is_some() && is_blank(cell) {
+        if cell.is_empty() || reading.is_some() && is_missing(cell) {
             return None;
         }
         reading
             .and_then(|reading| reading.json(cell))
             .or_else(|| Some(Value::from(cell).to_string()))
     }
-}
-
-fn is_blank(cell: &str) -> bool {
-    cell.is_empty() || BLANKS.iter().any(|blank| blank.eq_ignore_ascii_case(cell))
 }

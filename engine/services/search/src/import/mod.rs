@@ -5,10 +5,10 @@ mod json;
 mod page;
 mod table;
 
-use encoding_rs::{Encoding, WINDOWS_1252};
 use holdfast_fulltext::source::{self, Scalar, members, object, scalars};
+use holdfast_tabular::{Error, Options};
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, io::Read};
+use std::collections::BTreeMap;
 
 /// The largest file, also after it is unpacked. It is read into memory.
 pub const MAX_FILE_BYTES: u64 = 2 << 30;
@@ -58,40 +58,38 @@ pub struct Records<'a> {
     pub records: Box<dyn Iterator<Item = Record> + Send + 'a>,
 }
 
-/// Unpacks and decodes a file: UTF-8, UTF-16 with its mark, or else Windows-1252. `None`: it is not text.
-pub fn decode(mut bytes: Vec<u8>) -> Result<Option<String>, String> {
-    if bytes.starts_with(&[0x1f, 0x8b]) {
-        let packed = std::mem::take(&mut bytes);
-        let read = flate2::read::MultiGzDecoder::new(&packed[..])
-            .take(MAX_FILE_BYTES + 1)
-            .read_to_end(&mut bytes);
-        read.map_err(|error| format!("it cannot be unpacked: {error}"))?;
+/// Unpacks gzip and decodes a file that was found in a directory. `None`: it is not text.
+pub fn decode(bytes: Vec<u8>) -> Result<Option<String>, String> {
+    decode_found(bytes, &Options::default())
+}
+
+/// Like [`decode`], with options.
+pub fn decode_found(bytes: Vec<u8>, options: &Options) -> Result<Option<String>, String> {
+    if holdfast_tabular::is_archive(&bytes) {
+        return Ok(None);
     }
+    decode_named(bytes, options)
+}
+
+/// Like [`decode_found`], for a file that the user has named. It may also be a zip archive or a workbook.
+pub fn decode_named(bytes: Vec<u8>, options: &Options) -> Result<Option<String>, String> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(format!(
             "it has more than {MAX_FILE_BYTES} bytes, which is the limit; split it"
         ));
     }
-    let text = match Encoding::for_bom(&bytes) {
-        Some((encoding, _)) => encoding.decode(&bytes).0.into_owned(),
-        None if bytes.starts_with(b"%PDF") || bytes.iter().take(8192).any(|byte| *byte == 0) => {
-            return Ok(None);
-        }
-        // Line by line, so that one stray byte does not spoil a file in UTF-8.
-        None => String::from_utf8(bytes).unwrap_or_else(|error| {
-            let lines = error.as_bytes().split_inclusive(|byte| *byte == b'\n');
-            lines
-                .map(|line| {
-                    str::from_utf8(line).map_or_else(|_| WINDOWS_1252.decode(line).0, Into::into)
-                })
-                .collect()
-        }),
-    };
-    Ok(Some(if text.contains('\n') {
-        text
-    } else {
-        text.replace('\r', "\n")
-    }))
+
+    let has_zero = |begin: &[u8]| begin.iter().take(8192).any(|byte| *byte == 0);
+    let is_binary = has_zero(&bytes) && options.encoding.is_none();
+    match holdfast_tabular::read(bytes, &options.with_limit(MAX_FILE_BYTES)) {
+        Ok(text) if has_zero(text.as_bytes()) => Ok(None),
+        Ok(text) if text.contains('\n') => Ok(Some(text)),
+        Ok(text) => Ok(Some(text.replace('\r', "\n"))),
+        Err(Error::Unsupported(..)) => Ok(None),
+        // It only began like UTF-16.
+        Err(Error::Decode(_)) if is_binary => Ok(None),
+        Err(error) => Err(error.to_string()),
+    }
 }
 
 fn extension(name: &str) -> String {
@@ -110,7 +108,7 @@ impl Format {
     /// Tells the format by the name of a file, or else by its first line.
     pub fn of(name: &str, text: &str) -> Format {
         match extension(name).as_str() {
-            "csv" | "tsv" => Format::Csv,
+            "csv" | "tsv" | "xlsx" => Format::Csv,
             "json" | "jsonl" | "ndjson" => Format::Json,
             _ if text
                 .trim_start()
@@ -120,17 +118,34 @@ impl Format {
             {
                 Format::Json
             }
+            "zip" => Format::Csv,
             _ => Format::Text,
         }
     }
 
     /// Reads the documents of the file with this name.
     pub fn read<'a>(self, name: &str, text: &'a str, known: &Known) -> Records<'a> {
+        self.read_with(name, text, known, &Options::default())
+    }
+
+    /// Like [`Format::read`], with options for tables.
+    pub fn read_with<'a>(
+        self,
+        name: &str,
+        text: &'a str,
+        known: &Known,
+        options: &Options,
+    ) -> Records<'a> {
         let mut read = match self {
-            Format::Csv => table::read(text, known),
+            Format::Csv => table::read(text, known, options),
             Format::Json => json::read(text, &known.index),
             Format::Text => page::read(name, text),
         };
+        if self != Format::Csv {
+            let unused = options.reject(&["delimiter", "decimal", "columns"], "JSON or text");
+            read.doubts
+                .extend(unused.err().map(|error| error.to_string()));
+        }
         read.mappings
             .retain(|name, _| !known.fields.contains_key(name));
         let whole: Vec<String> = known

@@ -1,17 +1,13 @@
 //! The search for the header.
 
-use super::split;
 use crate::{
     Fault, Kind, Options,
-    cells::{is_blank, quote, trim},
+    cells::quote,
     columns::{Field, Layout},
-    input::Ending,
     parse_time,
 };
+use holdfast_tabular::{Ending, Extent, Line, Separators, Splitter, top_lines, trim};
 
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// The header is among the first so many lines that are not empty.
-const MAX_TITLES: usize = 50;
 /// A header has at most so many columns, as a spreadsheet does.
 const MAX_COLUMNS: usize = 16_384;
 
@@ -30,32 +26,21 @@ impl Header {
         kind: Kind,
         options: &Options,
         text: &str,
-        declared: Option<u8>,
-    ) -> Option<(Header, split::Extent)> {
-        let mut cells = Vec::new();
-        let candidates = SEPARATORS
-            .into_iter()
-            .chain(declared)
-            .filter_map(|separator| {
-                let extent = split::record(text, separator, Ending::Final, &mut cells).ok()?;
-                if !(2..=MAX_COLUMNS).contains(&cells.len()) {
-                    return None;
-                }
-                let named = cells.iter().rposition(|cell| !cell.text.is_empty())? + 1;
-                let names = cells
-                    .iter()
-                    .map(|cell| cell.unescaped().into_owned())
-                    .collect();
-                let layout = Layout::new(kind, options, names);
-                Some((
-                    Header {
-                        layout,
-                        separator,
-                        named,
-                    },
-                    extent,
-                ))
-            });
+        separators: Separators,
+    ) -> Option<(Header, Extent)> {
+        let splits = separators.split(text);
+        let candidates = splits.filter_map(|split| {
+            if !(2..=MAX_COLUMNS).contains(&split.cells.len()) {
+                return None;
+            }
+            let names = split.cells.iter().map(|cell| cell.unescaped().into_owned());
+            let header = Header {
+                named: split.cells.iter().rposition(|cell| !cell.text.is_empty())? + 1,
+                layout: Layout::new(kind, options, names.collect()),
+                separator: split.separator,
+            };
+            Some((header, split.extent))
+        });
         candidates
             .max_by_key(|(header, _)| (header.layout.missing().is_none(), header.layout.used.len()))
     }
@@ -63,7 +48,9 @@ impl Header {
     /// Returns true if a line has a time, a unit and a name in this header's columns.
     fn fits(&self, line: &str, options: &Options) -> bool {
         let mut cells = Vec::new();
-        let is_record = split::record(line, self.separator, Ending::Final, &mut cells).is_ok();
+        let is_record = Splitter::lenient(self.separator)
+            .row(line, Ending::Final, &mut cells)
+            .is_ok();
         let cell = |field| {
             self.layout
                 .column(field)
@@ -81,8 +68,8 @@ impl Header {
 pub struct Start {
     pub header: Header,
     pub titles: Vec<String>,
-    /// The separator that a line such as `sep=;` names.
-    pub declared: Option<u8>,
+    /// The separators that a further header may have.
+    pub separators: Separators,
     /// The bytes up to the first row.
     pub length: usize,
     /// The line of the first row.
@@ -90,59 +77,40 @@ pub struct Start {
 }
 
 /// Finds the header. Returns `None` if the text has only empty lines.
-pub fn find(kind: Kind, options: &Options, text: &str) -> Result<Option<Start>, Fault> {
-    let (mut at, mut line, mut declared) = (0, 1, None);
-    let mut titles: Vec<(u64, &str)> = Vec::new();
+pub fn find(
+    kind: Kind,
+    options: &Options,
+    delimiter: Option<u8>,
+    text: &str,
+) -> Result<Option<Start>, Fault> {
+    let mut titles: Vec<Line<'_>> = Vec::new();
     let mut nearest: Option<(u64, Layout)> = None;
-    while at < text.len() && titles.len() < MAX_TITLES {
-        let rest = &text[at..];
-        let end = rest.find(['\n', '\r']).unwrap_or(rest.len());
-        let content = &rest[..end];
-        if let Some(separator) = declared_separator(content) {
-            declared = Some(separator);
-        } else if !is_empty(content) {
-            match Header::best(kind, options, rest, declared) {
-                Some((header, extent)) if header.layout.missing().is_none() => {
-                    if let Some((line, _)) =
-                        titles.iter().find(|(_, title)| header.fits(title, options))
-                    {
-                        return Err(Fault::of_line(
-                            *line,
-                            "this row is above the header: move the header to the top",
-                        ));
-                    }
-                    let titles = titles
-                        .iter()
-                        .map(|(_, title)| trim(title).to_owned())
-                        .collect();
-                    return Ok(Some(Start {
-                        header,
-                        titles,
-                        declared,
-                        length: at + extent.length,
-                        line: line + extent.lines,
-                    }));
+    for line in top_lines(text, Separators::new(delimiter)) {
+        let most_used = nearest.as_ref().map_or(0, |(_, near)| near.used.len());
+        match Header::best(kind, options, line.rest, line.separators) {
+            Some((header, extent)) if header.layout.missing().is_none() => {
+                if let Some(row) = titles.iter().find(|title| header.fits(title.text, options)) {
+                    let reason = "this row is above the header: move the header to the top";
+                    return Err(Fault::of_line(row.number, reason));
                 }
-                Some((header, _))
-                    if header.layout.used.len()
-                        > nearest.as_ref().map_or(0, |(_, near)| near.used.len()) =>
-                {
-                    nearest = Some((line, header.layout));
-                }
-                _ => {}
+                return Ok(Some(Start {
+                    header,
+                    titles: titles.iter().map(|title| trim(title.text).into()).collect(),
+                    separators: line.separators,
+                    length: line.offset + extent.length,
+                    line: line.number + extent.lines,
+                }));
             }
-            titles.push((line, content));
+            Some((header, _)) if header.layout.used.len() > most_used => {
+                nearest = Some((line.number, header.layout));
+            }
+            _ => {}
         }
-        at += end
-            + if rest[end..].starts_with("\r\n") {
-                2
-            } else {
-                1
-            };
-        line += 1;
+        titles.push(line);
     }
+
     match titles.first() {
-        Some(&(line, first)) => Err(no_header(kind, nearest, line, first)),
+        Some(first) => Err(no_header(kind, nearest, first.number, first.text)),
         None => Ok(None),
     }
 }
@@ -166,23 +134,4 @@ fn no_header(kind: Kind, nearest: Option<(u64, Layout)>, line: u64, first: &str)
             "{first} is no header: begin the file with one such as `time,unit,{name}`, or set `columns`"
         ),
     )
-}
-
-/// Reads a line such as `sep=;`.
-pub fn declared_separator(line: &str) -> Option<u8> {
-    let line = line.trim_start_matches(['\u{FEFF}', '"']);
-    let (word, rest) = line
-        .split_at_checked(4)
-        .filter(|(_, rest)| rest.len() <= 64)?;
-    let separator = rest
-        .bytes()
-        .next()
-        .filter(|byte| *byte == b'\t' || (byte.is_ascii_punctuation() && *byte != b'"'))?;
-    (word.eq_ignore_ascii_case("sep=") && is_empty(&rest[1..])).then_some(separator)
-}
-
-/// Returns true for a line with only empty cells, or with a rule such as `---+---`.
-pub fn is_empty(line: &str) -> bool {
-    line.chars()
-        .all(|c| is_blank(c) || ",;|\"-+=:\0".contains(c))
 }

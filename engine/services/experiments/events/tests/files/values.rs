@@ -16,7 +16,6 @@ fn the_usual_spellings_are_read() {
             "39.7|-2|+3|.5|1e3|1.5E-3|0.30000000000000004|1e15",
             "39.7|-2|3|0.5|1000|0.0015|0.30000000000000004|1000000000000000",
         ),
-        ("1.234|5", "1.234|5"),
         ("1.234|39,7", "1234|39.7"),
         ("1,234|39,7", "1.234|39.7"),
         ("1,234|39.7", "1234|39.7"),
@@ -31,6 +30,7 @@ fn the_usual_spellings_are_read() {
             &format!("@ a b {}", expected.replace('|', "|@ a b ")),
         );
     }
+    assert_rows(&file("1.234").replace(';', ","), "{}", "@ a b 1.234");
     assert_rows(&file("1.234"), r#"{"decimal":"comma"}"#, "@ a b 1234");
     assert_rows(&file("1,234"), r#"{"decimal":"point"}"#, "@ a b 1234");
 }
@@ -39,6 +39,7 @@ fn the_usual_spellings_are_read() {
 fn doubtful_values_are_refused() {
     for (values, expected) in [
         ("1,234", "`decimal`"),
+        ("1.234|5", "`decimal`"),
         ("1.234 €", "`decimal`"),
         (
             "39.7|39,7",
@@ -63,7 +64,7 @@ fn doubtful_values_are_refused() {
 
 #[test]
 fn evidence_beyond_the_look_ahead_may_contradict() {
-    let text = file(&format!("1.234|{}39,7", "1|".repeat(200_000)));
+    let text = file(&format!("1.234|{}39,7", "1|".repeat(200_000))).replace(';', "\t");
     assert_refused(
         &text,
         "{}",

@@ -13,7 +13,7 @@ use crate::{
 };
 use holdfast_money::{
     Currency, Date, Number,
-    table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Record, SheetError, Table},
+    table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Options, Record, SheetError, Table},
 };
 use std::{
     cell::OnceCell,
@@ -33,6 +33,7 @@ pub(super) struct Reader<'a> {
     pub table: &'a Table,
     pub columns: Columns<'a>,
     usual: &'a [Currency],
+    options: &'a Options,
     /// The one currency that the titles name.
     titled: Option<Currencies>,
     marks: OnceCell<Marks>,
@@ -46,7 +47,11 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(table: &'a Table, usual: &'a [Currency]) -> Result<Reader<'a>> {
+    pub fn new(
+        table: &'a Table,
+        usual: &'a [Currency],
+        options: &'a Options,
+    ) -> Result<Reader<'a>> {
         let titles = table.titles.iter().flat_map(Record::filled);
         let words = titles.flat_map(|title| title.split([' ', '(', ')', ':', ',', '.']));
         let named: BTreeSet<&str> = words.filter(|word| COMMON.contains(word)).collect();
@@ -54,6 +59,7 @@ impl<'a> Reader<'a> {
             table,
             columns: Columns::choose(table)?,
             usual,
+            options,
             titled: named
                 .first()
                 .filter(|_| named.len() == 1)
@@ -80,7 +86,10 @@ impl<'a> Reader<'a> {
         }
         if let Some(&column) = reader.columns.all(Role::Date).first() {
             for text in table.rows.iter().filter_map(|row| cell(row, column)) {
-                reader.days.entry(text).or_insert_with(|| Day::parse(text));
+                reader
+                    .days
+                    .entry(text)
+                    .or_insert_with(|| Day::parse_in(text, options.dates));
             }
             reader.order = reader.date_order(column);
         }
@@ -107,8 +116,9 @@ impl<'a> Reader<'a> {
     }
 
     fn marks(&self) -> &Marks {
-        self.marks
-            .get_or_init(|| Marks::of(self.table, [self.columns.amount]))
+        self.marks.get_or_init(|| {
+            Marks::of(self.table, [self.columns.amount]).requiring(self.options.decimal)
+        })
     }
 
     /// Returns the filled cells of a role, each after its column.
@@ -306,7 +316,10 @@ None => Ok(()),
                 (has_comma && text.starts_with(['$', '£'])).then_some(Mark::Point)
             }
         };
-        let sure = figure.value(None).or(figure.value(mark));
+        let sure = match self.options.decimal {
+            Some(requested) => figure.with_mark(requested),
+            None => figure.value(None).or(figure.value(mark)),
+        };
         let number = match sure {
             Some(number) => number,
             None => {
@@ -537,6 +550,7 @@ None => Ok(()),
             Some(Some(date)) => return Ok(Some(date)),
             Some(None) => "may begin with the day or with the month: write dates as 2027-01-31",
             None if Word::of(text) == Some(Word::Now) => return Ok(None),
+            None if Day::parse(text).is_some() => "does not have the order that `dates` names",
             None => "is no date such as 2027-01-31",
         };
         Err(self.table.error(row, column, cause))

@@ -1,0 +1,52 @@
+//! The reasons why a table cannot be read.
+
+use crate::MAX_ROW_BYTES;
+use holdfast_text::DecodeError;
+use std::io;
+
+/// A table cannot be read. The message says what to do.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The source has failed. Invalid text or gzip within a stream has the kind [`io::ErrorKind::InvalidData`].
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The text cannot be decoded.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    /// The file has another format, which is named.
+    #[error("this is {0}, which is not read: {1}")]
+    Unsupported(&'static str, &'static str),
+    /// A zip archive or a workbook is corrupt.
+    #[error("this is an .xlsx or zip file that cannot be read ({0}): save the table as CSV")]
+    Corrupt(String),
+    /// A zip archive has no file, or several.
+    #[error("the zip archive has {0} files: pack only the table, or save it as CSV or .xlsx")]
+    NotOneFile(usize),
+    /// An archive or its content exceeds a limit.
+    #[error("the file exceeds {0} bytes when it is unpacked: split it")]
+    TooLarge(u64),
+    /// The sheet is ambiguous or not found. The text lists those that have cells.
+    #[error("the workbook has the sheets {0}: set `sheet` to one of them")]
+    Sheet(String),
+    /// A quote that opens in this line is not closed.
+    #[error("line {0}: a quote is not closed")]
+    OpenQuote(u64),
+    /// The row that begins in this line exceeds a limit.
+    #[error(
+        "line {0}: the row has more than {MAX_ROW_BYTES} bytes or a million cells; is a quote not closed?"
+    )]
+    RowTooLong(u64),
+    /// An option, its invalid value, and the expected values.
+    #[error("`{0}` must be {2}, not `{1}`")]
+    InvalidOption(&'static str, String, &'static str),
+    /// An option, and the kind of file for which it has no meaning.
+    #[error("`{0}` does not apply to {1}: remove the option")]
+    Inapplicable(&'static str, &'static str),
+    /// `columns` names a column that the file lacks.
+    #[error("`columns` names the column `{0}`, which the file does not have")]
+    UnknownColumn(String),
+    /// `columns` names a field that the importer does not read.
+    #[error("`columns` names the field `{0}`, which is not read: use the name of a known column")]
+    UnknownField(String),
+}

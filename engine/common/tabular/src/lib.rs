@@ -1,0 +1,29 @@
+//! Reads and writes tables: CSV, TSV and xlsx, also in gzip and zip.
+//!
+//! An importer passes its [`Options`] to [`open`] or [`read`] to get text. It finds the separator and the header by their shape
+//! ([`Layout`]) or by the names that it knows ([`top_lines`]), and splits the rows with [`Rows`] or [`Reader`]. [`Numeral`] and [`Day`]
+//! return every reading of a cell; the importer's policy chooses one or rejects the cell.
+
+pub mod help;
+
+mod date;
+mod error;
+mod layout;
+mod number;
+mod options;
+mod rows;
+mod split;
+mod unpack;
+mod workbook;
+mod write;
+
+pub use date::{DateOrder, Day};
+pub use error::Error;
+pub use holdfast_text::{Ending, UTF_8, Window};
+pub use layout::{Layout, Line, Separators, Split, is_empty_line, top_lines};
+pub use number::{Mark, Numeral, currency_sign, is_code, is_gap, is_minus, is_missing, number};
+pub use options::Options;
+pub use rows::{MAX_ROW_BYTES, Reader, Row, Rows};
+pub use split::{Cell, Extent, Form, Splitter, Stop, is_blank, line_breaks, trim};
+pub use unpack::{decode, is_archive, is_packed, open, peek, read, unpack};
+pub use write::{Quoting, RowWriter, write_cell};

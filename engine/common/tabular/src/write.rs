@@ -1,0 +1,98 @@
+//! Writes CSV.
+
+use std::{fmt::Display, io::Write};
+
+/// A spreadsheet takes a cell that begins with `=`, `+`, `-` or `@` for a formula. Some strip a tab or a line break, or convert a full-width
+/// form, before they look.
+const FORMULA_STARTS: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
+
+/// The rule by which cells are quoted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Quoting {
+    /// For programs: only cells that would otherwise be split or trimmed.
+    Minimal,
+    /// For programs: every text, so that none is taken for null.
+    Always,
+    /// For spreadsheets: rows end with CRLF, and a cell that begins like a formula or with an apostrophe gets an apostrophe before it. So
+    /// removing one leading apostrophe always restores the cell. Quotes also hide `;` and tabs, at which a spreadsheet may split.
+    Spreadsheet,
+}
+
+/// Appends one cell.
+#[inline]
+pub fn write_cell(cell: &[u8], separator: u8, quoting: Quoting, out: &mut Vec<u8>) {
+    let is_special = |byte: &u8| [b'"', b'\n', b'\r', separator].contains(byte);
+    let (is_quoted, is_guarded) = match quoting {
+        Quoting::Minimal => (
+            cell.trim_ascii() != cell || cell.iter().any(is_special),
+            false,
+        ),
+        Quoting::Always => (true, false),
+        Quoting::Spreadsheet => {
+            let text = String::from_utf8_lossy(cell);
+            (
+                cell.iter().any(is_special) || text.contains(|c: char| c == ';' || c.is_control()),
+                text.starts_with(FORMULA_STARTS) || text.starts_with('\''),
+            )
+        }
+    };
+
+    out.extend(is_quoted.then_some(b'"'));
+    out.extend(is_guarded.then_some(b'\''));
+    if is_quoted {
+        for part in cell.split_inclusive(|byte| *byte == b'"') {
+            out.extend_from_slice(part);
+            out.extend(part.ends_with(b"\"").then_some(b'"'));
+        }
+        out.push(b'"');
+    } else {
+        out.extend_from_slice(cell);
+    }
+}
+
+/// Appends one row, with commas between its cells.
+pub struct RowWriter<'a> {
+    out: &'a mut Vec<u8>,
+    quoting: Quoting,
+    has_cells: bool,
+}
+
+impl RowWriter<'_> {
+    /// Begins a row.
+    pub fn new(out: &mut Vec<u8>, quoting: Quoting) -> RowWriter<'_> {
+        RowWriter {
+            out,
+            quoting,
+            has_cells: false,
+        }
+    }
+
+    /// Adds a text.
+    pub fn text(&mut self, cell: &str) {
+        self.separate();
+        write_cell(cell.as_bytes(), b',', self.quoting, self.out);
+    }
+
+    /// Adds a number or a time, which needs neither quotes nor escaping. `None` adds an empty cell.
+    pub fn value(&mut self, cell: Option<impl Display>) {
+        self.separate();
+        if let Some(cell) = cell {
+            write!(self.out, "{cell}").expect("writing to memory does not fail");
+        }
+    }
+
+    fn separate(&mut self) {
+        if std::mem::replace(&mut self.has_cells, true) {
+            self.out.push(b',');
+        }
+    }
+
+    /// Ends the row.
+    pub fn end(self) {
+        if self.quoting == Quoting::Spreadsheet {
+            self.out.push(b'\r');
+        }
+        self.out.push(b'\n');
+    }
+}

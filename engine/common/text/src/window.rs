@@ -1,0 +1,151 @@
+//! The decoded text of a stream, a window at a time.
+
+use crate::{DecodeError, Encoding, encoding::Decoder};
+use std::io::{self, BufRead, Read};
+
+/// The size of each read. It is fixed, so that the result does not depend on the chunks in which the source returns its bytes.
+const BLOCK: usize = 256 << 10;
+
+/// Tells whether text follows a window.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ending {
+    /// The source may have more.
+    Open,
+    /// The window reaches the end of the source.
+    Final,
+}
+
+/// A window on the text of a source. As a [`BufRead`], it returns UTF-8.
+///
+/// A [`DecodeError`] is returned as [`io::ErrorKind::InvalidData`].
+pub struct Window<'a> {
+    source: Box<dyn Read + 'a>,
+    /// The bytes that are not yet decoded.
+    raw: Vec<u8>,
+    text: String,
+    /// The length of the consumed part of `text`.
+    start: usize,
+    decoder: Decoder,
+    ending: Ending,
+}
+
+fn invalid(error: DecodeError) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
+}
+
+fn read_block(source: &mut dyn Read, raw: &mut Vec<u8>) -> io::Result<Ending> {
+    let length = source.take(BLOCK as u64).read_to_end(raw)?;
+    Ok(match length {
+        BLOCK => Ending::Open,
+        _ => Ending::Final,
+    })
+}
+
+impl<'a> Window<'a> {
+    /// Reads the first block, in the requested encoding or else in the detected one.
+    pub fn open(
+        mut source: impl Read + 'a,
+        requested: Option<&'static Encoding>,
+    ) -> io::Result<Window<'a>> {
+        let mut raw = Vec::new();
+        let ending = read_block(&mut source, &mut raw)?;
+        let mut window = Window {
+            decoder: Decoder::new(&mut raw, requested).map_err(invalid)?,
+            source: Box::new(source),
+            raw,
+            text: String::new(),
+            start: 0,
+            ending,
+        };
+        window.decode().map(|()| window)
+    }
+
+    /// Returns the text that is not yet consumed.
+    #[inline]
+    pub fn text(&self) -> &str {
+        &self.text[self.start..]
+    }
+
+    /// Tells whether more text may follow.
+    #[inline]
+    pub fn ending(&self) -> Ending {
+        self.ending
+    }
+
+    /// Returns true if some bytes so far were not UTF-8, and were read as Windows-1252 instead.
+    pub fn has_windows_1252(&self) -> bool {
+        self.decoder.has_windows_1252
+    }
+
+    /// Reads blocks until the window has at least `length` bytes, or reaches the end.
+    pub fn fill_to(&mut self, length: usize) -> io::Result<()> {
+        self.text.drain(..std::mem::take(&mut self.start));
+        while self.ending == Ending::Open && self.text.len() < length {
+            self.ending = read_block(&mut self.source, &mut self.raw)?;
+            self.decode()?;
+        }
+        Ok(())
+    }
+
+    /// Adds text. The window doubles, so that a caller that scans it again each time needs linear time.
+    pub fn fill(&mut self) -> io::Result<()> {
+        self.fill_to(2 * self.text().len() + 1)
+    }
+
+    fn decode(&mut self) -> io::Result<()> {
+        let is_last = self.ending == Ending::Final;
+        let decoded = self.decoder.decode(&mut self.raw, is_last, &mut self.text);
+        decoded.map_err(invalid)
+    }
+}
+
+impl Read for Window<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.fill_buf()?.read(buffer)?;
+        self.consume(length);
+        Ok(length)
+    }
+}
+
+impl BufRead for Window<'_> {
+    #[inline]
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        if self.start == self.text.len() {
+            self.fill()?;
+        }
+        Ok(&self.text.as_bytes()[self.start..])
+    }
+
+    #[inline]
+    fn consume(&mut self, length: usize) {
+        self.start += length;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::{Rng, SeedableRng, seq::IndexedRandom};
+
+    #[test]
+    fn a_block_may_end_within_any_character() {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(60);
+        for round in 0..24 {
+            let letters = &["ü", "€", "😀", "a", "\n"][..4 + round % 2];
+            let mut text = "a".repeat(BLOCK - rng.random_range(0..9));
+            text.extend((0..20).map(|_| *letters.choose(&mut rng).unwrap()));
+            let bytes = match round % 3 {
+                0 => text[BLOCK / 2..]
+                    .encode_utf16()
+                    .flat_map(u16::to_le_bytes)
+                    .collect(),
+                _ => text.clone().into_bytes(),
+            };
+
+            let streamed = io::read_to_string(Window::open(&bytes[..], None).unwrap()).unwrap();
+            assert!(streamed == crate::decode(&bytes), "round {round}");
+            assert!(text.ends_with(&streamed), "round {round}");
+        }
+    }
+}
