@@ -1,7 +1,7 @@
 //! The interface between services and their clients.
 //!
 //! [`Server`] answers HTTP requests over a [`Host`](holdfast_host::Host), and [`Dispatcher`] finds and runs the operation. A
-//! service declares each operation once, as a [`Typed`] one; route, OpenAPI entry, scope, audit entry and client call follow
+//! service declares each operation once, with [`operations!`]; route, OpenAPI entry, scope, audit entry and client call follow
 //! from the declaration. All services share the conventions: refusals are [`Problem`] documents (RFC 9457), lists come in
 //! [pages](page), an [`Idempotency-Key`](idempotency) marks a retry, an [entity tag](conditional) a version, and [`Scope`]s
 //! say who may do what.
@@ -15,6 +15,7 @@ pub mod call;
 pub mod client;
 pub mod conditional;
 mod consistency;
+mod declare;
 mod disk_group;
 mod dispatcher;
 pub mod events;
@@ -73,5 +74,5 @@ pub use server::{Handler, HttpLimits, Server, ServerStats};
 pub use socket::{Socket, is_wanted as wants_socket};
 pub use time::{http_date, parse_rfc3339, rfc3339};
 pub use tls::{Acceptor, TlsAcceptor, TlsConnector, TlsError};
-pub use typed::{Answer, Asked, Carrying, Typed};
+pub use typed::{Answer, Asked, Carrying, HandlerResult, Typed};
 pub use value::Value;

@@ -1,8 +1,9 @@
 //! The operations on the audit log and on dead letters, which all services with tables share.
 
 use crate::{
-    Answer, Asked, Carrying, Problem, ProblemKind as P, Scope, Typed, Value,
+    Answer, Asked, HandlerResult, Problem, ProblemKind as P, Scope, Typed, Value,
     backend::READ,
+    operations,
     page::{ListRequest, Position},
     table::{Operation, Path, Reply, Service},
     time,
@@ -121,91 +122,90 @@ impl Position for LettersPosition {
     const LIST: u8 = 5;
 }
 
-/// Lists the audit log.
-pub struct ListAudit;
+operations! {
+    /// Lists the audit log.
+    ListAudit: ListRequest => AuditReply, at "/v1/audit", by list_audit,
+        Operation::read::<Self>(
+            "listAudit",
+            Scope::ADMIN,
+            "List who changed what in the tables, the newest first",
+            "A page of the audit log.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ]);
 
-impl Typed for ListAudit {
-    type Request = ListRequest;
-    type Reply = AuditReply;
+    /// Lists dead letters.
+    ListDeadLetters: ListRequest => DeadLettersReply, at "/v1/outbox/dead-letters", by list_dead_letters,
+        Operation::read::<Self>(
+            "listDeadLetters",
+            Scope::ADMIN,
+            "List what was to be done outside and was given up, the newest first",
+            "A page of dead letters.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ]);
 
-    const PATH: &'static str = "/v1/audit";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "listAudit",
-        Scope::ADMIN,
-        "List who changed what in the tables, the newest first",
-        "A page of the audit log.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ]);
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, AuditReply> {
-        Box::pin(async move {
-            let read = |reader: Reader<'_>, from: Option<AuditPosition>, limit| {
-                audit_entries(reader, from.map(|from| from.before), limit)
-            };
-            let position = |last: &holdfast_tables::AuditEntry| AuditPosition { before: last.id };
-            let (found, next) = asked
-                .list(&request, MAX_RECORDS - 1, read, position)
-                .await?;
-            let entries = found.into_iter().map(|entry| AuditEntry {
-                id: entry.id,
-                index: entry.index,
-                time: time::format(entry.time),
-                actor: entry.actor,
-                service: entry.service,
-                operation: entry.operation,
-                resource: entry.resource,
-                outcome: entry.outcome,
-            });
-            let reply = AuditReply {
-                entries: entries.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+    /// Retries a dead letter.
+    Revive: ReviveRequest => (), at "/v1/outbox/dead-letters/{id}/revive", by revive,
+        Operation::change::<Self>(
+            Method::POST,
+            "reviveDeadLetter",
+            Scope::ADMIN,
+            "Try again what was given up",
+            Reply::nothing("It is tried again, under another id."),
+        )
+        .taking(&[])
+        .refusing(&[UNNAMED]);
 }
 
-/// Lists dead letters.
-pub struct ListDeadLetters;
+async fn list_audit(asked: Asked<'_>, request: ListRequest) -> HandlerResult<AuditReply> {
+    let read = |reader: Reader<'_>, from: Option<AuditPosition>, limit| {
+        audit_entries(reader, from.map(|from| from.before), limit)
+    };
+    let position = |last: &holdfast_tables::AuditEntry| AuditPosition { before: last.id };
+    let (found, next) = asked
+        .list(&request, MAX_RECORDS - 1, read, position)
+        .await?;
+    let entries = found.into_iter().map(|entry| AuditEntry {
+        id: entry.id,
+        index: entry.index,
+        time: time::format(entry.time),
+        actor: entry.actor,
+        service: entry.service,
+        operation: entry.operation,
+        resource: entry.resource,
+        outcome: entry.outcome,
+    });
+    let reply = AuditReply {
+        entries: entries.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-impl Typed for ListDeadLetters {
-    type Request = ListRequest;
-    type Reply = DeadLettersReply;
-
-    const PATH: &'static str = "/v1/outbox/dead-letters";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "listDeadLetters",
-        Scope::ADMIN,
-        "List what was to be done outside and was given up, the newest first",
-        "A page of dead letters.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ]);
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, DeadLettersReply> {
-        Box::pin(async move {
-            let read = |reader: Reader<'_>, from: Option<LettersPosition>, limit| {
-                dead_letters(reader, from.map(|from| from.before), limit)
-            };
-            let position = |last: &holdfast_tables::DeadLetter| LettersPosition { before: last.id };
-            let (found, next) = asked
-                .list(&request, MAX_RECORDS - 1, read, position)
-                .await?;
-            let letters = found.into_iter().map(|letter| DeadLetter {
-                id: letter.id,
-                service: letter.service,
-                lane: letter.lane,
-                attempts: letter.attempts,
-                reason: letter.reason,
-                died: time::format(letter.died),
-                payload: Value(letter.payload),
-            });
-            let reply = DeadLettersReply {
-                letters: letters.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+async fn list_dead_letters(
+    asked: Asked<'_>,
+    request: ListRequest,
+) -> HandlerResult<DeadLettersReply> {
+    let read = |reader: Reader<'_>, from: Option<LettersPosition>, limit| {
+        dead_letters(reader, from.map(|from| from.before), limit)
+    };
+    let position = |last: &holdfast_tables::DeadLetter| LettersPosition { before: last.id };
+    let (found, next) = asked
+        .list(&request, MAX_RECORDS - 1, read, position)
+        .await?;
+    let letters = found.into_iter().map(|letter| DeadLetter {
+        id: letter.id,
+        service: letter.service,
+        lane: letter.lane,
+        attempts: letter.attempts,
+        reason: letter.reason,
+        died: time::format(letter.died),
+        payload: Value(letter.payload),
+    });
+    let reply = DeadLettersReply {
+        letters: letters.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
 }
 
 /// Refusals of a command that takes no `Idempotency-Key`.
@@ -227,38 +227,17 @@ pub struct ReviveRequest {
     pub id: i64,
 }
 
-/// Retries a dead letter.
-pub struct Revive;
-
-impl Typed for Revive {
-    type Request = ReviveRequest;
-    type Reply = ();
-
-    const PATH: &'static str = "/v1/outbox/dead-letters/{id}/revive";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "reviveDeadLetter",
-        Scope::ADMIN,
-        "Try again what was given up",
-        Reply::nothing("It is tried again, under another id."),
-    )
-    .taking(&[])
-    .refusing(&[UNNAMED]);
-
-    fn carry_out(asked: Asked<'_>, ReviveRequest { id }: ReviveRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            // To revive it twice is to be told that it is not there.
-            let caller = asked.caller.map(|caller| Caller {
-                idempotency: None,
-                ..caller
-            });
-            asked.backend.begin_proposal()?;
-            let revived = asked.backend.tables.revive(id, caller).await;
-            if !revived.map_err(|error| asked.backend.not_carried_out(error))? {
-                let detail = format!("there is no dead letter {id}");
-                return Err(Problem::new(P::NotFound, detail));
-            }
-            Ok(().into())
-        })
+async fn revive(asked: Asked<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
+    // To revive it twice is to be told that it is not there.
+    let caller = asked.caller.map(|caller| Caller {
+        idempotency: None,
+        ..caller
+    });
+    asked.backend.begin_proposal()?;
+    let revived = asked.backend.tables.revive(id, caller).await;
+    if !revived.map_err(|error| asked.backend.not_carried_out(error))? {
+        let detail = format!("there is no dead letter {id}");
+        return Err(Problem::new(P::NotFound, detail));
     }
+    Ok(().into())
 }

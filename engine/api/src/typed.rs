@@ -50,8 +50,21 @@ pub trait Typed: Sized + 'static {
     fn carry_out(asked: Asked<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
 }
 
+/// The result of an operation's handler.
+pub type HandlerResult<T> = Result<Answer<T>, Problem>;
+
 /// An answer under way.
 pub type Carrying<'a, T> = BoxFuture<'a, Result<Answer<T>, Problem>>;
+
+/// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
+#[doc(hidden)]
+pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
+    asked: Asked<'a>,
+    request: Q,
+    handler: impl FnOnce(Asked<'a>, Q) -> F,
+) -> Carrying<'a, R> {
+    Box::pin(handler(asked, request))
+}
 
 /// The context of a call: the caller, and the parts of the node.
 pub struct Asked<'a> {

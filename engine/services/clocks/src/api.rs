@@ -9,8 +9,9 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Scope, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
+    operations,
     page::{ListRequest, Position},
     table::{Operation, Reply, Service},
     time, typed_paths,
@@ -75,37 +76,108 @@ pub struct KeysReply {
     pub next: Option<String>,
 }
 
-/// Lists the keys that have values.
-pub struct Keys;
-
-impl Typed for Keys {
-    type Request = ListRequest;
-    type Reply = KeysReply;
-
-    const PATH: &'static str = "/v1/clocks/keys";
-    const OPERATION: Operation =
+operations! {
+    /// Lists the keys that have values.
+    Keys: ListRequest => KeysReply, at "/v1/clocks/keys", by keys,
         Operation::read::<Self>("clocksKeys", READS, "List the keys", "A page of keys.")
             .refusing(&[&[P::InvalidCursor], READ])
             .verb("keys", &[]);
 
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, KeysReply> {
-        Box::pin(async move {
-            let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
-                let after = from.map_or_else(String::new, |KeyPosition(key)| key);
-                service::keys(reader, &after, limit)
-            };
-            let position = |key: &String| KeyPosition(key.clone());
-            let found = asked
-                .list(&request, service::MAX_KEYS, read, position)
-                .await?;
-            let (keys, next) = found;
-            let reply = KeysReply {
-                keys,
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+    /// Reads the values of a key.
+    Get: GetRequest => KeyReply, at "/v1/clocks/keys/{+key}", by get,
+        Operation::read::<Self>("clocksGet", READS, "Read the values of a key", "The values.")
+            .verb("get", &[]),
+        show: show_get;
+
+    /// Writes a value.
+    Put: PutRequest => WrittenReply, at Get::PATH, by put,
+        Operation::change::<Self>(
+            Method::PUT,
+            "clocksPut",
+            WRITES,
+            "Write a value; it replaces those that its author has read",
+            Reply::json::<WrittenReply>("It is written."),
+        )
+        .with_body::<Self>("The value, and what its author has read.")
+        .refusing(&[&[P::QuotaReached], COMMAND])
+        .verb("put", &[("value", "")]);
+
+    /// Deletes the values that the author has read.
+    Delete: DeleteRequest => WrittenReply, at Get::PATH, by delete,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "clocksDelete",
+            WRITES,
+            "Delete the values that were read",
+            Reply::json::<WrittenReply>("They are deleted."),
+        )
+        .verb("delete", &[]);
+
+    /// Replaces the values of a key by one.
+    Resolve: ResolveRequest => WrittenReply, at Get::PATH, by handle_resolve,
+        Operation::change::<Self>(
+            Method::POST,
+            "clocksResolve",
+            WRITES,
+            "Replace the values of a key by one",
+            Reply::json::<WrittenReply>("Values that are written meanwhile stay."),
+        )
+        .with_body::<Self>("The rule.")
+        .refusing(&[&[P::NotFound, P::WrongStatus], READ, COMMAND])
+        .verb("resolve", &[("rule", "")]);
+
+    /// Adds events to a log.
+    Record: RecordRequest => RecordedReply, at "/v1/clocks/logs/{log}/events", by record,
+        Operation::change::<Self>(
+            Method::POST,
+            "clocksRecord",
+            WRITES,
+            "Add events of another system, with their vector clocks",
+            Reply::json::<RecordedReply>("They are recorded."),
+        )
+        .with_body::<Self>("The events, in any order.")
+        .refusing(&[&[P::WrongStatus], COMMAND])
+        .verb("record", &[("events", "")]);
+
+    /// Lists the events of a log.
+    List: EventsRequest => EventsReply, at Record::PATH, by list,
+        Operation::read::<Self>(
+            "clocksEvents",
+            READS,
+            "List the events of a log, each after its causes",
+            "A page of events.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ])
+        .verb("log", &[]),
+        show: show_list;
+
+    /// Says whether one event can have caused another.
+    Order: OrderRequest => OrderReply, at "/v1/clocks/logs/{log}/order", by order,
+        Operation::read::<Self>(
+            "clocksOrder",
+            READS,
+            "Say whether one event can have caused another",
+            "Their order.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("order", &[("first", ""), ("second", "")]);
+}
+
+async fn keys(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+    let read = |reader: Reader<'_>, from: Option<KeyPosition>, limit| {
+        let after = from.map_or_else(String::new, |KeyPosition(key)| key);
+        service::keys(reader, &after, limit)
+    };
+    let position = |key: &String| KeyPosition(key.clone());
+    let found = asked
+        .list(&request, service::MAX_KEYS, read, position)
+        .await?;
+    let (keys, next) = found;
+    let reply = KeysReply {
+        keys,
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
 }
 
 /// Names a key.
@@ -143,42 +215,23 @@ pub struct ValueReply {
     pub written_at: String,
 }
 
-/// Reads the values of a key.
-pub struct Get;
+async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<KeyReply> {
+    let found = read(&asked, &request.key, request.consistency).await?;
+    let values = found.values().iter().map(|(_, stored)| told(stored));
+    Ok(Answer::from(KeyReply {
+        values: values.collect(),
+        context: token::encode(request.key.as_bytes(), &found.context()),
+    }))
+}
 
-impl Typed for Get {
-    type Request = GetRequest;
-    type Reply = KeyReply;
-
-    const PATH: &'static str = "/v1/clocks/keys/{+key}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "clocksGet",
-        READS,
-        "Read the values of a key",
-        "The values.",
-    )
-    .verb("get", &[]);
-
-    fn show(reply: &KeyReply) -> String {
-        let mut text: String = reply
-            .values
-            .iter()
-            .map(|one| format!("{}\n", one.value))
-            .collect();
-        let _ = writeln!(text, "context {}", reply.context);
-        text
-    }
-
-    fn carry_out(asked: Asked<'_>, request: GetRequest) -> Carrying<'_, KeyReply> {
-        Box::pin(async move {
-            let found = read(&asked, &request.key, request.consistency).await?;
-            let values = found.values().iter().map(|(_, stored)| told(stored));
-            Ok(Answer::from(KeyReply {
-                values: values.collect(),
-                context: token::encode(request.key.as_bytes(), &found.context()),
-            }))
-        })
-    }
+fn show_get(reply: &KeyReply) -> String {
+    let mut text: String = reply
+        .values
+        .iter()
+        .map(|one| format!("{}\n", one.value))
+        .collect();
+    let _ = writeln!(text, "context {}", reply.context);
+    text
 }
 
 async fn read(asked: &Asked<'_>, key: &str, consistency: Consistency) -> Result<Values, Problem> {
@@ -227,42 +280,20 @@ pub struct WrittenReply {
     pub context: Option<String>,
 }
 
-/// Writes a value.
-pub struct Put;
-
-impl Typed for Put {
-    type Request = PutRequest;
-    type Reply = WrittenReply;
-
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "clocksPut",
-        WRITES,
-        "Write a value; it replaces those that its author has read",
-        Reply::json::<WrittenReply>("It is written."),
-    )
-    .with_body::<Self>("The value, and what its author has read.")
-    .refusing(&[&[P::QuotaReached], COMMAND])
-    .verb("put", &[("value", "")]);
-
-    fn carry_out(asked: Asked<'_>, request: PutRequest) -> Carrying<'_, WrittenReply> {
-        Box::pin(async move {
-            let bytes = match request.is_base64 {
-                true => BASE64.decode(&request.value),
-                false => Ok(request.value.into_bytes()),
-            };
-            let bytes = bytes.map_err(|error| Problem::bad_request(format!("value: {error}")))?;
-            let value = Stored {
-                bytes,
-                content_type: request.content_type.unwrap_or("text/plain".to_owned()),
-                headers: Vec::new(),
-                written_at: 0,
-            };
-            let context = context(&request.key, request.context.as_deref())?;
-            write(asked, request.key, context, Some(value)).await
-        })
-    }
+async fn put(asked: Asked<'_>, request: PutRequest) -> HandlerResult<WrittenReply> {
+    let bytes = match request.is_base64 {
+        true => BASE64.decode(&request.value),
+        false => Ok(request.value.into_bytes()),
+    };
+    let bytes = bytes.map_err(|error| Problem::bad_request(format!("value: {error}")))?;
+    let value = Stored {
+        bytes,
+        content_type: request.content_type.unwrap_or("text/plain".to_owned()),
+        headers: Vec::new(),
+        written_at: 0,
+    };
+    let context = context(&request.key, request.context.as_deref())?;
+    write(asked, request.key, context, Some(value)).await
 }
 
 /// Reads the context that a client sends back.
@@ -313,29 +344,9 @@ pub struct DeleteRequest {
     pub context: String,
 }
 
-/// Deletes the values that the author has read.
-pub struct Delete;
-
-impl Typed for Delete {
-    type Request = DeleteRequest;
-    type Reply = WrittenReply;
-
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "clocksDelete",
-        WRITES,
-        "Delete the values that were read",
-        Reply::json::<WrittenReply>("They are deleted."),
-    )
-    .verb("delete", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: DeleteRequest) -> Carrying<'_, WrittenReply> {
-        Box::pin(async move {
-            let context = context(&request.key, Some(&request.context))?;
-            write(asked, request.key, context, None).await
-        })
-    }
+async fn delete(asked: Asked<'_>, request: DeleteRequest) -> HandlerResult<WrittenReply> {
+    let context = context(&request.key, Some(&request.context))?;
+    write(asked, request.key, context, None).await
 }
 
 /// How several values become one.
@@ -362,33 +373,11 @@ pub struct ResolveRequest {
     pub rule: Rule,
 }
 
-/// Replaces the values of a key by one.
-pub struct Resolve;
-
-impl Typed for Resolve {
-    type Request = ResolveRequest;
-    type Reply = WrittenReply;
-
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "clocksResolve",
-        WRITES,
-        "Replace the values of a key by one",
-        Reply::json::<WrittenReply>("Values that are written meanwhile stay."),
-    )
-    .with_body::<Self>("The rule.")
-    .refusing(&[&[P::NotFound, P::WrongStatus], READ, COMMAND])
-    .verb("resolve", &[("rule", "")]);
-
-    fn carry_out(asked: Asked<'_>, request: ResolveRequest) -> Carrying<'_, WrittenReply> {
-        Box::pin(async move {
-            let found = read(&asked, &request.key, Consistency::Linearizable).await?;
-            let all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
-            let value = request.rule.resolve(&all)?;
-            write(asked, request.key, found.context(), Some(value)).await
-        })
-    }
+async fn handle_resolve(asked: Asked<'_>, request: ResolveRequest) -> HandlerResult<WrittenReply> {
+    let found = read(&asked, &request.key, Consistency::Linearizable).await?;
+    let all: Vec<&Stored> = found.values().iter().map(|(_, stored)| stored).collect();
+    let value = request.rule.resolve(&all)?;
+    write(asked, request.key, found.context(), Some(value)).await
 }
 
 impl Rule {
@@ -470,37 +459,15 @@ pub struct RecordedReply {
     pub added: u64,
 }
 
-/// Adds events to a log.
-pub struct Record;
-
-impl Typed for Record {
-    type Request = RecordRequest;
-    type Reply = RecordedReply;
-
-    const PATH: &'static str = "/v1/clocks/logs/{log}/events";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "clocksRecord",
-        WRITES,
-        "Add events of another system, with their vector clocks",
-        Reply::json::<RecordedReply>("They are recorded."),
-    )
-    .with_body::<Self>("The events, in any order.")
-    .refusing(&[&[P::WrongStatus], COMMAND])
-    .verb("record", &[("events", "")]);
-
-    fn carry_out(asked: Asked<'_>, request: RecordRequest) -> Carrying<'_, RecordedReply> {
-        Box::pin(async move {
-            let RecordRequest { log, events } = request;
-            let carried = asked
-                .propose::<Clocks>(&Command::Record { log, events })
-                .await?;
-            let Outcome::Recorded(added) = carried.outcome.map_err(refusal)? else {
-                unreachable!("events of a log");
-            };
-            Ok(Answer::from(RecordedReply { added }).replayed(carried.replayed))
-        })
-    }
+async fn record(asked: Asked<'_>, request: RecordRequest) -> HandlerResult<RecordedReply> {
+    let RecordRequest { log, events } = request;
+    let carried = asked
+        .propose::<Clocks>(&Command::Record { log, events })
+        .await?;
+    let Outcome::Recorded(added) = carried.outcome.map_err(refusal)? else {
+        unreachable!("events of a log");
+    };
+    Ok(Answer::from(RecordedReply { added }).replayed(carried.replayed))
 }
 
 /// Names a log and a page of it.
@@ -530,51 +497,30 @@ pub struct EventsReply {
     pub next: Option<String>,
 }
 
-/// Lists the events of a log.
-pub struct List;
+async fn list(asked: Asked<'_>, request: EventsRequest) -> HandlerResult<EventsReply> {
+    let page = ListRequest {
+        limit: request.limit,
+        cursor: request.cursor,
+        consistency: request.consistency,
+    };
+    let read =
+        move |reader: Reader<'_>, from, limit| events::list(reader, &request.log, from, limit);
+    let found = asked.list(&page, events::MAX_PAGE, read, Place::of).await?;
+    let (events, next) = found;
+    let reply = EventsReply {
+        events,
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-impl Typed for List {
-    type Request = EventsRequest;
-    type Reply = EventsReply;
-
-    const PATH: &'static str = Record::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "clocksEvents",
-        READS,
-        "List the events of a log, each after its causes",
-        "A page of events.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ])
-    .verb("log", &[]);
-
-    /// The format that ShiViz reads by default.
-    fn show(reply: &EventsReply) -> String {
-        let line = |event: &Event| {
-            let clock = serde_json::to_string(&event.clock).expect("a clock encodes");
-            format!("{}\n{} {clock}\n", event.text, event.host)
-        };
-        reply.events.iter().map(line).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: EventsRequest) -> Carrying<'_, EventsReply> {
-        Box::pin(async move {
-            let page = ListRequest {
-                limit: request.limit,
-                cursor: request.cursor,
-                consistency: request.consistency,
-            };
-            let read = move |reader: Reader<'_>, from, limit| {
-                events::list(reader, &request.log, from, limit)
-            };
-            let found = asked.list(&page, events::MAX_PAGE, read, Place::of).await?;
-            let (events, next) = found;
-            let reply = EventsReply {
-                events,
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+/// The format that ShiViz reads by default.
+fn show_list(reply: &EventsReply) -> String {
+    let line = |event: &Event| {
+        let clock = serde_json::to_string(&event.clock).expect("a clock encodes");
+        format!("{}\n{} {clock}\n", event.text, event.host)
+    };
+    reply.events.iter().map(line).collect()
 }
 
 /// Names two events, each as `host:number`.
@@ -597,38 +543,18 @@ pub struct OrderReply {
     pub order: String,
 }
 
-/// Says whether one event can have caused another.
-pub struct Order;
-
-impl Typed for Order {
-    type Request = OrderRequest;
-    type Reply = OrderReply;
-
-    const PATH: &'static str = "/v1/clocks/logs/{log}/order";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "clocksOrder",
-        READS,
-        "Say whether one event can have caused another",
-        "Their order.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("order", &[("first", ""), ("second", "")]);
-
-    fn carry_out(asked: Asked<'_>, request: OrderRequest) -> Carrying<'_, OrderReply> {
-        Box::pin(async move {
-            let first = event(&asked, &request.log, &request.first).await?;
-            let second = event(&asked, &request.log, &request.second).await?;
-            let order = match first.clock.partial_cmp(&second.clock) {
-                Some(std::cmp::Ordering::Less) => "before",
-                Some(std::cmp::Ordering::Greater) => "after",
-                Some(std::cmp::Ordering::Equal) => "same",
-                None => "concurrent",
-            };
-            Ok(Answer::from(OrderReply {
-                order: order.to_owned(),
-            }))
-        })
-    }
+async fn order(asked: Asked<'_>, request: OrderRequest) -> HandlerResult<OrderReply> {
+    let first = event(&asked, &request.log, &request.first).await?;
+    let second = event(&asked, &request.log, &request.second).await?;
+    let order = match first.clock.partial_cmp(&second.clock) {
+        Some(std::cmp::Ordering::Less) => "before",
+        Some(std::cmp::Ordering::Greater) => "after",
+        Some(std::cmp::Ordering::Equal) => "same",
+        None => "concurrent",
+    };
+    Ok(Answer::from(OrderReply {
+        order: order.to_owned(),
+    }))
 }
 
 async fn event(asked: &Asked<'_>, log: &str, name: &str) -> Result<Event, Problem> {

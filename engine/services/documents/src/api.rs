@@ -13,8 +13,9 @@ use crate::{
     versions::read_version,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, ReplyBody, Scope, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
     backend::{COMMAND, READ},
+    operations,
     page::{ListRequest, Position},
     table::{Answering, Call, Operation, Reply, Service},
     time, typed, typed_paths, wants_socket,
@@ -80,53 +81,87 @@ pub struct DocumentInfo {
     pub changed_at: String,
 }
 
-/// Lists documents.
-pub struct List;
+operations! {
+    /// Lists documents.
+    List: ListRequest => DocumentsReply, at "/v1/documents", by list,
+        Operation::read::<Self>(
+            "documentsList",
+            READS,
+            "List the documents",
+            "A page of documents.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ])
+        .verb("list", &[]),
+        show: show_list;
 
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = DocumentsReply;
+    /// Reads a document. Asked to become a WebSocket, it speaks with a client of Yjs.
+    Get: GetRequest => DocumentReply, at "/v1/documents/{+name}", by get,
+        Operation::read::<Self>(
+            "documentsGet",
+            READS,
+            "Read a document; over WebSocket, edit it with a client of Yjs",
+            "What it holds.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .by(get_or_edit)
+        .verb("get", &[]),
+        show: show_get;
 
-    const PATH: &'static str = "/v1/documents";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "documentsList",
-        READS,
-        "List the documents",
-        "A page of documents.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ])
-    .verb("list", &[]);
+    /// Changes a document. Answered once a majority of the nodes has stored it.
+    Edit: EditRequest => (), at Get::PATH, by edit,
+        Operation::change::<Self>(
+            Method::POST,
+            "documentsEdit",
+            WRITES,
+            "Change a document",
+            Reply::nothing("A majority of the nodes has stored it."),
+        )
+        .with_body::<Self>("The changes.")
+        .refusing(&[COMMAND, READ])
+        .verb("edit", &[("changes", "")]),
+        show: |()| "done\n".to_owned();
 
-    fn show(reply: &DocumentsReply) -> String {
-        let row = |one: &DocumentInfo| {
-            let name = in_one_line(&one.name);
-            format!("{name}\t{}\t{}\n", one.bytes, one.changed_at)
-        };
-        reply.documents.iter().map(row).collect()
-    }
+    /// Deletes a document. Whoever edits it is sent away.
+    Delete: DeleteRequest => (), at Get::PATH, by delete,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "documentsDelete",
+            WRITES,
+            "Delete a document",
+            Reply::nothing("It is deleted."),
+        )
+        .refusing(&[&[P::NotFound], COMMAND])
+        .verb("delete", &[]),
+        show: |()| "deleted\n".to_owned();
+}
 
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, DocumentsReply> {
-        Box::pin(async move {
-            let read = |reader: Reader<'_>, from: Option<After>, limit| {
-                let after = from.map_or_else(String::new, |After(name)| name);
-                service::list(reader, &after, limit)
-            };
-            let position = |last: &Listed| After(last.name.clone());
-            let found = asked
-                .list(&request, service::MAX_DOCUMENTS, read, position)
-                .await?;
-            let info = |one: Listed| DocumentInfo {
-                name: one.name,
-                bytes: one.bytes,
-                changed_at: time::format(one.changed_at),
-            };
-            let reply = DocumentsReply {
-                documents: found.0.into_iter().map(info).collect(),
-                next: found.1.clone(),
-            };
-            Ok(Answer::from(reply).then(found.1))
-        })
-    }
+async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<DocumentsReply> {
+    let read = |reader: Reader<'_>, from: Option<After>, limit| {
+        let after = from.map_or_else(String::new, |After(name)| name);
+        service::list(reader, &after, limit)
+    };
+    let position = |last: &Listed| After(last.name.clone());
+    let found = asked
+        .list(&request, service::MAX_DOCUMENTS, read, position)
+        .await?;
+    let info = |one: Listed| DocumentInfo {
+        name: one.name,
+        bytes: one.bytes,
+        changed_at: time::format(one.changed_at),
+    };
+    let reply = DocumentsReply {
+        documents: found.0.into_iter().map(info).collect(),
+        next: found.1.clone(),
+    };
+    Ok(Answer::from(reply).then(found.1))
+}
+
+fn show_list(reply: &DocumentsReply) -> String {
+    let row = |one: &DocumentInfo| {
+        let name = in_one_line(&one.name);
+        format!("{name}\t{}\t{}\n", one.bytes, one.changed_at)
+    };
+    reply.documents.iter().map(row).collect()
 }
 
 /// Names a document.
@@ -150,52 +185,31 @@ pub struct DocumentReply {
     pub content: Map<String, Value>,
 }
 
-/// Reads a document. Asked to become a WebSocket, it speaks with a client of Yjs.
-pub struct Get;
+async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+    let GetRequest {
+        name,
+        consistency,
+        version,
+    } = request;
+    let missing = match version {
+        Some(_) => Refusal::NoVersion,
+        None => Refusal::NotFound,
+    };
+    let read = move |reader: Reader<'_>| match version {
+        Some(version) => read_version(reader, &name, &version),
+        None => service::read(reader, &name),
+    };
+    let found = asked.backend.read_tables(consistency, read).await?;
+    let document = found.ok_or_else(|| refusal(missing))?;
+    let content = content::of(&document);
+    Ok(DocumentReply { content }.into())
+}
 
-impl Typed for Get {
-    type Request = GetRequest;
-    type Reply = DocumentReply;
-
-    const PATH: &'static str = "/v1/documents/{+name}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "documentsGet",
-        READS,
-        "Read a document; over WebSocket, edit it with a client of Yjs",
-        "What it holds.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .by(get_or_edit)
-    .verb("get", &[]);
-
-    fn show(reply: &DocumentReply) -> String {
-        match reply.content.iter().next() {
-            // A text alone is printed as it is.
-            Some((_, Value::String(text))) if reply.content.len() == 1 => format!("{text}\n"),
-            _ => format!("{:#}\n", Value::Object(reply.content.clone())),
-        }
-    }
-
-    fn carry_out(asked: Asked<'_>, request: GetRequest) -> Carrying<'_, DocumentReply> {
-        Box::pin(async move {
-            let GetRequest {
-                name,
-                consistency,
-                version,
-            } = request;
-            let missing = match version {
-                Some(_) => Refusal::NoVersion,
-                None => Refusal::NotFound,
-            };
-            let read = move |reader: Reader<'_>| match version {
-                Some(version) => read_version(reader, &name, &version),
-                None => service::read(reader, &name),
-            };
-            let found = asked.backend.read_tables(consistency, read).await?;
-            let document = found.ok_or_else(|| refusal(missing))?;
-            let content = content::of(&document);
-            Ok(DocumentReply { content }.into())
-        })
+fn show_get(reply: &DocumentReply) -> String {
+    match reply.content.iter().next() {
+        // A text alone is printed as it is.
+        Some((_, Value::String(text))) if reply.content.len() == 1 => format!("{text}\n"),
+        _ => format!("{:#}\n", Value::Object(reply.content.clone())),
     }
 }
 
@@ -229,41 +243,15 @@ pub struct EditRequest {
     pub changes: Vec<Change>,
 }
 
-/// Changes a document. Answered once a majority of the nodes has stored it.
-pub struct Edit;
-
-impl Typed for Edit {
-    type Request = EditRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "documentsEdit",
-        WRITES,
-        "Change a document",
-        Reply::nothing("A majority of the nodes has stored it."),
-    )
-    .with_body::<Self>("The changes.")
-    .refusing(&[COMMAND, READ])
-    .verb("edit", &[("changes", "")]);
-
-    fn show((): &()) -> String {
-        "done\n".to_owned()
+async fn edit(asked: Asked<'_>, request: EditRequest) -> HandlerResult<()> {
+    if request.changes.is_empty() {
+        return Err(Problem::bad_request("changes: there is none"));
     }
-
-    fn carry_out(asked: Asked<'_>, request: EditRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            if request.changes.is_empty() {
-                return Err(Problem::bad_request("changes: there is none"));
-            }
-            let rooms = asked.parts.get::<Rooms>().expect("the node brings them");
-            let is_replayed = rooms
-                .change(&asked, &request.name, &request.changes)
-                .await?;
-            Ok(Answer::from(()).replayed(is_replayed))
-        })
-    }
+    let rooms = asked.parts.get::<Rooms>().expect("the node brings them");
+    let is_replayed = rooms
+        .change(&asked, &request.name, &request.changes)
+        .await?;
+    Ok(Answer::from(()).replayed(is_replayed))
 }
 
 /// Names the document to delete.
@@ -274,37 +262,12 @@ pub struct DeleteRequest {
     pub name: String,
 }
 
-/// Deletes a document. Whoever edits it is sent away.
-pub struct Delete;
-
-impl Typed for Delete {
-    type Request = DeleteRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "documentsDelete",
-        WRITES,
-        "Delete a document",
-        Reply::nothing("It is deleted."),
-    )
-    .refusing(&[&[P::NotFound], COMMAND])
-    .verb("delete", &[]);
-
-    fn show((): &()) -> String {
-        "deleted\n".to_owned()
-    }
-
-    fn carry_out(asked: Asked<'_>, DeleteRequest { name }: DeleteRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            let carried = asked
-                .propose::<Documents>(&Command::Delete { name })
-                .await?;
-            carried.outcome.map_err(refusal)?;
-            Ok(Answer::from(()).replayed(carried.replayed))
-        })
-    }
+async fn delete(asked: Asked<'_>, DeleteRequest { name }: DeleteRequest) -> HandlerResult<()> {
+    let carried = asked
+        .propose::<Documents>(&Command::Delete { name })
+        .await?;
+    carried.outcome.map_err(refusal)?;
+    Ok(Answer::from(()).replayed(carried.replayed))
 }
 
 /// Shows a name in a table, where it must not begin a line or a column.

@@ -5,9 +5,10 @@ use crate::{
     NewKey, NewKeyRequest, Outcome, Refusal, query, spelling,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Grant, Grants, Problem, ProblemKind as P, Scope, Typed,
-    UnknownScope,
+    Answer, Asked, Consistency, Grant, Grants, HandlerResult, Problem, ProblemKind as P, Scope,
+    Typed, UnknownScope,
     backend::{COMMAND, READ},
+    operations,
     page::{ListRequest, Position},
     show,
     table::{Operation, Path, Reply, Service},
@@ -56,130 +57,141 @@ impl Position for KeysPosition {
     const LIST: u8 = 6;
 }
 
-/// Lists keys.
-pub struct List;
+operations! {
+    /// Lists keys.
+    List: ListRequest => KeysReply, at ALL, by list,
+        Operation::read::<Self>(
+            "keysList",
+            Scope::KEYS_READ,
+            "List the cluster's API keys, the newest first",
+            "A page of keys.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ])
+        .verb("list", &[]),
+        show: |reply| reply.keys.iter().map(row).collect();
 
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = KeysReply;
+    /// Makes a key. The node that is asked generates it; the log and the tables get its hash.
+    Create: NewKeyRequest => CreatedKey, at ALL, by create,
+        Operation::change::<Self>(
+            Method::POST,
+            "keysCreate",
+            Scope::KEYS_WRITE,
+            "Make an API key",
+            Reply {
+                status: 201,
+                headers: &[
+                    ("Location", "Where is told of the key."),
+                    ("Cache-Control", "`no-store`: the answer is a secret."),
+                ],
+                ..Reply::json::<CreatedKey>(
+                    "The key, which is told this once. Other nodes take it once they have heard of it.",
+                )
+            },
+        )
+        .with_body::<Self>("What it may be used for.")
+        .refusing(&[&[P::QuotaReached], COMMAND])
+        .verb("create", &[("scopes", "scope"), ("expires_at", "expires")]),
+        show: show_create,
+        fault: create_failure;
 
-    const PATH: &'static str = ALL;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "keysList",
-        Scope::KEYS_READ,
-        "List the cluster's API keys, the newest first",
-        "A page of keys.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ])
-    .verb("list", &[]);
+    /// Reads a key's name, scopes and times.
+    Get: GetRequest => ApiKeyInfo, at ONE, by get,
+        Operation::read::<Self>(
+            "keysGet",
+            Scope::KEYS_READ,
+            "Read what is told of an API key",
+            "What is told of the key.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("show", &[]),
+        show: described;
 
-    fn show(reply: &KeysReply) -> String {
-        reply.keys.iter().map(row).collect()
-    }
+    /// Revokes a key.
+    Revoke: RevokeRequest => (), at ONE, by revoke,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "keysRevoke",
+            Scope::KEYS_WRITE,
+            "Take an API key back, for good",
+            Reply::nothing(
+                "It is revoked. Other nodes refuse it within `auth.cache_ttl` after they have heard of it; a watch that it has \
+                 opened ends then. It is still listed.",
+            ),
+        )
+        .refusing(&[&[P::NotFound], COMMAND])
+        .verb("revoke", &[]),
+        show: |()| "revoked\n".to_owned();
+}
 
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, KeysReply> {
-        Box::pin(async move {
-            let read = |reader: Reader<'_>, from: Option<KeysPosition>, limit| {
-                query::list(reader, from.map(|from| from.before), limit)
-            };
-            let position = |last: &KeyRecord| KeysPosition {
-                before: last.number,
-            };
-            let (found, next) = asked
-                .list(&request, query::MAX_PAGE, read, position)
-                .await?;
-            let reply = KeysReply {
-                keys: found.into_iter().map(info).collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
+async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<KeysReply> {
+    let read = |reader: Reader<'_>, from: Option<KeysPosition>, limit| {
+        query::list(reader, from.map(|from| from.before), limit)
+    };
+    let position = |last: &KeyRecord| KeysPosition {
+        before: last.number,
+    };
+    let (found, next) = asked
+        .list(&request, query::MAX_PAGE, read, position)
+        .await?;
+    let reply = KeysReply {
+        keys: found.into_iter().map(info).collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
+
+async fn create(asked: Asked<'_>, request: NewKeyRequest) -> HandlerResult<CreatedKey> {
+    let grants = granted(&asked, &request.scopes)?;
+    let expires_at = request.expires_at.as_deref().map(time::parse);
+    let key = ApiKey::generate(&mut asked.backend.host.rng("api-key"));
+    let command = Command::Create(NewKey {
+        id: key.id(),
+        hash: key.hash(),
+        name: request.name,
+        scopes: grants.iter().map(spelling::stored).collect(),
+        expires_at: expires_at
+            .transpose()
+            .map_err(|error| invalid("expires_at", &error.to_string()))?,
+        created_by: asked.identity.actor.to_string(),
+    });
+    let carried = asked.propose::<Keys>(&command).await?;
+    let Outcome::Key(record) = carried.outcome.map_err(refusal)?;
+    asked.backend.authenticator.forget(record.id);
+    let is_ours = record.id == key.id();
+    let created = CreatedKey {
+        key: is_ours.then(|| key.reveal().to_owned()),
+        // What is remembered of a request is its outcome, and that knows no secret.
+        note: (!is_ours).then(|| {
+            "made by an earlier request with this Idempotency-Key, whose answer held the key; it is not kept. If \
+             it is lost, revoke it and make another"
+                .to_owned()
+        }),
+        info: info(*record),
+    };
+    let location = format!("{ALL}/{}", created.info.id);
+    Ok(Answer::from(created)
+        .with(header::LOCATION, location)
+        .with(header::CACHE_CONTROL, "no-store")
+        .replayed(carried.replayed))
+}
+
+fn show_create(reply: &CreatedKey) -> String {
+    let info = described(&reply.info);
+    match (&reply.key, &reply.note) {
+        // The key on a line of its own, for scripts.
+        (Some(key), _) => {
+            format!("{key}\n\n{info}The key stands above, and is not shown again.\n")
+        }
+        (None, _) => info,
     }
 }
 
-/// Makes a key. The node that is asked generates it; the log and the tables get its hash.
-pub struct Create;
-
-impl Typed for Create {
-    type Request = NewKeyRequest;
-    type Reply = CreatedKey;
-
-    const PATH: &'static str = ALL;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "keysCreate",
-        Scope::KEYS_WRITE,
-        "Make an API key",
-        Reply {
-            status: 201,
-            headers: &[
-                ("Location", "Where is told of the key."),
-                ("Cache-Control", "`no-store`: the answer is a secret."),
-            ],
-            ..Reply::json::<CreatedKey>(
-                "The key, which is told this once. Other nodes take it once they have heard of it.",
-            )
-        },
-    )
-    .with_body::<Self>("What it may be used for.")
-    .refusing(&[&[P::QuotaReached], COMMAND])
-    .verb("create", &[("scopes", "scope"), ("expires_at", "expires")]);
-
-    fn show(reply: &CreatedKey) -> String {
-        let info = described(&reply.info);
-        match (&reply.key, &reply.note) {
-            // The key on a line of its own, for scripts.
-            (Some(key), _) => {
-                format!("{key}\n\n{info}The key stands above, and is not shown again.\n")
-            }
-            (None, _) => info,
-        }
-    }
-
-    fn fault(reply: &CreatedKey) -> Option<String> {
-        let note = reply.note.as_deref().unwrap_or_default();
-        reply
-            .key
-            .is_none()
-            .then(|| format!("the key is not told: {note}"))
-    }
-
-    fn carry_out(asked: Asked<'_>, request: NewKeyRequest) -> Carrying<'_, CreatedKey> {
-        Box::pin(async move {
-            let grants = granted(&asked, &request.scopes)?;
-            let expires_at = request.expires_at.as_deref().map(time::parse);
-            let key = ApiKey::generate(&mut asked.backend.host.rng("api-key"));
-            let command = Command::Create(NewKey {
-                id: key.id(),
-                hash: key.hash(),
-                name: request.name,
-                scopes: grants.iter().map(spelling::stored).collect(),
-                expires_at: expires_at
-                    .transpose()
-                    .map_err(|error| invalid("expires_at", &error.to_string()))?,
-                created_by: asked.identity.actor.to_string(),
-            });
-            let carried = asked.propose::<Keys>(&command).await?;
-            let Outcome::Key(record) = carried.outcome.map_err(refusal)?;
-            asked.backend.authenticator.forget(record.id);
-            let is_ours = record.id == key.id();
-            let created = CreatedKey {
-                key: is_ours.then(|| key.reveal().to_owned()),
-                // What is remembered of a request is its outcome, and that knows no secret.
-                note: (!is_ours).then(|| {
-                    "made by an earlier request with this Idempotency-Key, whose answer held the key; it is not kept. If \
-                     it is lost, revoke it and make another"
-                        .to_owned()
-                }),
-                info: info(*record),
-            };
-            let location = format!("{ALL}/{}", created.info.id);
-            Ok(Answer::from(created)
-                .with(header::LOCATION, location)
-                .with(header::CACHE_CONTROL, "no-store")
-                .replayed(carried.replayed))
-        })
-    }
+fn create_failure(reply: &CreatedKey) -> Option<String> {
+    let note = reply.note.as_deref().unwrap_or_default();
+    reply
+        .key
+        .is_none()
+        .then(|| format!("the key is not told: {note}"))
 }
 
 /// Names the key to read.
@@ -193,38 +205,14 @@ pub struct GetRequest {
     pub consistency: Consistency,
 }
 
-/// Reads a key's name, scopes and times.
-pub struct Get;
-
-impl Typed for Get {
-    type Request = GetRequest;
-    type Reply = ApiKeyInfo;
-
-    const PATH: &'static str = ONE;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "keysGet",
-        Scope::KEYS_READ,
-        "Read what is told of an API key",
-        "What is told of the key.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("show", &[]);
-
-    fn show(reply: &ApiKeyInfo) -> String {
-        described(reply)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: GetRequest) -> Carrying<'_, ApiKeyInfo> {
-        Box::pin(async move {
-            let GetRequest { id, consistency } = request;
-            let read = asked
-                .backend
-                .read_tables(consistency, move |reader| query::find(reader, id));
-            let found = read.await?;
-            let record = found.ok_or_else(|| refusal(Refusal::NotFound(id)))?;
-            Ok(info(record).into())
-        })
-    }
+async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo> {
+    let GetRequest { id, consistency } = request;
+    let read = asked
+        .backend
+        .read_tables(consistency, move |reader| query::find(reader, id));
+    let found = read.await?;
+    let record = found.ok_or_else(|| refusal(Refusal::NotFound(id)))?;
+    Ok(info(record).into())
 }
 
 /// Names the key to revoke.
@@ -235,41 +223,13 @@ pub struct RevokeRequest {
     pub id: KeyId,
 }
 
-/// Revokes a key.
-pub struct Revoke;
-
-impl Typed for Revoke {
-    type Request = RevokeRequest;
-    type Reply = ();
-
-    const PATH: &'static str = ONE;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "keysRevoke",
-        Scope::KEYS_WRITE,
-        "Take an API key back, for good",
-        Reply::nothing(
-            "It is revoked. Other nodes refuse it within `auth.cache_ttl` after they have heard of it; a watch that it has \
-             opened ends then. It is still listed.",
-        ),
-    )
-    .refusing(&[&[P::NotFound], COMMAND])
-    .verb("revoke", &[]);
-
-    fn show((): &()) -> String {
-        "revoked\n".to_owned()
-    }
-
-    fn carry_out(asked: Asked<'_>, RevokeRequest { id }: RevokeRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
-            // Also when it is not known whether it is: then a look tells.
-            asked.backend.authenticator.forget(id);
-            let carried = carried?;
-            carried.outcome.map_err(refusal)?;
-            Ok(Answer::from(()).replayed(carried.replayed))
-        })
-    }
+async fn revoke(asked: Asked<'_>, RevokeRequest { id }: RevokeRequest) -> HandlerResult<()> {
+    let carried = asked.propose::<Keys>(&Command::Revoke { id }).await;
+    // Also when it is not known whether it is: then a look tells.
+    asked.backend.authenticator.forget(id);
+    let carried = carried?;
+    carried.outcome.map_err(refusal)?;
+    Ok(Answer::from(()).replayed(carried.replayed))
 }
 
 /// Parses the scopes for a new key. Refuses those that the caller does not have.

@@ -2,7 +2,7 @@
 
 use super::{OF_READS, columns, problem, table_name};
 use crate::{catalog::user_tables, handle::READS};
-use holdfast_api::{Asked, Carrying, Consistency, Typed, table::Operation};
+use holdfast_api::{Asked, Consistency, HandlerResult, operations, table::Operation};
 use holdfast_columnar::{
     Table,
     sql::{Field, Name},
@@ -75,32 +75,37 @@ pub struct ListReply {
     pub tables: Vec<TableSummary>,
 }
 
-/// Lists the tables.
-pub struct List;
-
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = ListReply;
-    const PATH: &'static str = "/v1/columns/tables";
-    const OPERATION: Operation =
+operations! {
+    /// Lists the tables.
+    List: ListRequest => ListReply, at "/v1/columns/tables", by list,
         Operation::read::<Self>("columnsList", READS, "List the tables", "All tables.")
             .refusing(OF_READS)
             .verb("list", &[]);
 
-    fn carry_out(asked: Asked<'_>, _: ListRequest) -> Carrying<'_, ListReply> {
-        Box::pin(async move {
-            let catalog = columns(asked.parts)?
-                .snapshot(Consistency::Linearizable)
-                .await
-                .map_err(problem)?;
-            Ok(ListReply {
-                tables: user_tables(&catalog)
-                    .map(|(name, table)| summary(name, table))
-                    .collect(),
-            }
-            .into())
-        })
+    /// Describes a table.
+    Show: TableRequest => TableReply, at "/v1/columns/tables/{table}", by handle_show,
+        Operation::read::<Self>(
+            "columnsShow",
+            READS,
+            "Show a table's columns, size and versions",
+            "The table.",
+        )
+        .refusing(OF_READS)
+        .verb("show", &[]),
+        show: show_show;
+}
+
+async fn list(asked: Asked<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+    let catalog = columns(asked.parts)?
+        .snapshot(Consistency::Linearizable)
+        .await
+        .map_err(problem)?;
+    Ok(ListReply {
+        tables: user_tables(&catalog)
+            .map(|(name, table)| summary(name, table))
+            .collect(),
     }
+    .into())
 }
 
 /// Names a table.
@@ -130,89 +135,70 @@ pub struct TableReply {
     pub order_by: Vec<String>,
 }
 
-/// Describes a table.
-pub struct Show;
+async fn handle_show(asked: Asked<'_>, request: TableRequest) -> HandlerResult<TableReply> {
+    let catalog = columns(asked.parts)?
+        .snapshot(Consistency::Linearizable)
+        .await
+        .map_err(problem)?;
+    let (name, table) = catalog
+        .find(&table_name(&request.table).within(Name::PUBLIC))
+        .map_err(problem)?;
+    let (schema, oldest_version) = (
+        table.schema(),
+        table.versions().next().map_or(0, |oldest| oldest.number),
+    );
+    let columns = schema
+        .columns
+        .iter()
+        .map(|column| ColumnReply::of(&column.field, column.default.clone()))
+        .collect();
+    Ok(TableReply {
+        summary: summary(name, table),
+        id: table.id,
+        oldest_version,
+        next_row: table.version().next_row,
+        columns,
+        order_by: schema.sorting_key(),
+    }
+    .into())
+}
 
-impl Typed for Show {
-    type Request = TableRequest;
-    type Reply = TableReply;
-    const PATH: &'static str = "/v1/columns/tables/{table}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "columnsShow",
-        READS,
-        "Show a table's columns, size and versions",
-        "The table.",
-    )
-    .refusing(OF_READS)
-    .verb("show", &[]);
-
-    fn show(reply: &TableReply) -> String {
-        let TableSummary {
-            name,
-            rows,
-            version,
-            files,
-            bytes,
-        } = &reply.summary;
-        let width = reply
-            .columns
-            .iter()
-            .map(|column| column.name.chars().count())
-            .max()
-            .unwrap_or(0);
-        let line = |ColumnReply {
-                        name,
-                        ty,
-                        nullable,
-                        default,
-                    }: &ColumnReply| {
-            format!(
-                "  {name:width$}  {ty}{}{}\n",
-                if *nullable { "" } else { " not null" },
-                default
-                    .as_ref()
-                    .map_or(String::new(), |default| format!(" default {default}"))
-            )
-        };
-        let order = if reply.order_by.is_empty() {
-            String::new()
-        } else {
-            format!(", sorted by {}", reply.order_by.join(", "))
-        };
+fn show_show(reply: &TableReply) -> String {
+    let TableSummary {
+        name,
+        rows,
+        version,
+        files,
+        bytes,
+    } = &reply.summary;
+    let width = reply
+        .columns
+        .iter()
+        .map(|column| column.name.chars().count())
+        .max()
+        .unwrap_or(0);
+    let line = |ColumnReply {
+                    name,
+                    ty,
+                    nullable,
+                    default,
+                }: &ColumnReply| {
         format!(
-            "{name}: {rows} rows, versions {} to {version}, {bytes} bytes in {files} files{order}\n{}",
-            reply.oldest_version,
-            reply.columns.iter().map(line).collect::<String>()
+            "  {name:width$}  {ty}{}{}\n",
+            if *nullable { "" } else { " not null" },
+            default
+                .as_ref()
+                .map_or(String::new(), |default| format!(" default {default}"))
         )
-    }
-
-    fn carry_out(asked: Asked<'_>, request: TableRequest) -> Carrying<'_, TableReply> {
-        Box::pin(async move {
-            let catalog = columns(asked.parts)?
-                .snapshot(Consistency::Linearizable)
-                .await
-                .map_err(problem)?;
-            let (name, table) = catalog
-                .find(&table_name(&request.table).within(Name::PUBLIC))
-                .map_err(problem)?;
-            let (schema, oldest_version) = (
-                table.schema(),
-                table.versions().next().map_or(0, |oldest| oldest.number),
-            );
-            let columns = schema
-                .columns
-                .iter()
-                .map(|column| ColumnReply::of(&column.field, column.default.clone()))
-                .collect();
-            Ok(TableReply {
-                summary: summary(name, table),
-                id: table.id,
-                oldest_version,
-                next_row: table.version().next_row,
-                columns,
-                order_by: schema.sorting_key(),
-            }
-            .into())
-        })
-    }
+    };
+    let order = if reply.order_by.is_empty() {
+        String::new()
+    } else {
+        format!(", sorted by {}", reply.order_by.join(", "))
+    };
+    format!(
+        "{name}: {rows} rows, versions {} to {version}, {bytes} bytes in {files} files{order}\n{}",
+        reply.oldest_version,
+        reply.columns.iter().map(line).collect::<String>()
+    )
 }

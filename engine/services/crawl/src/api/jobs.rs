@@ -6,9 +6,9 @@ use crate::{
     newest_jobs, pages_after,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Scope, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, Scope,
     call::cut,
-    list_request,
+    list_request, operations,
     page::{ListRequest, PageRequest, Position},
     show,
     table::{Operation, Reply},
@@ -84,102 +84,113 @@ fn describe(job: &CrawlJob) -> String {
     show::lines(&lines) + &job.report()
 }
 
-/// Starts a job.
-pub struct Start;
+operations! {
+    /// Starts a job.
+    Start: Options => CrawlJob, at List::PATH, by start,
+        Operation::change::<Self>(
+            Method::POST,
+            "crawlStart",
+            WRITES,
+            "Start a job on a server",
+            Reply {
+                status: 201,
+                ..Reply::json::<CrawlJob>("The job.")
+            },
+        )
+        .with_body::<Self>("Its start URLs, rules and budgets.")
+        .refusing(OF_CHANGES)
+        .verb("start", &[("urls", ""), ("ignore_parameters", "ignore-parameter")]),
+        show: |job| format!("{}\n", job.id);
 
-impl Typed for Start {
-    type Request = Options;
-    type Reply = CrawlJob;
-    const PATH: &'static str = List::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "crawlStart",
-        WRITES,
-        "Start a job on a server",
-        Reply {
-            status: 201,
-            ..Reply::json::<CrawlJob>("The job.")
-        },
-    )
-    .with_body::<Self>("Its start URLs, rules and budgets.")
-    .refusing(OF_CHANGES)
-    .verb(
-        "start",
-        &[("urls", ""), ("ignore_parameters", "ignore-parameter")],
-    );
-
-    fn show(job: &CrawlJob) -> String {
-        format!("{}\n", job.id)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: Options) -> Carrying<'_, CrawlJob> {
-        Box::pin(async move {
-            let options = request.checked().map_err(Problem::bad_request)?;
-            if options.index.is_some() {
-                if !CrawlHandle::of(asked.parts)?.has_search {
-                    return Err(Problem::bad_request(
-                        "this node has no search, so a job cannot have an index",
-                    ));
-                }
-                asked.identity.check(Scope::new("search:write"))?;
-            }
-            change(
-                &asked,
-                Command::Start(serde_json::to_string(&options).expect("options encode")),
-            )
-            .await
-        })
-    }
-}
-
-/// Describes a job.
-pub struct Show;
-
-impl Typed for Show {
-    type Request = JobRequest;
-    type Reply = CrawlJob;
-    const PATH: &'static str = "/v1/crawl/jobs/{job}";
-    const OPERATION: Operation =
+    /// Describes a job.
+    Show: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}", by handle_show,
         Operation::read::<Self>("crawlShow", READS, "Show a job and its report", "The job.")
             .refusing(OF_READS)
-            .verb("show", &[]);
+            .verb("show", &[]),
+        show: describe;
 
-    fn show(job: &CrawlJob) -> String {
-        describe(job)
-    }
+    /// Pauses a job.
+    Pause: JobRequest => CrawlJob, at "/v1/crawl/jobs/{job}/pause", by pause,
+        Operation::change::<Self>(
+            Method::POST,
+            "crawlPause",
+            WRITES,
+            "Pause a job; requests under way still count",
+            Reply::json::<CrawlJob>("The job."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("pause", &[]),
+        show: |job| format!("{}: {}\n", job.status, job.totals());
 
-    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
-        Box::pin(async move { Ok(existing(&asked, &request.job).await?.into()) })
-    }
+    /// Resumes a job.
+    Resume: ResumeRequest => CrawlJob, at "/v1/crawl/jobs/{job}/resume", by resume,
+        Operation::change::<Self>(
+            Method::POST,
+            "crawlResume",
+            WRITES,
+            "Let a paused job go on, or one that has ended visit its pages again",
+            Reply::json::<CrawlJob>("The job."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("resume", &[]),
+        show: Pause::show;
+
+    /// Deletes a job.
+    Delete: JobRequest => (), at Show::PATH, by delete,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "crawlDelete",
+            WRITES,
+            "Stop and delete a job; its archive and its index stay",
+            Reply::nothing("It is gone."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("delete", &[]);
+
+    /// Lists the jobs.
+    List: ListRequest => JobsReply, at "/v1/crawl/jobs", by list,
+        Operation::read::<Self>("crawlList", READS, "List the jobs", "A page of them.")
+            .refusing(OF_READS)
+            .verb("list", &[]),
+        show: show_list;
+
+    /// Lists the URLs that a job has visited.
+    Pages: PagesRequest => PagesReply, at "/v1/crawl/jobs/{job}/pages", by pages,
+        Operation::read::<Self>(
+            "crawlPages",
+            READS,
+            "List the URLs that a job has visited",
+            "A page of them.",
+        )
+        .refusing(OF_READS)
+        .verb("pages", &[]),
+        show: show_pages;
 }
 
-/// Pauses a job.
-pub struct Pause;
-
-impl Typed for Pause {
-    type Request = JobRequest;
-    type Reply = CrawlJob;
-    const PATH: &'static str = "/v1/crawl/jobs/{job}/pause";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "crawlPause",
-        WRITES,
-        "Pause a job; requests under way still count",
-        Reply::json::<CrawlJob>("The job."),
+async fn start(asked: Asked<'_>, request: Options) -> HandlerResult<CrawlJob> {
+    let options = request.checked().map_err(Problem::bad_request)?;
+    if options.index.is_some() {
+        if !CrawlHandle::of(asked.parts)?.has_search {
+            return Err(Problem::bad_request(
+                "this node has no search, so a job cannot have an index",
+            ));
+        }
+        asked.identity.check(Scope::new("search:write"))?;
+    }
+    change(
+        &asked,
+        Command::Start(serde_json::to_string(&options).expect("options encode")),
     )
-    .refusing(OF_CHANGES)
-    .verb("pause", &[]);
+    .await
+}
 
-    fn show(job: &CrawlJob) -> String {
-        format!("{}: {}\n", job.status, job.totals())
-    }
+async fn handle_show(asked: Asked<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+    Ok(existing(&asked, &request.job).await?.into())
+}
 
-    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, CrawlJob> {
-        Box::pin(async move {
-            let job = existing(&asked, &request.job).await?.id;
-            change(&asked, Command::Pause { job, reason: None }).await
-        })
-    }
+async fn pause(asked: Asked<'_>, request: JobRequest) -> HandlerResult<CrawlJob> {
+    let job = existing(&asked, &request.job).await?.id;
+    change(&asked, Command::Pause { job, reason: None }).await
 }
 
 /// Names a job, and the options that are to change.
@@ -199,81 +210,37 @@ pub struct ResumeRequest {
     pub delay: Option<Span>,
 }
 
-/// Resumes a job.
-pub struct Resume;
-
-impl Typed for Resume {
-    type Request = ResumeRequest;
-    type Reply = CrawlJob;
-    const PATH: &'static str = "/v1/crawl/jobs/{job}/resume";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "crawlResume",
-        WRITES,
-        "Let a paused job go on, or one that has ended visit its pages again",
-        Reply::json::<CrawlJob>("The job."),
+async fn resume(asked: Asked<'_>, request: ResumeRequest) -> HandlerResult<CrawlJob> {
+    let before = existing(&asked, &request.job).await?.options;
+    let options = Options {
+        max_pages: request.max_pages.or(before.max_pages),
+        max_pages_per_host: request.max_pages_per_host.or(before.max_pages_per_host),
+        max_bytes: request.max_bytes.or(before.max_bytes),
+        delay: request.delay.or(before.delay),
+        ..before
+    };
+    let options = options.checked().map_err(Problem::bad_request)?;
+    let options = Some(serde_json::to_string(&options).expect("options encode"));
+    change(
+        &asked,
+        Command::Resume {
+            job: request.job,
+            options,
+        },
     )
-    .refusing(OF_CHANGES)
-    .verb("resume", &[]);
-
-    fn show(job: &CrawlJob) -> String {
-        Pause::show(job)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ResumeRequest) -> Carrying<'_, CrawlJob> {
-        Box::pin(async move {
-            let before = existing(&asked, &request.job).await?.options;
-            let options = Options {
-                max_pages: request.max_pages.or(before.max_pages),
-                max_pages_per_host: request.max_pages_per_host.or(before.max_pages_per_host),
-                max_bytes: request.max_bytes.or(before.max_bytes),
-                delay: request.delay.or(before.delay),
-                ..before
-            };
-            let options = options.checked().map_err(Problem::bad_request)?;
-            let options = Some(serde_json::to_string(&options).expect("options encode"));
-            change(
-                &asked,
-                Command::Resume {
-                    job: request.job,
-                    options,
-                },
-            )
-            .await
-        })
-    }
+    .await
 }
 
-/// Deletes a job.
-pub struct Delete;
-
-impl Typed for Delete {
-    type Request = JobRequest;
-    type Reply = ();
-    const PATH: &'static str = Show::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "crawlDelete",
-        WRITES,
-        "Stop and delete a job; its archive and its index stay",
-        Reply::nothing("It is gone."),
-    )
-    .refusing(OF_CHANGES)
-    .verb("delete", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: JobRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            let handle = CrawlHandle::of(asked.parts)?;
-            // A repeated request finds no job, and must still get its first answer.
-            if !handle.group.founder.is_founded().await? {
-                return Err(Refusal::NoJob(request.job).into());
-            }
-            let proposed = handle
-                .propose(asked.caller(), &Command::Delete(request.job))
-                .await?;
-            Ok(Answer::from(()).replayed(proposed.replayed))
-        })
+async fn delete(asked: Asked<'_>, request: JobRequest) -> HandlerResult<()> {
+    let handle = CrawlHandle::of(asked.parts)?;
+    // A repeated request finds no job, and must still get its first answer.
+    if !handle.group.founder.is_founded().await? {
+        return Err(Refusal::NoJob(request.job).into());
     }
+    let proposed = handle
+        .propose(asked.caller(), &Command::Delete(request.job))
+        .await?;
+    Ok(Answer::from(()).replayed(proposed.replayed))
 }
 
 /// A page of the list of jobs.
@@ -286,48 +253,33 @@ pub struct JobsReply {
     pub next: Option<String>,
 }
 
-/// Lists the jobs.
-pub struct List;
+async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<JobsReply> {
+    let PageRequest { limit, from } = request.page::<JobsBefore>(JOBS)?;
+    let before = from.map(|before| before.0);
+    let handle = CrawlHandle::of(asked.parts)?;
+    let read = handle.read(request.consistency, move |reader| {
+        newest_jobs(reader, before.as_deref(), limit + 1)
+    });
+    let mut jobs = read.await?;
+    let next = cut(&mut jobs, limit, |job| JobsBefore(job.id.clone()));
+    Ok(Answer::from(JobsReply {
+        jobs,
+        next: next.clone(),
+    })
+    .then(next))
+}
 
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = JobsReply;
-    const PATH: &'static str = "/v1/crawl/jobs";
-    const OPERATION: Operation =
-        Operation::read::<Self>("crawlList", READS, "List the jobs", "A page of them.")
-            .refusing(OF_READS)
-            .verb("list", &[]);
-
-    fn show(reply: &JobsReply) -> String {
-        let line = |job: &CrawlJob| {
-            format!(
-                "{}\t{}\t{}\t{}\n",
-                job.id,
-                job.status,
-                job.url,
-                job.totals()
-            )
-        };
-        reply.jobs.iter().map(line).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, JobsReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page::<JobsBefore>(JOBS)?;
-            let before = from.map(|before| before.0);
-            let handle = CrawlHandle::of(asked.parts)?;
-            let read = handle.read(request.consistency, move |reader| {
-                newest_jobs(reader, before.as_deref(), limit + 1)
-            });
-            let mut jobs = read.await?;
-            let next = cut(&mut jobs, limit, |job| JobsBefore(job.id.clone()));
-            Ok(Answer::from(JobsReply {
-                jobs,
-                next: next.clone(),
-            })
-            .then(next))
-        })
-    }
+fn show_list(reply: &JobsReply) -> String {
+    let line = |job: &CrawlJob| {
+        format!(
+            "{}\t{}\t{}\t{}\n",
+            job.id,
+            job.status,
+            job.url,
+            job.totals()
+        )
+    };
+    reply.jobs.iter().map(line).collect()
 }
 
 list_request! {
@@ -348,54 +300,35 @@ pub struct PagesReply {
     pub next: Option<String>,
 }
 
-/// Lists the URLs that a job has visited.
-pub struct Pages;
+async fn pages(asked: Asked<'_>, request: PagesRequest) -> HandlerResult<PagesReply> {
+    let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
+    let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
+    let read = CrawlHandle::of(asked.parts)?.read(request.consistency, move |reader| {
+        find_job(reader, &id)?
+            .map(|_| pages_after(reader, &id, after, limit + 1))
+            .transpose()
+    });
+    let mut pages = read.await?.ok_or(Refusal::NoJob(request.job))?;
+    let next = cut(&mut pages, limit, |page| PagesAfter(page.number));
+    Ok(Answer::from(PagesReply {
+        pages,
+        next: next.clone(),
+    })
+    .then(next))
+}
 
-impl Typed for Pages {
-    type Request = PagesRequest;
-    type Reply = PagesReply;
-    const PATH: &'static str = "/v1/crawl/jobs/{job}/pages";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "crawlPages",
-        READS,
-        "List the URLs that a job has visited",
-        "A page of them.",
-    )
-    .refusing(OF_READS)
-    .verb("pages", &[]);
-
-    fn show(reply: &PagesReply) -> String {
-        let line = |page: &CrawledPage| {
-            let status = page
-                .status
-                .map_or("-".to_owned(), |status| status.to_string());
-            let about = page
-                .detail
-                .as_ref()
-                .or(page.title.as_ref())
-                .map_or("", String::as_str);
-            let about = about.replace(char::is_control, " ");
-            format!("{status}\t{}\t{}\t{about}\n", page.outcome.name(), page.url)
-        };
-        reply.pages.iter().map(line).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: PagesRequest) -> Carrying<'_, PagesReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page::<PagesAfter>(PAGES)?;
-            let (id, after) = (request.job.clone(), from.map_or(0, |after| after.0));
-            let read = CrawlHandle::of(asked.parts)?.read(request.consistency, move |reader| {
-                find_job(reader, &id)?
-                    .map(|_| pages_after(reader, &id, after, limit + 1))
-                    .transpose()
-            });
-            let mut pages = read.await?.ok_or(Refusal::NoJob(request.job))?;
-            let next = cut(&mut pages, limit, |page| PagesAfter(page.number));
-            Ok(Answer::from(PagesReply {
-                pages,
-                next: next.clone(),
-            })
-            .then(next))
-        })
-    }
+fn show_pages(reply: &PagesReply) -> String {
+    let line = |page: &CrawledPage| {
+        let status = page
+            .status
+            .map_or("-".to_owned(), |status| status.to_string());
+        let about = page
+            .detail
+            .as_ref()
+            .or(page.title.as_ref())
+            .map_or("", String::as_str);
+        let about = about.replace(char::is_control, " ");
+        format!("{status}\t{}\t{}\t{about}\n", page.outcome.name(), page.url)
+    };
+    reply.pages.iter().map(line).collect()
 }

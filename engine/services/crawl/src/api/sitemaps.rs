@@ -3,7 +3,8 @@
 use super::{OF_READS, READS};
 use crate::{CrawlHandle, Refusal, job::Job, sitemap::Sitemap};
 use holdfast_api::{
-    Asked, Carrying, Consistency, Parts, Problem, ProblemKind, Query, ReplyBody, Typed,
+    Asked, Carrying, Consistency, HandlerResult, Parts, Problem, ProblemKind, Query, ReplyBody,
+    Typed, operations,
     table::{Access, Answering, Call, Operation, Path, Reply},
 };
 use http::{HeaderValue, Response, header};
@@ -98,44 +99,38 @@ async fn sitemap(
     handle.published.get(handle, &job, base.transpose()?).await
 }
 
-/// Lists the files of a job's sitemap.
-pub struct Sitemaps;
+operations! {
+    /// Lists the files of a job's sitemap.
+    Sitemaps: SitemapRequest => SitemapReply, at "/v1/crawl/jobs/{job}/sitemap", by sitemaps,
+        Operation::read::<Self>(
+            "crawlSitemap",
+            READS,
+            "List the files of a job's sitemap",
+            "The files.",
+        )
+        .refusing(OF_READS);
+}
 
-impl Typed for Sitemaps {
-    type Request = SitemapRequest;
-    type Reply = SitemapReply;
-    const PATH: &'static str = "/v1/crawl/jobs/{job}/sitemap";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "crawlSitemap",
-        READS,
-        "List the files of a job's sitemap",
-        "The files.",
+async fn sitemaps(asked: Asked<'_>, request: SitemapRequest) -> HandlerResult<SitemapReply> {
+    let made = sitemap(
+        asked.parts,
+        &request.job,
+        request.site.as_deref(),
+        Access::Scope(READS),
     )
-    .refusing(OF_READS);
-
-    fn carry_out(asked: Asked<'_>, request: SitemapRequest) -> Carrying<'_, SitemapReply> {
-        Box::pin(async move {
-            let made = sitemap(
-                asked.parts,
-                &request.job,
-                request.site.as_deref(),
-                Access::Scope(READS),
-            )
-            .await?;
-            let files = made.files.iter().map(|(name, bytes)| FileReply {
-                name: name.clone(),
-                bytes: bytes.len(),
-            });
-            let (site, omitted) = (made.base.to_string(), made.summary.to_string());
-            Ok(SitemapReply {
-                site,
-                urls: made.summary.urls,
-                files: files.collect(),
-                omitted,
-            }
-            .into())
-        })
+    .await?;
+    let files = made.files.iter().map(|(name, bytes)| FileReply {
+        name: name.clone(),
+        bytes: bytes.len(),
+    });
+    let (site, omitted) = (made.base.to_string(), made.summary.to_string());
+    Ok(SitemapReply {
+        site,
+        urls: made.summary.urls,
+        files: files.collect(),
+        omitted,
     }
+    .into())
 }
 
 /// Asks for a file of a job's sitemap.

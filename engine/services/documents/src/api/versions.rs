@@ -3,8 +3,9 @@
 use super::{READS, WRITES, in_one_line, refusal};
 use crate::{Command, Documents, Refusal, content, service, versions};
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, ProblemKind as P, Typed,
+    Answer, Asked, Consistency, HandlerResult, ProblemKind as P,
     backend::{COMMAND, READ},
+    operations,
     table::{Operation, Reply},
     time,
 };
@@ -46,48 +47,84 @@ pub struct VersionInfo {
     pub bytes: u64,
 }
 
-/// Lists the versions of a document.
-pub struct Versions;
+operations! {
+    /// Lists the versions of a document.
+    Versions: VersionsRequest => VersionsReply, at "/v1/versions/{+name}", by handle_versions,
+        Operation::read::<Self>(
+            "documentsVersions",
+            READS,
+            "List the versions of a document",
+            "All versions.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("versions", &[]),
+        show: show_versions;
 
-impl Typed for Versions {
-    type Request = VersionsRequest;
-    type Reply = VersionsReply;
+    /// Keeps a document as it is now, as a version.
+    Keep: VersionRequest => (), at Versions::PATH, by keep,
+        Operation::change::<Self>(
+            Method::POST,
+            "documentsKeep",
+            WRITES,
+            "Keep a document as it is now, as a version",
+            Reply::nothing("It is kept."),
+        )
+        .with_body::<Self>("The name of the version.")
+        .refusing(&[&[P::NotFound, P::WrongStatus, P::QuotaReached], COMMAND])
+        .verb("keep", &[("version", "")]),
+        show: |()| "kept\n".to_owned();
 
-    const PATH: &'static str = "/v1/versions/{+name}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "documentsVersions",
-        READS,
-        "List the versions of a document",
-        "All versions.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("versions", &[]);
+    /// Deletes a version.
+    Forget: VersionRequest => (), at Versions::PATH, by forget,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "documentsForget",
+            WRITES,
+            "Delete a version of a document",
+            Reply::nothing("It is deleted."),
+        )
+        .refusing(&[&[P::NotFound], COMMAND])
+        .verb("forget", &[("version", "")]),
+        show: |()| "deleted\n".to_owned();
 
-    fn show(reply: &VersionsReply) -> String {
-        let row = |one: &VersionInfo| {
-            let name = in_one_line(&one.version);
-            format!("{name}\t{}\t{}\n", one.bytes, one.kept_at)
-        };
-        reply.versions.iter().map(row).collect()
-    }
+    /// Compares two states of a document.
+    Compare: CompareRequest => CompareReply, at "/v1/comparisons/{+name}", by handle_compare,
+        Operation::read::<Self>(
+            "documentsCompare",
+            READS,
+            "Tell what has changed in a document since a version",
+            "The changes.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("compare", &[("from", "")]),
+        show: show_compare;
+}
 
-    fn carry_out(asked: Asked<'_>, request: VersionsRequest) -> Carrying<'_, VersionsReply> {
-        Box::pin(async move {
-            let read = move |reader: Reader<'_>| {
-                let is_there = service::is_there(reader, &request.name)?;
-                Ok(is_there.then_some(versions::list(reader, &request.name)?))
-            };
-            let found = asked.backend.read_tables(request.consistency, read).await?;
-            let found = found.ok_or_else(|| refusal(Refusal::NotFound))?;
-            let info = |one: versions::Version| VersionInfo {
-                version: one.version,
-                kept_at: time::format(one.kept_at),
-                bytes: one.bytes,
-            };
-            let versions = found.into_iter().map(info).collect();
-            Ok(VersionsReply { versions }.into())
-        })
-    }
+async fn handle_versions(
+    asked: Asked<'_>,
+    request: VersionsRequest,
+) -> HandlerResult<VersionsReply> {
+    let read = move |reader: Reader<'_>| {
+        let is_there = service::is_there(reader, &request.name)?;
+        Ok(is_there.then_some(versions::list(reader, &request.name)?))
+    };
+    let found = asked.backend.read_tables(request.consistency, read).await?;
+    let found = found.ok_or_else(|| refusal(Refusal::NotFound))?;
+    let info = |one: versions::Version| VersionInfo {
+        version: one.version,
+        kept_at: time::format(one.kept_at),
+        bytes: one.bytes,
+    };
+    let versions = found.into_iter().map(info).collect();
+    Ok(VersionsReply { versions }.into())
+}
+
+fn show_versions(reply: &VersionsReply) -> String {
+    let row = |one: &VersionInfo| {
+        let name = in_one_line(&one.version);
+        format!("{name}\t{}\t{}\n", one.bytes, one.kept_at)
+    };
+    reply.versions.iter().map(row).collect()
 }
 
 /// Names a version of a document.
@@ -100,65 +137,18 @@ pub struct VersionRequest {
     pub version: String,
 }
 
-/// Keeps a document as it is now, as a version.
-pub struct Keep;
-
-impl Typed for Keep {
-    type Request = VersionRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Versions::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "documentsKeep",
-        WRITES,
-        "Keep a document as it is now, as a version",
-        Reply::nothing("It is kept."),
-    )
-    .with_body::<Self>("The name of the version.")
-    .refusing(&[&[P::NotFound, P::WrongStatus, P::QuotaReached], COMMAND])
-    .verb("keep", &[("version", "")]);
-
-    fn show((): &()) -> String {
-        "kept\n".to_owned()
-    }
-
-    fn carry_out(
-        asked: Asked<'_>,
-        VersionRequest { name, version }: VersionRequest,
-    ) -> Carrying<'_, ()> {
-        Box::pin(async move { carry_out(asked, &Command::Keep { name, version }).await })
-    }
+async fn keep(
+    asked: Asked<'_>,
+    VersionRequest { name, version }: VersionRequest,
+) -> HandlerResult<()> {
+    carry_out(asked, &Command::Keep { name, version }).await
 }
 
-/// Deletes a version.
-pub struct Forget;
-
-impl Typed for Forget {
-    type Request = VersionRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Versions::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "documentsForget",
-        WRITES,
-        "Delete a version of a document",
-        Reply::nothing("It is deleted."),
-    )
-    .refusing(&[&[P::NotFound], COMMAND])
-    .verb("forget", &[("version", "")]);
-
-    fn show((): &()) -> String {
-        "deleted\n".to_owned()
-    }
-
-    fn carry_out(
-        asked: Asked<'_>,
-        VersionRequest { name, version }: VersionRequest,
-    ) -> Carrying<'_, ()> {
-        Box::pin(async move { carry_out(asked, &Command::Forget { name, version }).await })
-    }
+async fn forget(
+    asked: Asked<'_>,
+    VersionRequest { name, version }: VersionRequest,
+) -> HandlerResult<()> {
+    carry_out(asked, &Command::Forget { name, version }).await
 }
 
 async fn carry_out(
@@ -216,67 +206,47 @@ pub struct Values {
     pub to: Value,
 }
 
-/// Compares two states of a document.
-pub struct Compare;
-
-impl Typed for Compare {
-    type Request = CompareRequest;
-    type Reply = CompareReply;
-
-    const PATH: &'static str = "/v1/comparisons/{+name}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "documentsCompare",
-        READS,
-        "Tell what has changed in a document since a version",
-        "The changes.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("compare", &[("from", "")]);
-
-    fn show(reply: &CompareReply) -> String {
-        let mut shown = String::new();
-        for (name, pieces) in &reply.texts {
-            let _ = writeln!(shown, "{}:", in_one_line(name));
-            for (place, piece) in pieces.iter().enumerate() {
-                let _ = match piece {
-                    Piece::Kept(text) => {
-                        let is_last = place + 1 == pieces.len();
-                        write!(shown, "{}", around(text, place == 0, is_last))
-                    }
-                    Piece::Inserted(text) => write!(shown, "{{+{text}+}}"),
-                    Piece::Deleted(text) => write!(shown, "[-{text}-]"),
-                };
-            }
-            shown.push('\n');
-        }
-        for (name, values) in &reply.values {
-            let name = in_one_line(name);
-            let _ = writeln!(shown, "{name}:\n[-{}-]\n{{+{}+}}", values.from, values.to);
-        }
-        shown
+async fn handle_compare(asked: Asked<'_>, request: CompareRequest) -> HandlerResult<CompareReply> {
+    let CompareRequest {
+        name,
+        from,
+        to,
+        consistency,
+    } = request;
+    let read = move |reader: Reader<'_>| {
+        let later = match to {
+            Some(to) => versions::read_version(reader, &name, &to),
+            None => service::read(reader, &name),
+        };
+        Ok((versions::read_version(reader, &name, &from)?, later?))
+    };
+    match asked.backend.read_tables(consistency, read).await? {
+        (Some(earlier), Some(later)) => Ok(compare(&earlier, &later).into()),
+        _ => Err(refusal(Refusal::NoVersion)),
     }
+}
 
-    fn carry_out(asked: Asked<'_>, request: CompareRequest) -> Carrying<'_, CompareReply> {
-        Box::pin(async move {
-            let CompareRequest {
-                name,
-                from,
-                to,
-                consistency,
-            } = request;
-            let read = move |reader: Reader<'_>| {
-                let later = match to {
-                    Some(to) => versions::read_version(reader, &name, &to),
-                    None => service::read(reader, &name),
-                };
-                Ok((versions::read_version(reader, &name, &from)?, later?))
+fn show_compare(reply: &CompareReply) -> String {
+    let mut shown = String::new();
+    for (name, pieces) in &reply.texts {
+        let _ = writeln!(shown, "{}:", in_one_line(name));
+        for (place, piece) in pieces.iter().enumerate() {
+            let _ = match piece {
+                Piece::Kept(text) => {
+                    let is_last = place + 1 == pieces.len();
+                    write!(shown, "{}", around(text, place == 0, is_last))
+                }
+                Piece::Inserted(text) => write!(shown, "{{+{text}+}}"),
+                Piece::Deleted(text) => write!(shown, "[-{text}-]"),
             };
-            match asked.backend.read_tables(consistency, read).await? {
-                (Some(earlier), Some(later)) => Ok(compare(&earlier, &later).into()),
-                _ => Err(refusal(Refusal::NoVersion)),
-            }
-        })
+        }
+        shown.push('\n');
     }
+    for (name, values) in &reply.values {
+        let name = in_one_line(name);
+        let _ = writeln!(shown, "{name}:\n[-{}-]\n{{+{}+}}", values.from, values.to);
+    }
+    shown
 }
 
 /// Characters of a text that stayed which are shown beside a change.

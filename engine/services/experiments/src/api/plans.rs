@@ -7,7 +7,7 @@ use crate::{
     record::{Place, Record},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Scope, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show,
     table::{Operation, Reply},
@@ -249,75 +249,71 @@ async fn delete(asked: Asked<'_>, Named { id }: Named) -> Result<Answer<Experime
     carry(&asked, id, Order::Delete).await
 }
 
-/// Declares a change whose reply is the experiment.
-macro_rules! change {
-    ($name:ident, $method:ident $path:literal $id:literal, $summary:literal, $request:ty $(: $body:literal)?, $verb:literal $places:expr, $run:ident, $show:expr) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = Experiment;
-
-            const PATH: &'static str = $path;
-            const OPERATION: Operation = Operation::change::<Self>(Method::$method, $id, WRITES, $summary, Reply::json::<Experiment>("The experiment."))
-                .refusing(OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $places);
-
-            fn show(reply: &Experiment) -> String {
-                $show(reply)
-            }
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, Experiment> {
-                Box::pin($run(asked, request))
-            }
-        }
-    };
+/// Describes a change whose reply is the experiment.
+const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::json::<T::Reply>("The experiment.");
+    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
-change!(Apply, POST "/v1/experiments" "experimentsApply", "Check a plan and keep it as a draft", ApplyRequest: "The plan.",
-    "apply" &[("plan", "")], apply, text);
-change!(Delete, DELETE "/v1/experiments/{id}" "experimentsDelete", "Delete a draft", Named,
-    "delete" &[], delete, |one: &Experiment| format!("the draft `{}` is deleted\n", one.id));
-change!(Start, POST "/v1/experiments/{id}/start" "experimentsStart", "Fix the plan, and let its flags give the variants out", Named,
-    "start" &[], start, text);
-change!(Stop, POST "/v1/experiments/{id}/stop" "experimentsStop", "Stop an experiment, and give its flags their earlier rules back",
-    StopRequest: "The reason.", "stop" &[], stop, text);
-change!(Ship, POST "/v1/experiments/{id}/ship" "experimentsShip", "Stop an experiment, and give one variant to its whole audience",
-    ShipRequest: "The variant.", "ship" &[("variant", "")], ship, text);
+operations! {
+    Apply: ApplyRequest => Experiment, at "/v1/experiments", by apply,
+        changing::<Self>(Method::POST, "experimentsApply", "Check a plan and keep it as a draft")
+            .with_body::<Self>("The plan.").verb("apply", &[("plan", "")]), show: text;
 
-/// Reads an experiment.
-pub struct Get;
+    Delete: Named => Experiment, at "/v1/experiments/{id}", by delete,
+        changing::<Self>(Method::DELETE, "experimentsDelete", "Delete a draft").verb("delete", &[]),
+        show: |one| format!("the draft `{}` is deleted\n", one.id);
 
-impl Typed for Get {
-    type Request = Named;
-    type Reply = Experiment;
+    Start: Named => Experiment, at "/v1/experiments/{id}/start", by start,
+        changing::<Self>(Method::POST, "experimentsStart", "Fix the plan, and let its flags give the variants out").verb("start", &[]),
+        show: text;
 
-    const PATH: &'static str = "/v1/experiments/{id}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "experimentsGet",
-        READS,
-        "Show an experiment and its plan",
-        "The experiment.",
-    )
-    .refusing(OF_READS)
-    .verb("show", &[]);
+    Stop: StopRequest => Experiment, at "/v1/experiments/{id}/stop", by stop,
+        changing::<Self>(Method::POST, "experimentsStop", "Stop an experiment, and give its flags their earlier rules back")
+            .with_body::<Self>("The reason.").verb("stop", &[]), show: text;
 
-    fn show(reply: &Experiment) -> String {
-        format!(
-            "{}{}\n",
-            text(reply),
-            serde_json::to_string_pretty(&reply.plan).expect("a plan encodes")
+    Ship: ShipRequest => Experiment, at "/v1/experiments/{id}/ship", by ship,
+        changing::<Self>(Method::POST, "experimentsShip", "Stop an experiment, and give one variant to its whole audience")
+            .with_body::<Self>("The variant.").verb("ship", &[("variant", "")]), show: text;
+
+    /// Reads an experiment.
+    Get: Named => Experiment, at "/v1/experiments/{id}", by get,
+        Operation::read::<Self>(
+            "experimentsGet",
+            READS,
+            "Show an experiment and its plan",
+            "The experiment.",
         )
-    }
+        .refusing(OF_READS)
+        .verb("show", &[]),
+        show: show_get;
 
-    fn carry_out(asked: Asked<'_>, request: Named) -> Carrying<'_, Experiment> {
-        Box::pin(async move {
-            Ok(Record::get(asked.backend, &request.id)
-                .await?
-                .view()?
-                .into())
-        })
-    }
+    /// Lists the experiments.
+    List: ListRequest => Page<Experiment>, at "/v1/experiments", by list,
+        Operation::read::<Self>(
+            "experimentsList",
+            READS,
+            "List the experiments",
+            "A page of them, by name.",
+        )
+        .refusing(OF_READS)
+        .verb("list", &[]),
+        show: show_list;
+}
+
+async fn get(asked: Asked<'_>, request: Named) -> HandlerResult<Experiment> {
+    Ok(Record::get(asked.backend, &request.id)
+        .await?
+        .view()?
+        .into())
+}
+
+fn show_get(reply: &Experiment) -> String {
+    format!(
+        "{}{}\n",
+        text(reply),
+        serde_json::to_string_pretty(&reply.plan).expect("a plan encodes")
+    )
 }
 
 #[derive(Serialize, Deserialize)]
@@ -327,49 +323,29 @@ impl Position for After {
     const LIST: u8 = 27;
 }
 
-/// Lists the experiments.
-pub struct List;
-
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = Page<Experiment>;
-
-    const PATH: &'static str = "/v1/experiments";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "experimentsList",
-        READS,
-        "List the experiments",
-        "A page of them, by name.",
-    )
-    .refusing(OF_READS)
-    .verb("list", &[]);
-
-    fn show(reply: &Page<Experiment>) -> String {
-        show::columns(
-            &reply.items,
-            &["id", "state", "started", "stopped", "shipped"],
+async fn list(asked: Asked<'_>, request: ListRequest) -> HandlerResult<Page<Experiment>> {
+    let read = |tables: holdfast_tables::Reader<'_>, after: Option<After>, limit| {
+        Record::page(
+            tables,
+            &after.map(|after| after.0).unwrap_or_default(),
+            limit,
         )
-    }
+    };
+    let (records, next) = asked
+        .list(&request, PAGE, read, |record| After(record.id.clone()))
+        .await?;
+    Ok(Page::answer((
+        records
+            .into_iter()
+            .map(Record::view)
+            .collect::<Result<_, _>>()?,
+        next,
+    )))
+}
 
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, Page<Experiment>> {
-        Box::pin(async move {
-            let read = |tables: holdfast_tables::Reader<'_>, after: Option<After>, limit| {
-                Record::page(
-                    tables,
-                    &after.map(|after| after.0).unwrap_or_default(),
-                    limit,
-                )
-            };
-            let (records, next) = asked
-                .list(&request, PAGE, read, |record| After(record.id.clone()))
-                .await?;
-            Ok(Page::answer((
-                records
-                    .into_iter()
-                    .map(Record::view)
-                    .collect::<Result<_, _>>()?,
-                next,
-            )))
-        })
-    }
+fn show_list(reply: &Page<Experiment>) -> String {
+    show::columns(
+        &reply.items,
+        &["id", "state", "started", "stopped", "shipped"],
+    )
 }

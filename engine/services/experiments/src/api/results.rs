@@ -3,7 +3,7 @@
 use super::{Named, OF_READS, READS, lab};
 use crate::record::Record;
 use holdfast_api::{
-    Asked, Carrying, Consistency, Problem, ProblemKind as P, Query, ReplyBody, Typed,
+    Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody, operations,
     table::{Call, Operation},
 };
 use holdfast_experiment::{Assignment, Report};
@@ -50,85 +50,64 @@ fn set(context: &mut Value, attribute: &str, text: String) {
     *place = text.into();
 }
 
-/// Tells a unit's variant. That is no exposure.
-pub struct Assign;
+operations! {
+    /// Tells a unit's variant. That is no exposure.
+    Assign: AssignRequest => Assigned, at "/v1/experiments/{id}/assignment", by assign,
+        Operation::read::<Self>(
+            "experimentsAssign",
+            READS,
+            "Tell a unit's variant, without noting an exposure",
+            "The variant.",
+        )
+        .refusing(OF_READS)
+        .verb("assign", &[("unit", "")]),
+        show: show_assign;
 
-impl Typed for Assign {
-    type Request = AssignRequest;
-    type Reply = Assigned;
+    /// Analyses an experiment.
+    GetReport: Named => Report, at "/v1/experiments/{id}/report", by get_report,
+        Operation::read::<Self>("experimentsReport", READS, "Analyse an experiment", "The report.")
+            .refusing(OF_READS);
+}
 
-    const PATH: &'static str = "/v1/experiments/{id}/assignment";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "experimentsAssign",
-        READS,
-        "Tell a unit's variant, without noting an exposure",
-        "The variant.",
-    )
-    .refusing(OF_READS)
-    .verb("assign", &[("unit", "")]);
-
-    fn show(reply: &Assigned) -> String {
-        match &reply.variant {
-            Some(variant) => format!("{variant}\n"),
-            None => format!(
-                "no variant: {}\n",
-                reply.reason.as_deref().unwrap_or_default()
-            ),
-        }
+async fn assign(asked: Asked<'_>, request: AssignRequest) -> HandlerResult<Assigned> {
+    let given =
+        serde_json::from_str::<Map<String, Value>>(request.context.as_deref().unwrap_or("{}"));
+    let mut context = given
+        .map_err(|error| Problem::bad_request(format!("context: must be a JSON object: {error}")))?
+        .into();
+    let record = Record::get_started(asked.backend, &request.id).await?;
+    let design = record.design(lab(asked.parts).mutant)?;
+    set(&mut context, design.unit(), request.unit);
+    if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
+        set(&mut context, attribute, cluster);
     }
+    let assigner = Assignment {
+        design: &design,
+        first_slot: record.place.first_slot,
+    }
+    .assigner();
+    let assigned = assigner
+        .map_err(|why| Problem::new(P::Internal, why))?
+        .assign(&context);
+    Ok(Assigned {
+        reason: assigned.as_ref().err().map(ToString::to_string),
+        variant: assigned.ok(),
+    }
+    .into())
+}
 
-    fn carry_out(asked: Asked<'_>, request: AssignRequest) -> Carrying<'_, Assigned> {
-        Box::pin(async move {
-            let given = serde_json::from_str::<Map<String, Value>>(
-                request.context.as_deref().unwrap_or("{}"),
-            );
-            let mut context = given
-                .map_err(|error| {
-                    Problem::bad_request(format!("context: must be a JSON object: {error}"))
-                })?
-                .into();
-            let record = Record::get_started(asked.backend, &request.id).await?;
-            let design = record.design(lab(asked.parts).mutant)?;
-            set(&mut context, design.unit(), request.unit);
-            if let Some((attribute, cluster)) = design.plan.cluster.as_ref().zip(request.cluster) {
-                set(&mut context, attribute, cluster);
-            }
-            let assigner = Assignment {
-                design: &design,
-                first_slot: record.place.first_slot,
-            }
-            .assigner();
-            let assigned = assigner
-                .map_err(|why| Problem::new(P::Internal, why))?
-                .assign(&context);
-            Ok(Assigned {
-                reason: assigned.as_ref().err().map(ToString::to_string),
-                variant: assigned.ok(),
-            }
-            .into())
-        })
+fn show_assign(reply: &Assigned) -> String {
+    match &reply.variant {
+        Some(variant) => format!("{variant}\n"),
+        None => format!(
+            "no variant: {}\n",
+            reply.reason.as_deref().unwrap_or_default()
+        ),
     }
 }
 
-/// Analyses an experiment.
-pub struct GetReport;
-
-impl Typed for GetReport {
-    type Request = Named;
-    type Reply = Report;
-
-    const PATH: &'static str = "/v1/experiments/{id}/report";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "experimentsReport",
-        READS,
-        "Analyse an experiment",
-        "The report.",
-    )
-    .refusing(OF_READS);
-
-    fn carry_out(asked: Asked<'_>, request: Named) -> Carrying<'_, Report> {
-        Box::pin(async move { Ok(report(lab(asked.parts), &request.id).await?.into()) })
-    }
+async fn get_report(asked: Asked<'_>, request: Named) -> HandlerResult<Report> {
+    Ok(report(lab(asked.parts), &request.id).await?.into())
 }
 
 async fn report(lab: &crate::Lab, id: &str) -> Result<Report, Problem> {

@@ -3,8 +3,9 @@
 use super::{WRITES, default_set, live, read::find};
 use crate::{Command, Flags, LiveSet, Refusal, drafts::is_protected};
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Typed,
     backend::{COMMAND, READ},
+    operations,
     table::{Operation, Reply},
 };
 use holdfast_flags::{Fault, FlagSet, switch, to_json};
@@ -89,66 +90,79 @@ impl From<Fault> for FaultReply {
     }
 }
 
-/// Puts a flag file into force.
-pub struct Apply;
+operations! {
+    /// Puts a flag file into force.
+    Apply: ApplyRequest => InForceReply, at "/v1/flags/definition", by handle_apply,
+        Operation::change::<Self>(
+            Method::PUT,
+            "flagsApply",
+            WRITES,
+            "Put a flag file into force, on all nodes",
+            Reply::json::<InForceReply>("It is in force."),
+        )
+        .with_body::<Self>("The flag file.")
+        .refusing(&[&[P::PreconditionFailed, P::QuotaReached, P::WrongStatus], READ, COMMAND])
+        .verb("apply", &[("definition", "")]),
+        show: show_apply;
 
-impl Typed for Apply {
-    type Request = ApplyRequest;
-    type Reply = InForceReply;
+    /// Puts an earlier version into force again, as a new one.
+    Rollback: RollbackRequest => InForceReply, at "/v1/flags/history", by rollback,
+        Operation::change::<Self>(
+            Method::POST,
+            "flagsRollback",
+            WRITES,
+            "Put an earlier version into force again, as a new one",
+            Reply::json::<InForceReply>("It is in force."),
+        )
+        .with_body::<Self>("The version.")
+        .refusing(OF_CHANGES)
+        .verb("rollback", &[("version", "")]),
+        show: Apply::show;
 
-    const PATH: &'static str = "/v1/flags/definition";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "flagsApply",
-        WRITES,
-        "Put a flag file into force, on all nodes",
-        Reply::json::<InForceReply>("It is in force."),
-    )
-    .with_body::<Self>("The flag file.")
-    .refusing(&[
-        &[P::PreconditionFailed, P::QuotaReached, P::WrongStatus],
-        READ,
-        COMMAND,
-    ])
-    .verb("apply", &[("definition", "")]);
+    /// Switches a flag on.
+    SwitchOn: SwitchRequest => InForceReply, at "/v1/flags/on/{+flag}", by |asked, request| switch_to(asked, request, true),
+        switching::<Self>("flagsOn", "Switch a flag on").verb("on", &[]), show: Apply::show;
 
-    fn show(reply: &InForceReply) -> String {
-        let mut text = match reply.is_new {
-            true => format!("version {} of `{}` is in force", reply.version, reply.set),
-            false => format!(
-                "`{}` is so already, in version {}",
-                reply.set, reply.version
-            ),
-        };
-        let _ = writeln!(text, ": {} flags", reply.count);
-        if !reply.switched_on.is_empty() {
-            let _ = writeln!(text, "on again: {}", reply.switched_on.join(", "));
-        }
-        for FaultReply {
-            line,
-            field,
-            reason,
-        } in &reply.doubts
-        {
-            let _ = writeln!(text, "warning: line {line}: {field}: {reason}");
-        }
-        text
+    /// Switches a flag off: everybody gets the default of the program that asks.
+    SwitchOff: SwitchRequest => InForceReply, at "/v1/flags/off/{+flag}", by |asked, request| switch_to(asked, request, false),
+        switching::<Self>("flagsOff", "Switch a flag off: everybody gets the default of the program that asks").verb("off", &[]),
+        show: Apply::show;
+}
+
+async fn handle_apply(asked: Asked<'_>, request: ApplyRequest) -> HandlerResult<InForceReply> {
+    let ApplyRequest {
+        definition,
+        set,
+        note,
+        from_version,
+    } = request;
+    check_name(&set)?;
+    check_unprotected(&asked, &set).await?;
+    let note = note.unwrap_or_default();
+    apply(&asked, set, read(&definition)?, note, from_version).await
+}
+
+fn show_apply(reply: &InForceReply) -> String {
+    let mut text = match reply.is_new {
+        true => format!("version {} of `{}` is in force", reply.version, reply.set),
+        false => format!(
+            "`{}` is so already, in version {}",
+            reply.set, reply.version
+        ),
+    };
+    let _ = writeln!(text, ": {} flags", reply.count);
+    if !reply.switched_on.is_empty() {
+        let _ = writeln!(text, "on again: {}", reply.switched_on.join(", "));
     }
-
-    fn carry_out(asked: Asked<'_>, request: ApplyRequest) -> Carrying<'_, InForceReply> {
-        Box::pin(async move {
-            let ApplyRequest {
-                definition,
-                set,
-                note,
-                from_version,
-            } = request;
-            check_name(&set)?;
-            check_unprotected(&asked, &set).await?;
-            let note = note.unwrap_or_default();
-            apply(&asked, set, read(&definition)?, note, from_version).await
-        })
+    for FaultReply {
+        line,
+        field,
+        reason,
+    } in &reply.doubts
+    {
+        let _ = writeln!(text, "warning: line {line}: {field}: {reason}");
     }
+    text
 }
 
 pub(super) fn check_name(set: &str) -> Result<(), Problem> {
@@ -297,38 +311,12 @@ pub struct RollbackRequest {
     pub set: String,
 }
 
-/// Puts an earlier version into force again, as a new one.
-pub struct Rollback;
-
-impl Typed for Rollback {
-    type Request = RollbackRequest;
-    type Reply = InForceReply;
-
-    const PATH: &'static str = "/v1/flags/history";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "flagsRollback",
-        WRITES,
-        "Put an earlier version into force again, as a new one",
-        Reply::json::<InForceReply>("It is in force."),
-    )
-    .with_body::<Self>("The version.")
-    .refusing(OF_CHANGES)
-    .verb("rollback", &[("version", "")]);
-
-    fn show(reply: &InForceReply) -> String {
-        Apply::show(reply)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: RollbackRequest) -> Carrying<'_, InForceReply> {
-        Box::pin(async move {
-            let RollbackRequest { version, set } = request;
-            let found = find(&asked, &set, Some(version)).await?;
-            check_unprotected(&asked, &set).await?;
-            let note = format!("back to version {version}");
-            apply(&asked, set, read_stored(&found.definition)?, note, None).await
-        })
-    }
+async fn rollback(asked: Asked<'_>, request: RollbackRequest) -> HandlerResult<InForceReply> {
+    let RollbackRequest { version, set } = request;
+    let found = find(&asked, &set, Some(version)).await?;
+    check_unprotected(&asked, &set).await?;
+    let note = format!("back to version {version}");
+    apply(&asked, set, read_stored(&found.definition)?, note, None).await
 }
 
 /// A flag to switch on or off.
@@ -381,42 +369,9 @@ pub(super) async fn newest(asked: &Asked<'_>, set: &str) -> Result<Arc<LiveSet>,
     live.set(set, None).await
 }
 
-macro_rules! switches {
-    ($($(#[$about:meta])* $name:ident $path:literal $id:literal $verb:literal $summary:literal $is_on:literal;)*) => {$(
-        $(#[$about])*
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = SwitchRequest;
-            type Reply = InForceReply;
-
-            const PATH: &'static str = $path;
-            const OPERATION: Operation = Operation::change::<Self>(
-                Method::POST,
-                $id,
-                WRITES,
-                $summary,
-                Reply::json::<InForceReply>("It is in force."),
-            )
-            .with_body::<Self>("The set.")
-            .refusing(OF_CHANGES)
-            .verb($verb, &[]);
-
-            fn show(reply: &InForceReply) -> String {
-                Apply::show(reply)
-            }
-
-            fn carry_out(asked: Asked<'_>, request: SwitchRequest) -> Carrying<'_, InForceReply> {
-                Box::pin(switch_to(asked, request, $is_on))
-            }
-        }
-    )*};
-}
-
-switches! {
-    /// Switches a flag on.
-    SwitchOn "/v1/flags/on/{+flag}" "flagsOn" "on" "Switch a flag on" true;
-    /// Switches a flag off: everybody gets the default of the program that asks.
-    SwitchOff "/v1/flags/off/{+flag}" "flagsOff" "off"
-        "Switch a flag off: everybody gets the default of the program that asks" false;
+const fn switching<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::json::<InForceReply>("It is in force.");
+    Operation::change::<T>(Method::POST, id, WRITES, summary, reply)
+        .with_body::<T>("The set.")
+        .refusing(OF_CHANGES)
 }

@@ -2,7 +2,7 @@
 
 use super::{READS, live, read::ListFlagsRequest};
 use holdfast_api::{
-    Answer, Asked, Carrying, ProblemKind as P, Typed, backend::READ, table::Operation,
+    Answer, Asked, HandlerResult, ProblemKind as P, backend::READ, operations, table::Operation,
 };
 use holdfast_flags::Library;
 use schemars::JsonSchema;
@@ -30,58 +30,52 @@ pub struct LeftOutReply {
     pub reason: String,
 }
 
-/// Lists the flags that client libraries are not sent.
-pub struct Clients;
+operations! {
+    /// Lists the flags that client libraries are not sent.
+    Clients: ListFlagsRequest => ClientsReply, at "/v1/flags/clients", by clients,
+        Operation::read::<Self>(
+            "flagsClients",
+            READS,
+            "List the flags that client libraries cannot evaluate themselves, with the reasons",
+            "The flags.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("clients", &[]),
+        show: show_clients;
+}
 
-impl Typed for Clients {
-    type Request = ListFlagsRequest;
-    type Reply = ClientsReply;
-
-    const PATH: &'static str = "/v1/flags/clients";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsClients",
-        READS,
-        "List the flags that client libraries cannot evaluate themselves, with the reasons",
-        "The flags.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("clients", &[]);
-
-    fn show(reply: &ClientsReply) -> String {
-        let mut alike: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
-        for one in &reply.left_out {
-            let flags = alike.entry((&one.library, &one.reason)).or_default();
-            flags.push(&one.flag);
-        }
-        let mut text = String::new();
-        for ((library, reason), flags) in alike {
-            let more = match flags.len().saturating_sub(SHOWN) {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
-            let flags = flags[..flags.len().min(SHOWN)].join(" ");
-            let _ = writeln!(text, "{library}\t{flags}{more}\t{reason}");
-        }
-        if text.is_empty() {
-            text.push_str("every library is sent all flags\n");
-        }
-        text
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ListFlagsRequest) -> Carrying<'_, ClientsReply> {
-        Box::pin(async move {
-            let set = live(asked.parts).set(&request.set, None).await?;
-            let libraries = Library::ALL.iter().flat_map(|library| {
-                let left_out = set.written(*library).left_out.iter();
-                left_out.map(|one| LeftOutReply {
-                    library: library.to_string(),
-                    flag: one.flag.clone(),
-                    reason: one.reason.clone(),
-                })
-            });
-            Ok(Answer::from(ClientsReply {
-                left_out: libraries.collect(),
-            }))
+async fn clients(asked: Asked<'_>, request: ListFlagsRequest) -> HandlerResult<ClientsReply> {
+    let set = live(asked.parts).set(&request.set, None).await?;
+    let libraries = Library::ALL.iter().flat_map(|library| {
+        let left_out = set.written(*library).left_out.iter();
+        left_out.map(|one| LeftOutReply {
+            library: library.to_string(),
+            flag: one.flag.clone(),
+            reason: one.reason.clone(),
         })
+    });
+    Ok(Answer::from(ClientsReply {
+        left_out: libraries.collect(),
+    }))
+}
+
+fn show_clients(reply: &ClientsReply) -> String {
+    let mut alike: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
+    for one in &reply.left_out {
+        let flags = alike.entry((&one.library, &one.reason)).or_default();
+        flags.push(&one.flag);
     }
+    let mut text = String::new();
+    for ((library, reason), flags) in alike {
+        let more = match flags.len().saturating_sub(SHOWN) {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let flags = flags[..flags.len().min(SHOWN)].join(" ");
+        let _ = writeln!(text, "{library}\t{flags}{more}\t{reason}");
+    }
+    if text.is_empty() {
+        text.push_str("every library is sent all flags\n");
+    }
+    text
 }

@@ -7,8 +7,9 @@ use super::{
 };
 use crate::holds;
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, ProblemKind as P, Typed,
+    Answer, Asked, HandlerResult, Problem, ProblemKind as P,
     backend::READ,
+    operations,
     table::{Operation, Reply},
 };
 use holdfast_flags::{Difference, FlagSet, difference};
@@ -72,62 +73,56 @@ pub struct MoveReply {
     pub example: Value,
 }
 
-/// Compares a flag file with the one in force, and changes nothing.
-pub struct Compare;
+operations! {
+    /// Compares a flag file with the one in force, and changes nothing.
+    Compare: CompareRequest => ComparedReply, at "/v1/flags/diff", by handle_compare,
+        Operation::change::<Self>(
+            Method::POST,
+            "flagsDiff",
+            WRITES,
+            "Tell who would get something else with a flag file, and change nothing",
+            Reply::json::<ComparedReply>("The flags that differ."),
+        )
+        .with_body::<Self>("The flag file.")
+        .taking(&[])
+        .refusing(&[READ])
+        .verb("diff", &[("definition", "")]),
+        show: show_compare;
+}
 
-impl Typed for Compare {
-    type Request = CompareRequest;
-    type Reply = ComparedReply;
+async fn handle_compare(asked: Asked<'_>, request: CompareRequest) -> HandlerResult<ComparedReply> {
+    let CompareRequest {
+        definition,
+        set,
+        contexts,
+    } = request;
+    compare(&asked, &set, &definition, contexts)
+        .await
+        .map(Answer::from)
+}
 
-    const PATH: &'static str = "/v1/flags/diff";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "flagsDiff",
-        WRITES,
-        "Tell who would get something else with a flag file, and change nothing",
-        Reply::json::<ComparedReply>("The flags that differ."),
-    )
-    .with_body::<Self>("The flag file.")
-    .taking(&[])
-    .refusing(&[READ])
-    .verb("diff", &[("definition", "")]);
-
-    fn show(reply: &ComparedReply) -> String {
-        if reply.flags.is_empty() {
-            return "no difference\n".to_owned();
-        }
-        let mut text = String::new();
-        for flag in &reply.flags {
-            let _ = writeln!(text, "{} {}", flag.flag, flag.change);
-            for one in &flag.moves {
-                let MoveReply {
-                    from,
-                    to,
-                    count,
-                    example,
-                } = one;
-                let _ = writeln!(
-                    text,
-                    "  {count} of {} get {to} instead of {from}, such as {example}",
-                    reply.contexts
-                );
-            }
-        }
-        text
+fn show_compare(reply: &ComparedReply) -> String {
+    if reply.flags.is_empty() {
+        return "no difference\n".to_owned();
     }
-
-    fn carry_out(asked: Asked<'_>, request: CompareRequest) -> Carrying<'_, ComparedReply> {
-        Box::pin(async move {
-            let CompareRequest {
-                definition,
-                set,
-                contexts,
-            } = request;
-            compare(&asked, &set, &definition, contexts)
-                .await
-                .map(Answer::from)
-        })
+    let mut text = String::new();
+    for flag in &reply.flags {
+        let _ = writeln!(text, "{} {}", flag.flag, flag.change);
+        for one in &flag.moves {
+            let MoveReply {
+                from,
+                to,
+                count,
+                example,
+            } = one;
+            let _ = writeln!(
+                text,
+                "  {count} of {} get {to} instead of {from}, such as {example}",
+                reply.contexts
+            );
+        }
     }
+    text
 }
 
 /// Compares a flag file with the one in force, for these contexts or for users that are made up.

@@ -14,9 +14,10 @@ use crate::{
     service,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Scope, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, Scope,
     auth::Actor,
     backend::{COMMAND, READ},
+    operations,
     table::{Operation, Reply},
     time,
 };
@@ -113,56 +114,125 @@ async fn find(asked: &Asked<'_>, draft: u64) -> Result<Draft, Problem> {
     found.await?.ok_or_else(|| refused(Refusal::Unknown(draft)))
 }
 
-/// Proposes a flag file, which is not in force until somebody approves it.
-pub struct Propose;
-
-impl Typed for Propose {
-    type Request = ProposeRequest;
-    type Reply = DraftReply;
-
-    const PATH: &'static str = "/v1/flags/drafts";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "flagsPropose",
-        WRITES,
-        "Propose a flag file, which is in force once it is approved",
-        Reply::json::<DraftReply>("The draft."),
-    )
-    .with_body::<Self>("The flag file.")
-    .refusing(&[&[P::NotFound, P::QuotaReached], READ, COMMAND])
-    .verb("propose", &[("definition", "")]);
-
-    fn show(reply: &DraftReply) -> String {
-        let number = reply.draft;
-        format!(
-            "draft {number}: `engine flags review {number}` shows it, and `approve {number}` puts it into force\n"
+operations! {
+    /// Proposes a flag file, which is not in force until somebody approves it.
+    Propose: ProposeRequest => DraftReply, at "/v1/flags/drafts", by propose,
+        Operation::change::<Self>(
+            Method::POST,
+            "flagsPropose",
+            WRITES,
+            "Propose a flag file, which is in force once it is approved",
+            Reply::json::<DraftReply>("The draft."),
         )
-    }
+        .with_body::<Self>("The flag file.")
+        .refusing(&[&[P::NotFound, P::QuotaReached], READ, COMMAND])
+        .verb("propose", &[("definition", "")]),
+        show: show_propose;
 
-    fn carry_out(asked: Asked<'_>, request: ProposeRequest) -> Carrying<'_, DraftReply> {
-        Box::pin(async move {
-            let ProposeRequest {
-                definition,
-                set,
-                note,
-            } = request;
-            check_name(&set)?;
-            let (definition, flags, _) = read(&definition)?;
-            check_nodes(&asked, &flags).await?;
-            let command = Command::Propose {
-                set,
-                definition,
-                note: note.unwrap_or_default(),
-                author: asked.identity.actor.to_string(),
-            };
-            let carried = asked.propose::<Drafts>(&command).await?;
-            let Outcome::Proposed(draft) = carried.outcome.map_err(refused)? else {
-                unreachable!("a proposal has a number");
-            };
-            let found = find(&asked, draft).await?;
-            Ok(Answer::from(DraftReply::from(found)).replayed(carried.replayed))
-        })
-    }
+    /// Lists the drafts.
+    ListDrafts: ListDraftsRequest => DraftsReply, at Propose::PATH, by list_drafts,
+        Operation::read::<Self>(
+            "flagsDrafts",
+            super::READS,
+            "List the flag files that wait for an approval",
+            "The drafts.",
+        )
+        .verb("drafts", &[]),
+        show: |reply| reply.drafts.iter().map(DraftReply::line).collect();
+
+    /// Shows a draft, and who would get something else with it.
+    Review: DraftRequest => ReviewReply, at "/v1/flags/drafts/{draft}", by review,
+        Operation::read::<Self>(
+            "flagsReview",
+            super::READS,
+            "Show a draft, and who would get something else with it",
+            "The draft.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("review", &[]),
+        show: |reply| reply.draft.line() + &Compare::show(&reply.difference);
+
+    /// Puts a draft into force.
+    Approve: DraftRequest => InForceReply, at Review::PATH, by approve,
+        Operation::change::<Self>(
+            Method::POST,
+            "flagsApprove",
+            WRITES,
+            "Put a draft into force",
+            Reply::json::<InForceReply>("It is in force."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("approve", &[]),
+        show: Apply::show;
+
+    /// Deletes a draft.
+    Withdraw: DraftRequest => (), at Review::PATH, by withdraw,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "flagsWithdraw",
+            WRITES,
+            "Delete a draft",
+            Reply::nothing("It is gone."),
+        )
+        .refusing(&[&[P::NotFound], COMMAND])
+        .verb("withdraw", &[]),
+        show: |()| "done\n".to_owned();
+
+    /// Protects a set: from now on, somebody else than the author approves each change. A flag can still be switched off.
+    Protect: ProtectRequest => (), at "/v1/flags/protected/{set}", by protect,
+        Operation::change::<Self>(
+            Method::PUT,
+            "flagsProtect",
+            Scope::ADMIN,
+            "Let a set change only when somebody else than the author approves",
+            Reply::nothing("It is protected."),
+        )
+        .refusing(&[COMMAND])
+        .verb("protect", &[]),
+        show: |()| "done\n".to_owned();
+
+    /// Ends the protection of a set.
+    Unprotect: ProtectRequest => (), at Protect::PATH, by unprotect,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "flagsUnprotect",
+            Scope::ADMIN,
+            "Let a set change without an approval again",
+            Reply::nothing("It is not protected."),
+        )
+        .refusing(&[COMMAND])
+        .verb("unprotect", &[]),
+        show: |()| "done\n".to_owned();
+}
+
+async fn propose(asked: Asked<'_>, request: ProposeRequest) -> HandlerResult<DraftReply> {
+    let ProposeRequest {
+        definition,
+        set,
+        note,
+    } = request;
+    check_name(&set)?;
+    let (definition, flags, _) = read(&definition)?;
+    check_nodes(&asked, &flags).await?;
+    let command = Command::Propose {
+        set,
+        definition,
+        note: note.unwrap_or_default(),
+        author: asked.identity.actor.to_string(),
+    };
+    let carried = asked.propose::<Drafts>(&command).await?;
+    let Outcome::Proposed(draft) = carried.outcome.map_err(refused)? else {
+        unreachable!("a proposal has a number");
+    };
+    let found = find(&asked, draft).await?;
+    Ok(Answer::from(DraftReply::from(found)).replayed(carried.replayed))
+}
+
+fn show_propose(reply: &DraftReply) -> String {
+    let number = reply.draft;
+    format!(
+        "draft {number}: `engine flags review {number}` shows it, and `approve {number}` puts it into force\n"
+    )
 }
 
 /// Asks for all drafts.
@@ -177,35 +247,12 @@ pub struct DraftsReply {
     pub drafts: Vec<DraftReply>,
 }
 
-/// Lists the drafts.
-pub struct ListDrafts;
-
-impl Typed for ListDrafts {
-    type Request = ListDraftsRequest;
-    type Reply = DraftsReply;
-
-    const PATH: &'static str = Propose::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsDrafts",
-        super::READS,
-        "List the flag files that wait for an approval",
-        "The drafts.",
-    )
-    .verb("drafts", &[]);
-
-    fn show(reply: &DraftsReply) -> String {
-        reply.drafts.iter().map(DraftReply::line).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, _: ListDraftsRequest) -> Carrying<'_, DraftsReply> {
-        Box::pin(async move {
-            let all = asked
-                .backend
-                .read_tables(Consistency::Linearizable, drafts::drafts);
-            let drafts = all.await?.into_iter().map(DraftReply::from).collect();
-            Ok(Answer::from(DraftsReply { drafts }))
-        })
-    }
+async fn list_drafts(asked: Asked<'_>, _: ListDraftsRequest) -> HandlerResult<DraftsReply> {
+    let all = asked
+        .backend
+        .read_tables(Consistency::Linearizable, drafts::drafts);
+    let drafts = all.await?.into_iter().map(DraftReply::from).collect();
+    Ok(Answer::from(DraftsReply { drafts }))
 }
 
 /// Names a draft.
@@ -227,122 +274,50 @@ pub struct ReviewReply {
     pub difference: ComparedReply,
 }
 
-/// Shows a draft, and who would get something else with it.
-pub struct Review;
-
-impl Typed for Review {
-    type Request = DraftRequest;
-    type Reply = ReviewReply;
-
-    const PATH: &'static str = "/v1/flags/drafts/{draft}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsReview",
-        super::READS,
-        "Show a draft, and who would get something else with it",
-        "The draft.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("review", &[]);
-
-    fn show(reply: &ReviewReply) -> String {
-        reply.draft.line() + &Compare::show(&reply.difference)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: DraftRequest) -> Carrying<'_, ReviewReply> {
-        Box::pin(async move {
-            let found = find(&asked, request.draft).await?;
-            let difference = compare(&asked, &found.set, &found.definition, Vec::new()).await?;
-            Ok(Answer::from(ReviewReply {
-                definition: found.definition.clone(),
-                draft: found.into(),
-                difference,
-            }))
-        })
-    }
+async fn review(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<ReviewReply> {
+    let found = find(&asked, request.draft).await?;
+    let difference = compare(&asked, &found.set, &found.definition, Vec::new()).await?;
+    Ok(Answer::from(ReviewReply {
+        definition: found.definition.clone(),
+        draft: found.into(),
+        difference,
+    }))
 }
 
-/// Puts a draft into force.
-pub struct Approve;
-
-impl Typed for Approve {
-    type Request = DraftRequest;
-    type Reply = InForceReply;
-
-    const PATH: &'static str = Review::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "flagsApprove",
-        WRITES,
-        "Put a draft into force",
-        Reply::json::<InForceReply>("It is in force."),
-    )
-    .refusing(OF_CHANGES)
-    .verb("approve", &[]);
-
-    fn show(reply: &InForceReply) -> String {
-        Apply::show(reply)
-    }
-
-    fn carry_out(asked: Asked<'_>, request: DraftRequest) -> Carrying<'_, InForceReply> {
-        Box::pin(async move {
-            let before = super::live(asked.parts).sets().await?;
-            let command = Command::Approve {
-                draft: request.draft,
-                by: asked.identity.actor.to_string(),
-            };
-            let carried = asked.propose::<Drafts>(&command).await?;
-            let Outcome::InForce {
-                set,
-                version,
-                is_new,
-            } = carried.outcome.map_err(refused)?
-            else {
-                unreachable!("an approval puts a version into force");
-            };
-            // Whoever asks this node next finds the change.
-            let _ = super::live(asked.parts).set(&set, Some(version)).await;
-            let applied = super::read::find(&asked, &set, Some(version)).await?;
-            let (_, flags, doubts) = read_stored(&applied.definition)?;
-            let switched_on = switched_on(before.get(&set), &flags);
-            let reply = InForceReply {
-                set,
-                version,
-                is_new,
-                count: flags.flags().count() as u64,
-                switched_on,
-                doubts,
-            };
-            Ok(Answer::from(reply).replayed(carried.replayed))
-        })
-    }
+async fn approve(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<InForceReply> {
+    let before = super::live(asked.parts).sets().await?;
+    let command = Command::Approve {
+        draft: request.draft,
+        by: asked.identity.actor.to_string(),
+    };
+    let carried = asked.propose::<Drafts>(&command).await?;
+    let Outcome::InForce {
+        set,
+        version,
+        is_new,
+    } = carried.outcome.map_err(refused)?
+    else {
+        unreachable!("an approval puts a version into force");
+    };
+    // Whoever asks this node next finds the change.
+    let _ = super::live(asked.parts).set(&set, Some(version)).await;
+    let applied = super::read::find(&asked, &set, Some(version)).await?;
+    let (_, flags, doubts) = read_stored(&applied.definition)?;
+    let switched_on = switched_on(before.get(&set), &flags);
+    let reply = InForceReply {
+        set,
+        version,
+        is_new,
+        count: flags.flags().count() as u64,
+        switched_on,
+        doubts,
+    };
+    Ok(Answer::from(reply).replayed(carried.replayed))
 }
 
-/// Deletes a draft.
-pub struct Withdraw;
-
-impl Typed for Withdraw {
-    type Request = DraftRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Review::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "flagsWithdraw",
-        WRITES,
-        "Delete a draft",
-        Reply::nothing("It is gone."),
-    )
-    .refusing(&[&[P::NotFound], COMMAND])
-    .verb("withdraw", &[]);
-
-    fn show((): &()) -> String {
-        "done\n".to_owned()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: DraftRequest) -> Carrying<'_, ()> {
-        let DraftRequest { draft } = request;
-        Box::pin(carry_out(asked, Command::Withdraw { draft }))
-    }
+async fn withdraw(asked: Asked<'_>, request: DraftRequest) -> HandlerResult<()> {
+    let DraftRequest { draft } = request;
+    carry_out(asked, Command::Withdraw { draft }).await
 }
 
 async fn carry_out(asked: Asked<'_>, command: Command) -> Result<Answer<()>, Problem> {
@@ -359,71 +334,23 @@ pub struct ProtectRequest {
     pub set: String,
 }
 
-/// Protects a set: from now on, somebody else than the author approves each change. A flag can still be switched off.
-pub struct Protect;
-
-impl Typed for Protect {
-    type Request = ProtectRequest;
-    type Reply = ();
-
-    const PATH: &'static str = "/v1/flags/protected/{set}";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "flagsProtect",
-        Scope::ADMIN,
-        "Let a set change only when somebody else than the author approves",
-        Reply::nothing("It is protected."),
-    )
-    .refusing(&[COMMAND])
-    .verb("protect", &[]);
-
-    fn show((): &()) -> String {
-        "done\n".to_owned()
+async fn protect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()> {
+    check_name(&request.set)?;
+    if asked.identity.actor == Actor::Anonymous {
+        let detail = "people are told apart by their API keys, and this node asks for none";
+        return Err(Problem::bad_request(detail));
     }
-
-    fn carry_out(asked: Asked<'_>, request: ProtectRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            check_name(&request.set)?;
-            if asked.identity.actor == Actor::Anonymous {
-                let detail = "people are told apart by their API keys, and this node asks for none";
-                return Err(Problem::bad_request(detail));
-            }
-            let command = Command::Protect {
-                set: request.set,
-                is_protected: true,
-            };
-            carry_out(asked, command).await
-        })
-    }
+    let command = Command::Protect {
+        set: request.set,
+        is_protected: true,
+    };
+    carry_out(asked, command).await
 }
 
-/// Ends the protection of a set.
-pub struct Unprotect;
-
-impl Typed for Unprotect {
-    type Request = ProtectRequest;
-    type Reply = ();
-
-    const PATH: &'static str = Protect::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "flagsUnprotect",
-        Scope::ADMIN,
-        "Let a set change without an approval again",
-        Reply::nothing("It is not protected."),
-    )
-    .refusing(&[COMMAND])
-    .verb("unprotect", &[]);
-
-    fn show((): &()) -> String {
-        "done\n".to_owned()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ProtectRequest) -> Carrying<'_, ()> {
-        let command = Command::Protect {
-            set: request.set,
-            is_protected: false,
-        };
-        Box::pin(carry_out(asked, command))
-    }
+async fn unprotect(asked: Asked<'_>, request: ProtectRequest) -> HandlerResult<()> {
+    let command = Command::Protect {
+        set: request.set,
+        is_protected: false,
+    };
+    carry_out(asked, command).await
 }

@@ -2,7 +2,7 @@
 
 use super::{READS, default_set, live};
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, ProblemKind as P, Typed, backend::READ, table::Operation,
+    Answer, Asked, Problem, ProblemKind as P, Typed, backend::READ, operations, table::Operation,
 };
 use holdfast_flags::{ErrorCode, Step};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -136,69 +136,53 @@ async fn evaluate(
     }))
 }
 
-/// Evaluates a flag.
-pub struct Evaluate;
+operations! {
+    /// Evaluates a flag.
+    Evaluate: EvaluateRequest => EvaluatedReply, at "/v1/flags/evaluate/{+flag}",
+        by |asked, request| evaluate(asked, request, false),
+        Operation::read::<Self>(
+            "flagsEvaluate",
+            READS,
+            "Tell what a flag is for a user",
+            "The value.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("eval", &[]),
+        show: show_evaluate;
 
-impl Typed for Evaluate {
-    type Request = EvaluateRequest;
-    type Reply = EvaluatedReply;
+    /// Evaluates a flag, and says how the answer came about.
+    Explain: EvaluateRequest => EvaluatedReply, at "/v1/flags/explain/{+flag}",
+        by |asked, request| evaluate(asked, request, true),
+        Operation::read::<Self>(
+            "flagsExplain",
+            READS,
+            "Tell why a flag is what it is for a user",
+            "The value, and the steps to it.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("explain", &[]),
+        show: show_explain;
+}
 
-    const PATH: &'static str = "/v1/flags/evaluate/{+flag}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsEvaluate",
-        READS,
-        "Tell what a flag is for a user",
-        "The value.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("eval", &[]);
-
-    fn show(reply: &EvaluatedReply) -> String {
-        match (&reply.value, &reply.error) {
-            (Some(Value::String(text)), _) => format!("{text}\n"),
-            (Some(value), _) => format!("{value}\n"),
-            (None, Some(error)) => format!("no value: {error}\n"),
-            (None, None) => "the default of the program that asks\n".to_owned(),
-        }
-    }
-
-    fn carry_out(asked: Asked<'_>, request: EvaluateRequest) -> Carrying<'_, EvaluatedReply> {
-        Box::pin(evaluate(asked, request, false))
+fn show_evaluate(reply: &EvaluatedReply) -> String {
+    match (&reply.value, &reply.error) {
+        (Some(Value::String(text)), _) => format!("{text}\n"),
+        (Some(value), _) => format!("{value}\n"),
+        (None, Some(error)) => format!("no value: {error}\n"),
+        (None, None) => "the default of the program that asks\n".to_owned(),
     }
 }
 
-/// Evaluates a flag, and says how the answer came about.
-pub struct Explain;
-
-impl Typed for Explain {
-    type Request = EvaluateRequest;
-    type Reply = EvaluatedReply;
-
-    const PATH: &'static str = "/v1/flags/explain/{+flag}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsExplain",
-        READS,
-        "Tell why a flag is what it is for a user",
-        "The value, and the steps to it.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("explain", &[]);
-
-    fn show(reply: &EvaluatedReply) -> String {
-        let mut text = Evaluate::show(reply);
-        let variant = reply.variant.as_deref().unwrap_or("none");
-        let _ = writeln!(
-            text,
-            "variant {variant}, {}, version {}",
-            reply.reason, reply.version
-        );
-        for step in &reply.steps {
-            let _ = writeln!(text, "  {step}");
-        }
-        text
+fn show_explain(reply: &EvaluatedReply) -> String {
+    let mut text = Evaluate::show(reply);
+    let variant = reply.variant.as_deref().unwrap_or("none");
+    let _ = writeln!(
+        text,
+        "variant {variant}, {}, version {}",
+        reply.reason, reply.version
+    );
+    for step in &reply.steps {
+        let _ = writeln!(text, "  {step}");
     }
-
-    fn carry_out(asked: Asked<'_>, request: EvaluateRequest) -> Carrying<'_, EvaluatedReply> {
-        Box::pin(evaluate(asked, request, true))
-    }
+    text
 }

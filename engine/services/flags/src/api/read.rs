@@ -6,8 +6,8 @@ use crate::{
     service::{self, Applied, definition_of},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed, backend::READ,
-    list_request, page::Position, table::Operation, time,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, backend::READ,
+    list_request, operations, page::Position, table::Operation, time,
 };
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
@@ -37,37 +37,46 @@ pub struct ShowReply {
     pub definition: String,
 }
 
-/// Reads a flag file.
-pub struct Show;
+operations! {
+    /// Reads a flag file.
+    Show: ShowRequest => ShowReply, at "/v1/flags/definition", by handle_show,
+        Operation::read::<Self>(
+            "flagsShow",
+            READS,
+            "Read the flag file of a set",
+            "The flag file.",
+        )
+        .refusing(&[&[P::NotFound], READ])
+        .verb("show", &[]),
+        show: |reply| format!("{}\n", reply.definition.trim_end());
 
-impl Typed for Show {
-    type Request = ShowRequest;
-    type Reply = ShowReply;
+    /// Lists the flags of a set.
+    List: ListFlagsRequest => FlagsReply, at "/v1/flags", by list,
+        Operation::read::<Self>("flagsList", READS, "List the flags of a set", "The flags.")
+            .refusing(&[&[P::NotFound], READ])
+            .verb("list", &[]),
+        show: show_list;
 
-    const PATH: &'static str = "/v1/flags/definition";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsShow",
-        READS,
-        "Read the flag file of a set",
-        "The flag file.",
-    )
-    .refusing(&[&[P::NotFound], READ])
-    .verb("show", &[]);
+    /// Lists the versions of a set.
+    History: HistoryRequest => HistoryReply, at "/v1/flags/history", by history,
+        Operation::read::<Self>(
+            "flagsHistory",
+            READS,
+            "List the versions of a set, the newest first",
+            "A page of versions.",
+        )
+        .refusing(&[&[P::InvalidCursor], READ])
+        .verb("history", &[]),
+        show: show_history;
+}
 
-    fn show(reply: &ShowReply) -> String {
-        format!("{}\n", reply.definition.trim_end())
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ShowRequest) -> Carrying<'_, ShowReply> {
-        Box::pin(async move {
-            let found = find(&asked, &request.set, request.version).await?;
-            Ok(Answer::from(ShowReply {
-                set: request.set,
-                version: found.version,
-                definition: found.definition,
-            }))
-        })
-    }
+async fn handle_show(asked: Asked<'_>, request: ShowRequest) -> HandlerResult<ShowReply> {
+    let found = find(&asked, &request.set, request.version).await?;
+    Ok(Answer::from(ShowReply {
+        set: request.set,
+        version: found.version,
+        definition: found.definition,
+    }))
 }
 
 /// Reads a version of a set, or the newest.
@@ -120,46 +129,30 @@ pub struct FlagReply {
     pub has_rules: bool,
 }
 
-/// Lists the flags of a set.
-pub struct List;
+async fn list(asked: Asked<'_>, request: ListFlagsRequest) -> HandlerResult<FlagsReply> {
+    let set = live(asked.parts).set(&request.set, None).await?;
+    let flags = set.flags.flags().map(|flag| FlagReply {
+        flag: flag.key().to_owned(),
+        is_on: flag.is_on(),
+        variants: flag.variants().map(|(name, _)| name.to_owned()).collect(),
+        default_variant: flag.default_variant().map(str::to_owned),
+        has_rules: flag.has_rules(),
+    });
+    Ok(Answer::from(FlagsReply {
+        flags: flags.collect(),
+    }))
+}
 
-impl Typed for List {
-    type Request = ListFlagsRequest;
-    type Reply = FlagsReply;
-
-    const PATH: &'static str = "/v1/flags";
-    const OPERATION: Operation =
-        Operation::read::<Self>("flagsList", READS, "List the flags of a set", "The flags.")
-            .refusing(&[&[P::NotFound], READ])
-            .verb("list", &[]);
-
-    fn show(reply: &FlagsReply) -> String {
-        let mut text = String::new();
-        for flag in &reply.flags {
-            let state = if flag.is_on { "on" } else { "off" };
-            let default = flag.default_variant.as_deref().unwrap_or("-");
-            let rules = if flag.has_rules { ", by rules" } else { "" };
-            let variants = flag.variants.join(" ");
-            let _ = writeln!(text, "{}\t{state}\t{default}{rules}\t{variants}", flag.flag);
-        }
-        text
+fn show_list(reply: &FlagsReply) -> String {
+    let mut text = String::new();
+    for flag in &reply.flags {
+        let state = if flag.is_on { "on" } else { "off" };
+        let default = flag.default_variant.as_deref().unwrap_or("-");
+        let rules = if flag.has_rules { ", by rules" } else { "" };
+        let variants = flag.variants.join(" ");
+        let _ = writeln!(text, "{}\t{state}\t{default}{rules}\t{variants}", flag.flag);
     }
-
-    fn carry_out(asked: Asked<'_>, request: ListFlagsRequest) -> Carrying<'_, FlagsReply> {
-        Box::pin(async move {
-            let set = live(asked.parts).set(&request.set, None).await?;
-            let flags = set.flags.flags().map(|flag| FlagReply {
-                flag: flag.key().to_owned(),
-                is_on: flag.is_on(),
-                variants: flag.variants().map(|(name, _)| name.to_owned()).collect(),
-                default_variant: flag.default_variant().map(str::to_owned),
-                has_rules: flag.has_rules(),
-            });
-            Ok(Answer::from(FlagsReply {
-                flags: flags.collect(),
-            }))
-        })
-    }
+    text
 }
 
 list_request! {
@@ -203,57 +196,37 @@ impl Position for VersionPosition {
     const LIST: u8 = 19;
 }
 
-/// Lists the versions of a set.
-pub struct History;
+async fn history(asked: Asked<'_>, request: HistoryRequest) -> HandlerResult<HistoryReply> {
+    let set = request.set.clone();
+    let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
+        service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)
+    };
+    let position = |one: &Applied| VersionPosition(one.version);
+    let most = service::MAX_VERSIONS as usize;
+    let (found, next) = asked.list(&request.list(), most, read, position).await?;
+    let versions = found.into_iter().map(|one| VersionReply {
+        version: one.version,
+        applied_at: time::format(one.at),
+        author: one.author,
+        note: one.note,
+    });
+    let reply = HistoryReply {
+        versions: versions.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-impl Typed for History {
-    type Request = HistoryRequest;
-    type Reply = HistoryReply;
-
-    const PATH: &'static str = "/v1/flags/history";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "flagsHistory",
-        READS,
-        "List the versions of a set, the newest first",
-        "A page of versions.",
-    )
-    .refusing(&[&[P::InvalidCursor], READ])
-    .verb("history", &[]);
-
-    fn show(reply: &HistoryReply) -> String {
-        let mut text = String::new();
-        for one in &reply.versions {
-            let VersionReply {
-                version,
-                applied_at,
-                author,
-                note,
-            } = one;
-            let _ = writeln!(text, "{version}\t{applied_at}\t{author}\t{note}");
-        }
-        text
+fn show_history(reply: &HistoryReply) -> String {
+    let mut text = String::new();
+    for one in &reply.versions {
+        let VersionReply {
+            version,
+            applied_at,
+            author,
+            note,
+        } = one;
+        let _ = writeln!(text, "{version}\t{applied_at}\t{author}\t{note}");
     }
-
-    fn carry_out(asked: Asked<'_>, request: HistoryRequest) -> Carrying<'_, HistoryReply> {
-        Box::pin(async move {
-            let set = request.set.clone();
-            let read = move |reader: Reader<'_>, from: Option<VersionPosition>, limit| {
-                service::history(reader, &set, from.map(|VersionPosition(last)| last), limit)
-            };
-            let position = |one: &Applied| VersionPosition(one.version);
-            let most = service::MAX_VERSIONS as usize;
-            let (found, next) = asked.list(&request.list(), most, read, position).await?;
-            let versions = found.into_iter().map(|one| VersionReply {
-                version: one.version,
-                applied_at: time::format(one.at),
-                author: one.author,
-                note: one.note,
-            });
-            let reply = HistoryReply {
-                versions: versions.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+    text
 }

@@ -13,6 +13,7 @@ use crate::{
 use holdfast_api::{
     Answer, Asked, Carrying, Parts, Problem, ProblemKind as P, Scope, Typed,
     call::cut,
+    operations,
     page::{ListRequest, Page, PageRequest, Position},
     table::{Operation, Path, Reply, Service, joined},
     typed_paths,
@@ -69,55 +70,84 @@ fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
     parts.get().ok_or_else(|| Problem::new(P::NotFound, off))
 }
 
-/// Declares an operation by the function that carries it out.
-macro_rules! operation {
-    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident, $operation:expr) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = $reply;
-
-            const PATH: &'static str = concat!("/v1/gnutella", $path);
-            const OPERATION: Operation = $operation;
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, $reply> {
-                Box::pin(async move { Ok($run(service(asked.parts)?, request).await?.into()) })
-            }
-        }
-    };
-    (GET $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident) => {
-        operation!($name, $path, $summary, $request => $reply, $run,
-            Operation::read::<Self>(concat!("gnutella", stringify!($name)), READS, $summary, "The present state.").refusing(OF_READS));
-    };
-    (POST $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $run:ident, $scope:expr) => {
-        operation!($name, $path, $summary, $request => $reply, $run,
-            Operation::change::<Self>(Method::POST, concat!("gnutella", stringify!($name)), $scope, $summary, Reply::json::<$reply>("The state after the change."))
-                .with_body::<Self>("The request.").taking(&[]).refusing(OF_CHANGES));
-    };
-    (DELETE $name:ident, $path:literal, $summary:literal, $request:ty, $run:ident) => {
-        operation!($name, $path, $summary, $request => (), $run,
-            Operation::change::<Self>(Method::DELETE, concat!("gnutella", stringify!($name)), WRITES, $summary, Reply::nothing("It is removed."))
-                .taking(&[]).refusing(OF_CHANGES));
-    };
+/// Turns a function of the Gnutella node into a handler.
+fn on_node<'a, Q: Send + 'a, R, T: Into<Answer<R>>, E: Into<Problem>, F>(
+    run: impl FnOnce(&'a Gnutella, Q) -> F + Send + 'a,
+) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, R>
+where
+    F: Future<Output = Result<T, E>> + Send,
+{
+    |asked, request| {
+        Box::pin(async move {
+            let result = run(service(asked.parts)?, request).await;
+            result.map(T::into).map_err(E::into)
+        })
+    }
 }
 
-operation!(GET Peers, "/peers", "Show the links, and recent closes and failed calls", Nothing => PeersStatus, peers);
-operation!(POST AddPeer, "/peers", "Stay connected to a host", PeerRequest => PeersStatus, add_peer, WRITES);
-operation!(DELETE RemovePeer, "/peers", "Forget a host that was added", PeerRequest, remove_peer);
-operation!(GET Shares, "/shares", "List the shares", Nothing => Page<ShareStatus>, shares);
-// It shows files of the server to strangers.
-operation!(POST SharePath, "/shares", "Share a folder or a file of the node, or scan it again", PathRequest => ShareStatus, share_path, Scope::ADMIN);
-operation!(POST ShareBlob, "/shares/blobs", "Share a blob under a name", BlobRequest => ShareStatus, share_blob, WRITES);
-operation!(DELETE Unshare, "/shares", "Remove a share", UnshareRequest, unshare);
-operation!(GET Files, "/files", "List the files that the node offers", ListRequest => Page<SharedEntry>, files);
-operation!(POST StartSearch, "/searches", "Start a search", SearchRequest => SearchStatus, start_search, WRITES);
-operation!(GET GetSearch, "/searches/{id}", "Show a search and its results", SearchName => SearchStatus, get_search);
-operation!(GET Downloads, "/downloads", "List the downloads", ListRequest => Page<DownloadStatus>, downloads);
-operation!(POST StartDownload, "/downloads", "Start a download, or resume a failed one", DownloadRequest => DownloadStatus, start_download, WRITES);
-operation!(GET GetDownload, "/downloads/{hash}", "Show a download and its sources", DownloadQuery => DownloadStatus, get_download);
-operation!(DELETE RemoveDownload, "/downloads/{hash}", "Stop a download, and delete its file", DownloadName, remove_download);
+const fn get<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "The present state.").refusing(OF_READS)
+}
+
+const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
+    let reply = Reply::json::<T::Reply>("The state after the change.");
+    let operation = Operation::change::<T>(Method::POST, id, scope, summary, reply);
+    operation
+        .with_body::<T>("The request.")
+        .taking(&[])
+        .refusing(OF_CHANGES)
+}
+
+const fn delete<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::nothing("It is removed.");
+    let operation = Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply);
+    operation.taking(&[]).refusing(OF_CHANGES)
+}
+
+operations! {
+    Peers: Nothing => PeersStatus, at "/v1/gnutella/peers", by on_node(peers),
+        get::<Self>("gnutellaPeers", "Show the links, and recent closes and failed calls");
+
+    AddPeer: PeerRequest => PeersStatus, at "/v1/gnutella/peers", by on_node(add_peer),
+        post::<Self>("gnutellaAddPeer", WRITES, "Stay connected to a host");
+
+    RemovePeer: PeerRequest => (), at "/v1/gnutella/peers", by on_node(remove_peer),
+        delete::<Self>("gnutellaRemovePeer", "Forget a host that was added");
+
+    Shares: Nothing => Page<ShareStatus>, at "/v1/gnutella/shares", by on_node(shares),
+        get::<Self>("gnutellaShares", "List the shares");
+
+    // It shows files of the server to strangers.
+    SharePath: PathRequest => ShareStatus, at "/v1/gnutella/shares", by on_node(share_path),
+        post::<Self>("gnutellaSharePath", Scope::ADMIN, "Share a folder or a file of the node, or scan it again");
+
+    ShareBlob: BlobRequest => ShareStatus, at "/v1/gnutella/shares/blobs", by on_node(share_blob),
+        post::<Self>("gnutellaShareBlob", WRITES, "Share a blob under a name");
+
+    Unshare: UnshareRequest => (), at "/v1/gnutella/shares", by on_node(unshare),
+        delete::<Self>("gnutellaUnshare", "Remove a share");
+
+    Files: ListRequest => Page<SharedEntry>, at "/v1/gnutella/files", by on_node(files),
+        get::<Self>("gnutellaFiles", "List the files that the node offers");
+
+    StartSearch: SearchRequest => SearchStatus, at "/v1/gnutella/searches", by on_node(start_search),
+        post::<Self>("gnutellaStartSearch", WRITES, "Start a search");
+
+    GetSearch: SearchName => SearchStatus, at "/v1/gnutella/searches/{id}", by on_node(get_search),
+        get::<Self>("gnutellaGetSearch", "Show a search and its results");
+
+    Downloads: ListRequest => Page<DownloadStatus>, at "/v1/gnutella/downloads", by on_node(downloads),
+        get::<Self>("gnutellaDownloads", "List the downloads");
+
+    StartDownload: DownloadRequest => DownloadStatus, at "/v1/gnutella/downloads", by on_node(start_download),
+        post::<Self>("gnutellaStartDownload", WRITES, "Start a download, or resume a failed one");
+
+    GetDownload: DownloadQuery => DownloadStatus, at "/v1/gnutella/downloads/{hash}", by on_node(get_download),
+        get::<Self>("gnutellaGetDownload", "Show a download and its sources");
+
+    RemoveDownload: DownloadName => (), at "/v1/gnutella/downloads/{hash}", by on_node(remove_download),
+        delete::<Self>("gnutellaRemoveDownload", "Stop a download, and delete its file");
+}
 
 async fn peers(node: &Gnutella, _: Nothing) -> Result<PeersStatus, Error> {
     Ok(node.peers())

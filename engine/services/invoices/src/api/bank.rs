@@ -12,9 +12,9 @@ use crate::{
     worker::{check_signature, reported_payment},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, ProblemKind as P, Query, ReplyBody, Typed,
+    Answer, Asked, HandlerResult, Problem, ProblemKind as P, Query, ReplyBody,
     call::json_reply,
-    list_request,
+    list_request, operations,
     table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
 };
 use holdfast_invoice::{Number, statement};
@@ -132,47 +132,65 @@ list_request! {
     }
 }
 
-/// Lists lines of bank statements.
-pub struct BankLines;
+operations! {
+    /// Lists lines of bank statements.
+    BankLines: BankLinesRequest => Page<BankLine>, at "/v1/invoices/bank-lines", by bank_lines,
+        Operation::read::<Self>(
+            "invoicesBankLines",
+            READS,
+            "List the bank lines that no invoice was found for",
+            "A page, the oldest first.",
+        )
+        .refusing(OF_READS)
+        .verb("bank-lines", &[]),
+        show: |page| page.items.iter().map(show::bank_line).collect();
 
-impl Typed for BankLines {
-    type Request = BankLinesRequest;
-    type Reply = Page<BankLine>;
+    /// Assigns a bank line to invoices.
+    Assign: AssignRequest => BankLine, at "/v1/invoices/bank-lines/{id}/assign", by handle_assign,
+        Operation::change::<Self>(
+            Method::POST,
+            "invoicesAssign",
+            WRITES,
+            "Record a bank line as the payment of invoices",
+            Reply::json::<BankLine>("The line."),
+        )
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The invoices.")
+        .verb("assign", &[("invoices", "")]),
+        show: show::bank_line;
 
-    const PATH: &'static str = "/v1/invoices/bank-lines";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesBankLines",
-        READS,
-        "List the bank lines that no invoice was found for",
-        "A page, the oldest first.",
-    )
-    .refusing(OF_READS)
-    .verb("bank-lines", &[]);
+    /// Notes that a bank line pays no invoice.
+    Dismiss: Named => BankLine, at "/v1/invoices/bank-lines/{id}/dismiss",
+        by |asked, Named { id }| assign(asked, id, Vec::new()),
+        Operation::change::<Self>(
+            Method::POST,
+            "invoicesDismiss",
+            WRITES,
+            "Note that a bank line pays no invoice",
+            Reply::json::<BankLine>("The line."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("dismiss", &[]),
+        show: show::bank_line;
+}
 
-    fn show(page: &Page<BankLine>) -> String {
-        page.items.iter().map(show::bank_line).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: BankLinesRequest) -> Carrying<'_, Page<BankLine>> {
-        let state = word(&request.state.unwrap_or(LineState::Unmatched));
-        let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
-            let sql = "SELECT place, body FROM invoices_bank_lines WHERE state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
-            tables.all(
-                sql,
-                params![state, from.map_or(0, |from| from.0), limit as i64],
-                |row| Ok((row.get(0)?, column(row, 1)?)),
-            )
-        };
-        Box::pin(async move {
-            let (found, next) = asked
-                .list(&request.list(), PAGE, read, |(place, _)| AtRow(*place))
-                .await?;
-            Ok(Page::answer((
-                found.into_iter().map(|(_, line)| line).collect(),
-                next,
-            )))
-        })
-    }
+async fn bank_lines(asked: Asked<'_>, request: BankLinesRequest) -> HandlerResult<Page<BankLine>> {
+    let state = word(&request.state.unwrap_or(LineState::Unmatched));
+    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+        let sql = "SELECT place, body FROM invoices_bank_lines WHERE state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
+        tables.all(
+            sql,
+            params![state, from.map_or(0, |from| from.0), limit as i64],
+            |row| Ok((row.get(0)?, column(row, 1)?)),
+        )
+    };
+    let (found, next) = asked
+        .list(&request.list(), PAGE, read, |(place, _)| AtRow(*place))
+        .await?;
+    Ok(Page::answer((
+        found.into_iter().map(|(_, line)| line).collect(),
+        next,
+    )))
 }
 
 /// The invoices that a bank line pays.
@@ -207,66 +225,13 @@ async fn assign(
     .replayed(is_replayed))
 }
 
-/// Assigns a bank line to invoices.
-pub struct Assign;
-
-impl Typed for Assign {
-    type Request = AssignRequest;
-    type Reply = BankLine;
-
-    const PATH: &'static str = "/v1/invoices/bank-lines/{id}/assign";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "invoicesAssign",
-        WRITES,
-        "Record a bank line as the payment of invoices",
-        Reply::json::<BankLine>("The line."),
-    )
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The invoices.")
-    .verb("assign", &[("invoices", "")]);
-
-    fn show(line: &BankLine) -> String {
-        show::bank_line(line)
-    }
-
-    fn carry_out(
-        asked: Asked<'_>,
-        AssignRequest { id, invoices }: AssignRequest,
-    ) -> Carrying<'_, BankLine> {
-        Box::pin(async move {
-            match invoices.is_empty() {
-                true => Err(Problem::bad_request("`invoices` names none")),
-                false => assign(asked, id, invoices).await,
-            }
-        })
-    }
-}
-
-/// Notes that a bank line pays no invoice.
-pub struct Dismiss;
-
-impl Typed for Dismiss {
-    type Request = Named;
-    type Reply = BankLine;
-
-    const PATH: &'static str = "/v1/invoices/bank-lines/{id}/dismiss";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "invoicesDismiss",
-        WRITES,
-        "Note that a bank line pays no invoice",
-        Reply::json::<BankLine>("The line."),
-    )
-    .refusing(OF_CHANGES)
-    .verb("dismiss", &[]);
-
-    fn show(line: &BankLine) -> String {
-        show::bank_line(line)
-    }
-
-    fn carry_out(asked: Asked<'_>, Named { id }: Named) -> Carrying<'_, BankLine> {
-        Box::pin(assign(asked, id, Vec::new()))
+async fn handle_assign(
+    asked: Asked<'_>,
+    AssignRequest { id, invoices }: AssignRequest,
+) -> HandlerResult<BankLine> {
+    match invoices.is_empty() {
+        true => Err(Problem::bad_request("`invoices` names none")),
+        false => assign(asked, id, invoices).await,
     }
 }
 

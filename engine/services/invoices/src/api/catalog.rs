@@ -10,7 +10,7 @@ use crate::{
     types::{Customer, Product, Record, SELLER, Seller, Series, TaxRate, Webhook},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Typed,
+    Answer, Asked, Consistency, Problem, Typed, operations,
     page::ListRequest,
     show,
     table::{Operation, Reply},
@@ -60,53 +60,41 @@ async fn list<R: Record>(
     Ok(Page::answer((records, next)))
 }
 
-/// Declares an operation on one kind of record. The texts are its path below `/v1/invoices`, its id, its verb and its summary.
-macro_rules! operation {
-    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $operation:expr, $carry_out:expr $(, $show:expr)?) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
+/// Describes the operation that adds or changes a record.
+const fn setting<T: Typed>(
+    id: &'static str,
+    verb: &'static str,
+    summary: &'static str,
+) -> Operation {
+    let reply = Reply::json::<T::Reply>("The whole record.");
+    Operation::change::<T>(Method::PATCH, id, WRITES, summary, reply)
+        .refusing(OF_CHANGES)
+        .with_body::<T>("The members to set. The others stay, and an empty text removes one.")
+        .verb(
+            verb,
+            &[
+                ("prices", "price"),
+                ("changes", "change"),
+                ("events", "event"),
+            ],
+        )
+}
 
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = $reply;
+const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "The record.").refusing(OF_READS)
+}
 
-            const PATH: &'static str = concat!("/v1/invoices/", $path);
-            const OPERATION: Operation = $operation;
+const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "A page, in the order of the ids.").refusing(OF_READS)
+}
 
-            $(fn show(reply: &$reply) -> String {
-                $show(reply)
-            })?
+const fn deleting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::nothing("It is deleted.");
+    Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply).refusing(OF_CHANGES)
+}
 
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, $reply> {
-                Box::pin($carry_out(asked, request))
-            }
-        }
-    };
-    (set $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal) => {
-        operation!($name, $path, $summary, $record => $record,
-            Operation::change::<Self>(Method::PATCH, $id, WRITES, $summary, Reply::json::<$record>("The whole record."))
-                .refusing(OF_CHANGES)
-                .with_body::<Self>("The members to set. The others stay, and an empty text removes one.")
-                .verb($verb, &[("prices", "price"), ("changes", "change"), ("events", "event")]),
-            set);
-    };
-    (get $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal) => {
-        operation!($name, $path, $summary, ReadRequest => $record,
-            Operation::read::<Self>($id, READS, $summary, "The record.").refusing(OF_READS).verb($verb, &[]),
-            get);
-    };
-    (list $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal, $columns:expr) => {
-        operation!($name, $path, $summary, ListRequest => Page<$record>,
-            Operation::read::<Self>($id, READS, $summary, "A page, in the order of the ids.").refusing(OF_READS).verb($verb, &[]),
-            list, |page: &Page<$record>| show::columns(&page.items, &$columns));
-    };
-    (delete $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal) => {
-        operation!($name, $path, $summary, Named => (),
-            Operation::change::<Self>(Method::DELETE, $id, WRITES, $summary, Reply::nothing("It is deleted."))
-                .refusing(OF_CHANGES)
-                .verb($verb, &[]),
-            delete::<$record>, |_| "deleted\n".to_owned());
-    };
+fn deleted((): &()) -> String {
+    "deleted\n".to_owned()
 }
 
 async fn get<R: Record>(asked: Asked<'_>, request: ReadRequest) -> Result<Answer<R>, Problem> {
@@ -138,32 +126,65 @@ pub struct SellerRequest {
     pub consistency: Consistency,
 }
 
-operation!(GetSeller, "seller", "Read the seller", SellerRequest => Seller,
-    Operation::read::<Self>("invoicesSeller", READS, "Read the seller", "The seller.").refusing(OF_READS).verb("seller", &[]),
-    |asked, SellerRequest { consistency }| get(asked, ReadRequest { id: SELLER.to_owned(), consistency }));
-operation!(set SetSeller: Seller, "seller", "invoicesSetSeller", "set-seller", "Set or change the company that issues the invoices");
+operations! {
+    GetSeller: SellerRequest => Seller, at "/v1/invoices/seller",
+        by |asked, SellerRequest { consistency }| get(asked, ReadRequest { id: SELLER.to_owned(), consistency }),
+        Operation::read::<Self>("invoicesSeller", READS, "Read the seller", "The seller.").refusing(OF_READS).verb("seller", &[]);
 
-operation!(set SetCustomer: Customer, "customers/{id}", "invoicesSetCustomer", "set-customer", "Add or change a customer");
-operation!(get GetCustomer: Customer, "customers/{id}", "invoicesCustomer", "customer", "Read a customer");
-operation!(delete DeleteCustomer: Customer, "customers/{id}", "invoicesDeleteCustomer", "delete-customer",
-    "Delete a customer; its invoices stay");
-operation!(list Customers: Customer, "customers", "invoicesCustomers", "customers", "List the customers",
-    ["id", "name", "country", "email"]);
+    SetSeller: Seller => Seller, at "/v1/invoices/seller", by set,
+        setting::<Self>("invoicesSetSeller", "set-seller", "Set or change the company that issues the invoices");
 
-operation!(set SetProduct: Product, "products/{id}", "invoicesSetProduct", "set-product", "Add or change a product and its prices");
-operation!(get GetProduct: Product, "products/{id}", "invoicesProduct", "product", "Read a product");
-operation!(delete DeleteProduct: Product, "products/{id}", "invoicesDeleteProduct", "delete-product", "Delete a product");
-operation!(list Products: Product, "products", "invoicesProducts", "products", "List the products", ["id", "name", "prices", "tax"]);
+    SetCustomer: Customer => Customer, at "/v1/invoices/customers/{id}", by set,
+        setting::<Self>("invoicesSetCustomer", "set-customer", "Add or change a customer");
 
-operation!(set SetRate: TaxRate, "rates/{id}", "invoicesSetRate", "set-rate", "Add or change a rate of VAT");
-operation!(delete DeleteRate: TaxRate, "rates/{id}", "invoicesDeleteRate", "delete-rate", "Delete a rate of VAT");
-operation!(list Rates: TaxRate, "rates", "invoicesRates", "rates", "List the rates of VAT",
-    ["id", "percent", "category", "changes", "reason"]);
+    GetCustomer: ReadRequest => Customer, at "/v1/invoices/customers/{id}", by get,
+        getting::<Self>("invoicesCustomer", "Read a customer").verb("customer", &[]);
 
-operation!(set SetSeries: Series, "series/{id}", "invoicesSetSeries", "set-series", "Add or change a series of numbers");
-operation!(list SeriesList: Series, "series", "invoicesSeries", "series", "List the series that were set", ["id", "pattern", "first"]);
+    DeleteCustomer: Named => (), at "/v1/invoices/customers/{id}", by delete::<Customer>,
+        deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices stay").verb("delete-customer", &[]), show: deleted;
 
-operation!(set SetWebhook: Webhook, "webhooks/{id}", "invoicesSetWebhook", "set-webhook", "Add or change a webhook");
-operation!(delete DeleteWebhook: Webhook, "webhooks/{id}", "invoicesDeleteWebhook", "delete-webhook",
-    "Delete a webhook, and drop the events that wait for it");
-operation!(list Webhooks: Webhook, "webhooks", "invoicesWebhooks", "webhooks", "List the webhooks", ["id", "url", "events"]);
+    Customers: ListRequest => Page<Customer>, at "/v1/invoices/customers", by list,
+        listing::<Self>("invoicesCustomers", "List the customers").verb("customers", &[]),
+        show: |page| show::columns(&page.items, &["id", "name", "country", "email"]);
+
+    SetProduct: Product => Product, at "/v1/invoices/products/{id}", by set,
+        setting::<Self>("invoicesSetProduct", "set-product", "Add or change a product and its prices");
+
+    GetProduct: ReadRequest => Product, at "/v1/invoices/products/{id}", by get,
+        getting::<Self>("invoicesProduct", "Read a product").verb("product", &[]);
+
+    DeleteProduct: Named => (), at "/v1/invoices/products/{id}", by delete::<Product>,
+        deleting::<Self>("invoicesDeleteProduct", "Delete a product").verb("delete-product", &[]), show: deleted;
+
+    Products: ListRequest => Page<Product>, at "/v1/invoices/products", by list,
+        listing::<Self>("invoicesProducts", "List the products").verb("products", &[]),
+        show: |page| show::columns(&page.items, &["id", "name", "prices", "tax"]);
+
+    SetRate: TaxRate => TaxRate, at "/v1/invoices/rates/{id}", by set,
+        setting::<Self>("invoicesSetRate", "set-rate", "Add or change a rate of VAT");
+
+    DeleteRate: Named => (), at "/v1/invoices/rates/{id}", by delete::<TaxRate>,
+        deleting::<Self>("invoicesDeleteRate", "Delete a rate of VAT").verb("delete-rate", &[]), show: deleted;
+
+    Rates: ListRequest => Page<TaxRate>, at "/v1/invoices/rates", by list,
+        listing::<Self>("invoicesRates", "List the rates of VAT").verb("rates", &[]),
+        show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "reason"]);
+
+    SetSeries: Series => Series, at "/v1/invoices/series/{id}", by set,
+        setting::<Self>("invoicesSetSeries", "set-series", "Add or change a series of numbers");
+
+    SeriesList: ListRequest => Page<Series>, at "/v1/invoices/series", by list,
+        listing::<Self>("invoicesSeries", "List the series that were set").verb("series", &[]),
+        show: |page| show::columns(&page.items, &["id", "pattern", "first"]);
+
+    SetWebhook: Webhook => Webhook, at "/v1/invoices/webhooks/{id}", by set,
+        setting::<Self>("invoicesSetWebhook", "set-webhook", "Add or change a webhook");
+
+    DeleteWebhook: Named => (), at "/v1/invoices/webhooks/{id}", by delete::<Webhook>,
+        deleting::<Self>("invoicesDeleteWebhook", "Delete a webhook, and drop the events that wait for it").verb("delete-webhook", &[]),
+        show: deleted;
+
+    Webhooks: ListRequest => Page<Webhook>, at "/v1/invoices/webhooks", by list,
+        listing::<Self>("invoicesWebhooks", "List the webhooks").verb("webhooks", &[]),
+        show: |page| show::columns(&page.items, &["id", "url", "events"]);
+}

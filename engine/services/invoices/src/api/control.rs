@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, WRITES, propose};
 use crate::command::Order;
 use holdfast_api::{
-    Asked, Carrying, Typed,
+    Asked, HandlerResult, Typed, operations,
     table::{Operation, Reply},
 };
 use http::Method;
@@ -15,55 +15,23 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields)]
 pub struct NoMembers {}
 
-/// Declares one by its path below `/v1/invoices`, its id, its verb, its summary, and its order.
-macro_rules! control {
-    ($name:ident, $path:literal, $id:literal, $verb:literal, $summary:literal, $order:expr) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = NoMembers;
-            type Reply = ();
-
-            const PATH: &'static str = concat!("/v1/invoices/", $path);
-            const OPERATION: Operation = Operation::change::<Self>(
-                Method::POST,
-                $id,
-                WRITES,
-                $summary,
-                Reply::nothing("It is done."),
-            )
-            .refusing(OF_CHANGES)
-            .verb($verb, &[]);
-
-            fn carry_out(asked: Asked<'_>, _: NoMembers) -> Carrying<'_, ()> {
-                Box::pin(async move { propose(&asked, $order).await.map(|_| ().into()) })
-            }
-        }
-    };
+const fn control<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::nothing("It is done.");
+    Operation::change::<T>(Method::POST, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
-control!(
-    Pause,
-    "billing/pause",
-    "invoicesPause",
-    "pause",
-    "Stop numbers, subscriptions, reminders, mail and charges; payments are still recorded",
-    Order::Pause
-);
-control!(
-    Resume,
-    "billing/resume",
-    "invoicesResume",
-    "resume",
-    "Let billing go on after a pause, a restore, or a jump of the clock",
-    Order::Resume
-);
-control!(
-    RetryAll,
-    "tasks/retry",
-    "invoicesRetryAll",
-    "retry-all",
-    "Try all waiting and failed tasks again now",
-    Order::Retry { invoice: None }
-);
+async fn order(asked: Asked<'_>, order: Order) -> HandlerResult<()> {
+    propose(&asked, order).await.map(|_| ().into())
+}
+
+operations! {
+    Pause: NoMembers => (), at "/v1/invoices/billing/pause", by |asked, _| order(asked, Order::Pause),
+        control::<Self>("invoicesPause", "Stop numbers, subscriptions, reminders, mail and charges; payments are still recorded")
+            .verb("pause", &[]);
+
+    Resume: NoMembers => (), at "/v1/invoices/billing/resume", by |asked, _| order(asked, Order::Resume),
+        control::<Self>("invoicesResume", "Let billing go on after a pause, a restore, or a jump of the clock").verb("resume", &[]);
+
+    RetryAll: NoMembers => (), at "/v1/invoices/tasks/retry", by |asked, _| order(asked, Order::Retry { invoice: None }),
+        control::<Self>("invoicesRetryAll", "Try all waiting and failed tasks again now").verb("retry-all", &[]);
+}

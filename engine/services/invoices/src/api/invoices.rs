@@ -7,7 +7,7 @@ use crate::{
     types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Typed,
+    Answer, Asked, Carrying, Consistency, HandlerResult, Problem, Typed, operations,
     table::{Operation, Reply},
 };
 use holdfast_tables::Reader;
@@ -39,33 +39,21 @@ async fn change(asked: &Asked<'_>, order: Order) -> Result<Answer<Invoice>, Prob
     Ok(Answer::from(invoice.await?).replayed(is_replayed))
 }
 
-/// Declares an operation that answers with an invoice. The closure checks the request and makes the order.
-macro_rules! action {
-    ($name:ident, $method:ident $path:literal, $id:literal, $summary:literal, $request:ty, $($adapt:ident $(::<$own:ty>)? ($($with:expr),*)).*,
-     $order:expr) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
+/// Makes a handler from a function that checks a request and returns its order.
+fn proposing<'a, Q: Send + 'a>(
+    order: fn(&Asked<'_>, Q) -> Result<Order, Problem>,
+) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, Invoice> {
+    move |asked, request| Box::pin(async move { change(&asked, order(&asked, request)?).await })
+}
 
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = Invoice;
+/// Describes a change whose reply is an invoice.
+const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::json::<T::Reply>("The document and its state.");
+    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
+}
 
-            const PATH: &'static str = concat!("/v1/invoices", $path);
-            const OPERATION: Operation =
-                Operation::change::<Self>(Method::$method, $id, WRITES, $summary, Reply::json::<Invoice>("The document and its state."))
-                    .refusing(OF_CHANGES)
-                    $(.$adapt $(::<$own>)? ($($with),*))*;
-
-            fn show(reply: &Invoice) -> String {
-                show::row(&reply.summary)
-            }
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, Invoice> {
-                let order: fn(&Asked<'_>, $request) -> Result<Order, Problem> = $order;
-                Box::pin(async move { change(&asked, order(&asked, request)?).await })
-            }
-        }
-    };
+fn row(invoice: &Invoice) -> String {
+    show::row(&invoice.summary)
 }
 
 /// Names an invoice.
@@ -167,112 +155,113 @@ fn sending(
     }
 }
 
-action!(Create, POST "", "invoicesCreate", "Make a draft, or an invoice that is final at once", Draft,
-    with_body::<Self>("The invoice."),
-    |asked, draft| checked(asked, draft).map(Order::Create));
-action!(Replace, PUT "/{invoice}", "invoicesReplace", "Replace what a draft says", ReplaceRequest,
-    with_body::<Self>("The new draft."),
-    |asked, ReplaceRequest { invoice, draft }| checked(asked, draft).map(|draft| Order::Replace { invoice, draft }));
-action!(Finalize, POST "/{invoice}/finalize", "invoicesFinalize", "Give a draft its number, freeze it, and book it", InvoiceName,
-    verb("finalize", &[]),
-    |_, InvoiceName { invoice }| Ok(Order::Finalize { invoice }));
-action!(SendInvoice, POST "/{invoice}/send", "invoicesSend", "Mail an invoice with its PDF; a draft is finalised first", SendRequest,
-    with_body::<Self>("The addresses.").verb("send", &[]),
-    sending);
-action!(Remind, POST "/{invoice}/remind", "invoicesRemind", "Mail a reminder of an overdue invoice now", InvoiceName,
-    verb("remind", &[]),
-    |asked, InvoiceName { invoice }| require(asked, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice }));
-action!(Pay, POST "/{invoice}/payments", "invoicesPay", "Record a payment, of a part or of all that is open", PayRequest,
-    with_body::<Self>("The payment.").verb("pay", &[]),
-    |_, request| payment(request).map(Order::Pay));
-action!(Refund, POST "/{invoice}/refunds", "invoicesRefund", "Record money that went back, or take a wrong payment back", PayRequest,
-    with_body::<Self>("The refund.").verb("refund", &[]),
-    |_, request| payment(request).map(Order::Refund));
-action!(Collect, POST "/{invoice}/collect", "invoicesCollect", "Have the payment provider charge what is open; `prove` and webhooks tell the result", InvoiceName,
-    verb("collect", &[]),
-    |asked, InvoiceName { invoice }| require(asked, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice }));
-action!(Credit, POST "/{invoice}/credit-notes", "invoicesCredit", "Issue a credit note for an invoice, or for a part of it", CreditRequest,
-with_body::<Self>("The credit note.").verb("credit", &[("lines", "line")]),
-|asked, request| {
-        request.check().map_err(Problem::bad_request)?;
+fn crediting(asked: &Asked<'_>, request: CreditRequest) -> Result<Order, Problem> {
+    request.check().map_err(Problem::bad_request)?;
     require(asked, &[(request.send, Need::Mail)]).map(|()| Order::Credit(request))
-});
-action!(Void, POST "/{invoice}/void", "invoicesVoid", "Cancel an invoice without payments; it keeps its number", ReasonRequest,
-    with_body::<Self>("The reason.").verb("void", &[]),
-    |_, ReasonRequest { invoice, reason }| Ok(Order::Void { invoice, reason }));
-action!(WriteOff, POST "/{invoice}/write-off", "invoicesWriteOff", "Give up what is open as uncollectible", ReasonRequest,
-    with_body::<Self>("The reason.").verb("write-off", &[]),
-    |_, ReasonRequest { invoice, reason }| Ok(Order::WriteOff { invoice, reason }));
-action!(Retry, POST "/{invoice}/retry", "invoicesRetry", "Try an invoice's waiting and failed tasks again now", InvoiceName,
-    verb("retry", &[]),
-    |_, InvoiceName { invoice }| Ok(Order::Retry { invoice: Some(invoice) }));
-
-action!(DropTasks, POST "/{invoice}/drop-tasks", "invoicesDropTasks", "Give up an invoice's mail, webhooks and charges that wait or have failed",
-    InvoiceName,
-    verb("drop-tasks", &[]),
-    |_, InvoiceName { invoice }| Ok(Order::DropTasks { invoice }));
-
-/// Reads an invoice.
-pub struct GetInvoice;
-
-impl Typed for GetInvoice {
-    type Request = InvoiceRequest;
-    type Reply = Invoice;
-
-    const PATH: &'static str = Replace::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesShow",
-        READS,
-        "Read an invoice or a credit note",
-        "The document and its state.",
-    )
-    .refusing(OF_READS)
-    .verb("show", &[]);
-
-    fn show(reply: &Invoice) -> String {
-        format!(
-            "{}\n{}",
-            holdfast_paper::text(&reply.document),
-            show::state(&reply.summary)
-        )
-    }
-
-    fn carry_out(asked: Asked<'_>, request: InvoiceRequest) -> Carrying<'_, Invoice> {
-        let found = move |tables: Reader<'_>| whole(tables, store::find(tables, &request.invoice)?);
-        Box::pin(async move {
-            read(asked.backend, request.consistency, found)
-                .await
-                .map(Answer::from)
-        })
-    }
 }
 
-/// Deletes a draft.
-pub struct Delete;
+operations! {
+    Create: Draft => Invoice, at "/v1/invoices", by proposing(|asked, draft| checked(asked, draft).map(Order::Create)),
+        changing::<Self>(Method::POST, "invoicesCreate", "Make a draft, or an invoice that is final at once")
+            .with_body::<Self>("The invoice."), show: row;
 
-impl Typed for Delete {
-    type Request = InvoiceName;
-    type Reply = ();
+    Replace: ReplaceRequest => Invoice, at "/v1/invoices/{invoice}",
+        by proposing(|asked, ReplaceRequest { invoice, draft }| checked(asked, draft).map(|draft| Order::Replace { invoice, draft })),
+        changing::<Self>(Method::PUT, "invoicesReplace", "Replace what a draft says").with_body::<Self>("The new draft."), show: row;
 
-    const PATH: &'static str = Replace::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "invoicesDelete",
-        WRITES,
-        "Delete a draft",
-        Reply::nothing("It is deleted."),
+    Finalize: InvoiceName => Invoice, at "/v1/invoices/{invoice}/finalize",
+        by proposing(|_, InvoiceName { invoice }| Ok(Order::Finalize { invoice })),
+        changing::<Self>(Method::POST, "invoicesFinalize", "Give a draft its number, freeze it, and book it").verb("finalize", &[]),
+        show: row;
+
+    SendInvoice: SendRequest => Invoice, at "/v1/invoices/{invoice}/send", by proposing(sending),
+        changing::<Self>(Method::POST, "invoicesSend", "Mail an invoice with its PDF; a draft is finalised first")
+            .with_body::<Self>("The addresses.").verb("send", &[]), show: row;
+
+    Remind: InvoiceName => Invoice, at "/v1/invoices/{invoice}/remind",
+        by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Mail)]).map(|()| Order::Remind { invoice })),
+        changing::<Self>(Method::POST, "invoicesRemind", "Mail a reminder of an overdue invoice now").verb("remind", &[]), show: row;
+
+    Pay: PayRequest => Invoice, at "/v1/invoices/{invoice}/payments", by proposing(|_, request| payment(request).map(Order::Pay)),
+        changing::<Self>(Method::POST, "invoicesPay", "Record a payment, of a part or of all that is open")
+            .with_body::<Self>("The payment.").verb("pay", &[]), show: row;
+
+    Refund: PayRequest => Invoice, at "/v1/invoices/{invoice}/refunds", by proposing(|_, request| payment(request).map(Order::Refund)),
+        changing::<Self>(Method::POST, "invoicesRefund", "Record money that went back, or take a wrong payment back")
+            .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
+
+    Collect: InvoiceName => Invoice, at "/v1/invoices/{invoice}/collect",
+        by proposing(|asked, InvoiceName { invoice }| require(asked, &[(true, Need::Provider)]).map(|()| Order::Collect { invoice })),
+        changing::<Self>(Method::POST, "invoicesCollect",
+            "Have the payment provider charge what is open; `prove` and webhooks tell the result")
+            .verb("collect", &[]), show: row;
+
+    Credit: CreditRequest => Invoice, at "/v1/invoices/{invoice}/credit-notes", by proposing(crediting),
+        changing::<Self>(Method::POST, "invoicesCredit", "Issue a credit note for an invoice, or for a part of it")
+            .with_body::<Self>("The credit note.").verb("credit", &[("lines", "line")]), show: row;
+
+    Void: ReasonRequest => Invoice, at "/v1/invoices/{invoice}/void",
+        by proposing(|_, ReasonRequest { invoice, reason }| Ok(Order::Void { invoice, reason })),
+        changing::<Self>(Method::POST, "invoicesVoid", "Cancel an invoice without payments; it keeps its number")
+            .with_body::<Self>("The reason.").verb("void", &[]), show: row;
+
+    WriteOff: ReasonRequest => Invoice, at "/v1/invoices/{invoice}/write-off",
+        by proposing(|_, ReasonRequest { invoice, reason }| Ok(Order::WriteOff { invoice, reason })),
+        changing::<Self>(Method::POST, "invoicesWriteOff", "Give up what is open as uncollectible")
+            .with_body::<Self>("The reason.").verb("write-off", &[]), show: row;
+
+    Retry: InvoiceName => Invoice, at "/v1/invoices/{invoice}/retry",
+        by proposing(|_, InvoiceName { invoice }| Ok(Order::Retry { invoice: Some(invoice) })),
+        changing::<Self>(Method::POST, "invoicesRetry", "Try an invoice's waiting and failed tasks again now").verb("retry", &[]),
+        show: row;
+
+    DropTasks: InvoiceName => Invoice, at "/v1/invoices/{invoice}/drop-tasks",
+        by proposing(|_, InvoiceName { invoice }| Ok(Order::DropTasks { invoice })),
+        changing::<Self>(Method::POST, "invoicesDropTasks", "Give up an invoice's mail, webhooks and charges that wait or have failed")
+            .verb("drop-tasks", &[]), show: row;
+
+    /// Reads an invoice.
+    GetInvoice: InvoiceRequest => Invoice, at Replace::PATH, by get_invoice,
+        Operation::read::<Self>(
+            "invoicesShow",
+            READS,
+            "Read an invoice or a credit note",
+            "The document and its state.",
+        )
+        .refusing(OF_READS)
+        .verb("show", &[]),
+        show: show_get_invoice;
+
+    /// Deletes a draft.
+    Delete: InvoiceName => (), at Replace::PATH, by delete,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "invoicesDelete",
+            WRITES,
+            "Delete a draft",
+            Reply::nothing("It is deleted."),
+        )
+        .refusing(OF_CHANGES)
+        .verb("delete", &[]),
+        show: |()| "deleted\n".to_owned();
+}
+
+async fn get_invoice(asked: Asked<'_>, request: InvoiceRequest) -> HandlerResult<Invoice> {
+    let found = move |tables: Reader<'_>| whole(tables, store::find(tables, &request.invoice)?);
+    read(asked.backend, request.consistency, found)
+        .await
+        .map(Answer::from)
+}
+
+fn show_get_invoice(reply: &Invoice) -> String {
+    format!(
+        "{}\n{}",
+        holdfast_paper::text(&reply.document),
+        show::state(&reply.summary)
     )
-    .refusing(OF_CHANGES)
-    .verb("delete", &[]);
+}
 
-    fn show((): &()) -> String {
-        "deleted\n".to_owned()
-    }
-
-    fn carry_out(asked: Asked<'_>, InvoiceName { invoice }: InvoiceName) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            let (_, is_replayed) = propose(&asked, Order::Delete { invoice }).await?;
-            Ok(Answer::from(()).replayed(is_replayed))
-        })
-    }
+async fn delete(asked: Asked<'_>, InvoiceName { invoice }: InvoiceName) -> HandlerResult<()> {
+    let (_, is_replayed) = propose(&asked, Order::Delete { invoice }).await?;
+    Ok(Answer::from(()).replayed(is_replayed))
 }

@@ -6,7 +6,9 @@ use crate::{
     store::{self, column, word},
     types::{Event, Status, Summary, Task, TaskState},
 };
-use holdfast_api::{Asked, Carrying, Typed, list_request, page::Position, table::Operation};
+use holdfast_api::{
+    Asked, HandlerResult, list_request, operations, page::Position, table::Operation,
+};
 use holdfast_invoice::Date;
 use holdfast_tables::{Reader, params};
 use schemars::JsonSchema;
@@ -36,61 +38,75 @@ list_request! {
     }
 }
 
-/// Lists invoices and credit notes.
-pub struct List;
+operations! {
+    /// Lists invoices and credit notes.
+    List: ListInvoices => Page<Summary>, at "/v1/invoices", by list,
+        Operation::read::<Self>(
+            "invoicesList",
+            READS,
+            "List and search invoices and credit notes",
+            "A page, the newest first.",
+        )
+        .refusing(OF_READS)
+        .verb("list", &[]),
+        show: |page| page.items.iter().map(show::row).collect();
 
-impl Typed for List {
-    type Request = ListInvoices;
-    type Reply = Page<Summary>;
+    /// Lists the events of all invoices.
+    Events: EventsRequest => Page<ListedEvent>, at "/v1/invoices/events", by events,
+        Operation::read::<Self>(
+            "invoicesEvents",
+            READS,
+            "List the events of all invoices",
+            "A page, the oldest first.",
+        )
+        .refusing(OF_READS)
+        .verb("events", &[]),
+        show: show_events;
 
-    const PATH: &'static str = "/v1/invoices";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesList",
-        READS,
-        "List and search invoices and credit notes",
-        "A page, the newest first.",
-    )
-    .refusing(OF_READS)
-    .verb("list", &[]);
+    /// Lists the tasks that are not done.
+    Tasks: TasksRequest => Page<OpenTask>, at "/v1/invoices/tasks", by tasks,
+        Operation::read::<Self>(
+            "invoicesTasks",
+            READS,
+            "List the entries, mail, charges and webhooks that are under way or have failed",
+            "A page.",
+        )
+        .refusing(OF_READS)
+        .verb("tasks", &[]),
+        show: show_tasks;
+}
 
-    fn show(page: &Page<Summary>) -> String {
-        page.items.iter().map(show::row).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ListInvoices) -> Carrying<'_, Page<Summary>> {
-        Box::pin(async move {
-            let page = request.page::<AtRow>(PAGE)?;
-            let ListInvoices {
-                status,
-                customer,
-                unpaid,
-                search,
-                since,
-                until,
-                consistency,
-                ..
-            } = request;
-            let search = search
-                .map(|text| store::folded(text.trim()))
-                .filter(|text| !text.is_empty());
-            let filter = Filter {
-                status,
-                customer,
-                is_unpaid: unpaid,
-                search,
-                since,
-                until,
-            };
-            let read = move |tables: Reader<'_>| {
-                query::invoices(tables, &filter, page.from.map(|from| from.0), page.limit)
-            };
-            let (items, next) = asked.backend.read_tables(consistency, read).await?;
-            Ok(Page::answer((
-                items,
-                next.map(|place| AtRow(place).to_cursor()),
-            )))
-        })
-    }
+async fn list(asked: Asked<'_>, request: ListInvoices) -> HandlerResult<Page<Summary>> {
+    let page = request.page::<AtRow>(PAGE)?;
+    let ListInvoices {
+        status,
+        customer,
+        unpaid,
+        search,
+        since,
+        until,
+        consistency,
+        ..
+    } = request;
+    let search = search
+        .map(|text| store::folded(text.trim()))
+        .filter(|text| !text.is_empty());
+    let filter = Filter {
+        status,
+        customer,
+        is_unpaid: unpaid,
+        search,
+        since,
+        until,
+    };
+    let read = move |tables: Reader<'_>| {
+        query::invoices(tables, &filter, page.from.map(|from| from.0), page.limit)
+    };
+    let (items, next) = asked.backend.read_tables(consistency, read).await?;
+    Ok(Page::answer((
+        items,
+        next.map(|place| AtRow(place).to_cursor()),
+    )))
 }
 
 list_request! {
@@ -113,48 +129,28 @@ pub struct ListedEvent {
     pub event: Event,
 }
 
-/// Lists the events of all invoices.
-pub struct Events;
-
-impl Typed for Events {
-    type Request = EventsRequest;
-    type Reply = Page<ListedEvent>;
-
-    const PATH: &'static str = "/v1/invoices/events";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesEvents",
-        READS,
-        "List the events of all invoices",
-        "A page, the oldest first.",
-    )
-    .refusing(OF_READS)
-    .verb("events", &[]);
-
-    fn show(page: &Self::Reply) -> String {
-        holdfast_api::show::columns(
-            &page.items,
-            &["sequence", "timestamp", "type", "invoice", "detail"],
-        )
-    }
-
-    fn carry_out(asked: Asked<'_>, request: EventsRequest) -> Carrying<'_, Self::Reply> {
-        let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
-            let sql = "SELECT id, body FROM invoices_events WHERE id > ?1 ORDER BY id LIMIT ?2";
-            let after = from.map_or(request.after.into(), |from| from.0);
-            tables.all(sql, [after, limit as i64], |row| {
-                Ok(ListedEvent {
-                    sequence: row.get(0)?,
-                    event: column(row, 1)?,
-                })
+async fn events(asked: Asked<'_>, request: EventsRequest) -> HandlerResult<Page<ListedEvent>> {
+    let read = move |tables: Reader<'_>, from: Option<AtRow>, limit| {
+        let sql = "SELECT id, body FROM invoices_events WHERE id > ?1 ORDER BY id LIMIT ?2";
+        let after = from.map_or(request.after.into(), |from| from.0);
+        tables.all(sql, [after, limit as i64], |row| {
+            Ok(ListedEvent {
+                sequence: row.get(0)?,
+                event: column(row, 1)?,
             })
-        };
-        Box::pin(async move {
-            asked
-                .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
-                .await
-                .map(Page::answer)
         })
-    }
+    };
+    asked
+        .list(&request.list(), PAGE, read, |last| AtRow(last.sequence))
+        .await
+        .map(Page::answer)
+}
+
+fn show_events(page: &Page<ListedEvent>) -> String {
+    holdfast_api::show::columns(
+        &page.items,
+        &["sequence", "timestamp", "type", "invoice", "detail"],
+    )
 }
 
 list_request! {
@@ -184,61 +180,40 @@ impl Position for AtTask {
     const LIST: u8 = 24;
 }
 
-/// Lists the tasks that are not done.
-pub struct Tasks;
-
-impl Typed for Tasks {
-    type Request = TasksRequest;
-    type Reply = Page<OpenTask>;
-
-    const PATH: &'static str = "/v1/invoices/tasks";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesTasks",
-        READS,
-        "List the entries, mail, charges and webhooks that are under way or have failed",
-        "A page.",
-    )
-    .refusing(OF_READS)
-    .verb("tasks", &[]);
-
-    fn show(page: &Page<OpenTask>) -> String {
-        page.items
-            .iter()
-            .map(|one| format!("{}  {}\n", one.invoice, show::task(&one.task)))
-            .collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: TasksRequest) -> Carrying<'_, Page<OpenTask>> {
-        let wanted = request.state.as_ref().map(word);
-        let read = move |tables: Reader<'_>, from: Option<AtTask>, limit| {
-            let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_left
-                       WHERE state <> 'done' AND (state, id) > (?1, ?2) AND state <= ?3 ORDER BY state, id LIMIT ?4";
-            let AtTask(state, row) = from.unwrap_or(AtTask(wanted.clone().unwrap_or_default(), 0));
-            let rows = tables.all(
-                sql,
-                params![state, row, wanted.as_deref().unwrap_or("z"), limit as i64],
-                store::task_row,
-            )?;
-            let named = |it: store::TaskRow| {
-                let invoice =
-                    store::at(tables, it.place)?.map(|found| found.summary.name().to_owned());
-                Ok((
-                    it.row,
-                    OpenTask {
-                        invoice: invoice.unwrap_or_default(),
-                        task: it.task,
-                    },
-                ))
-            };
-            rows.into_iter().map(named).collect()
+async fn tasks(asked: Asked<'_>, request: TasksRequest) -> HandlerResult<Page<OpenTask>> {
+    let wanted = request.state.as_ref().map(word);
+    let read = move |tables: Reader<'_>, from: Option<AtTask>, limit| {
+        let sql = "SELECT id, place, lane, body FROM invoices_tasks INDEXED BY invoices_tasks_left
+                   WHERE state <> 'done' AND (state, id) > (?1, ?2) AND state <= ?3 ORDER BY state, id LIMIT ?4";
+        let AtTask(state, row) = from.unwrap_or(AtTask(wanted.clone().unwrap_or_default(), 0));
+        let rows = tables.all(
+            sql,
+            params![state, row, wanted.as_deref().unwrap_or("z"), limit as i64],
+            store::task_row,
+        )?;
+        let named = |it: store::TaskRow| {
+            let invoice = store::at(tables, it.place)?.map(|found| found.summary.name().to_owned());
+            Ok((
+                it.row,
+                OpenTask {
+                    invoice: invoice.unwrap_or_default(),
+                    task: it.task,
+                },
+            ))
         };
-        Box::pin(async move {
-            let position = |(row, last): &(i64, OpenTask)| AtTask(word(&last.task.state), *row);
-            let (found, next) = asked.list(&request.list(), PAGE, read, position).await?;
-            Ok(Page::answer((
-                found.into_iter().map(|(_, task)| task).collect(),
-                next,
-            )))
-        })
-    }
+        rows.into_iter().map(named).collect()
+    };
+    let position = |(row, last): &(i64, OpenTask)| AtTask(word(&last.task.state), *row);
+    let (found, next) = asked.list(&request.list(), PAGE, read, position).await?;
+    Ok(Page::answer((
+        found.into_iter().map(|(_, task)| task).collect(),
+        next,
+    )))
+}
+
+fn show_tasks(page: &Page<OpenTask>) -> String {
+    page.items
+        .iter()
+        .map(|one| format!("{}  {}\n", one.invoice, show::task(&one.task)))
+        .collect()
 }

@@ -8,7 +8,7 @@ use crate::{
     store,
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
-use holdfast_api::{Answer, Asked, Carrying, Typed, table::Operation};
+use holdfast_api::{Answer, Asked, HandlerResult, operations, table::Operation};
 use holdfast_tables::Reader;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -167,42 +167,29 @@ impl Proof {
     }
 }
 
-/// Proves an invoice.
-pub struct Prove;
+operations! {
+    /// Proves an invoice.
+    Prove: InvoiceRequest => Proof, at "/v1/invoices/{invoice}/proof", by prove,
+        Operation::read::<Self>(
+            "invoicesProve",
+            READS,
+            "List every record of an invoice and what is under way, and compare it with the ledger",
+            "The records.",
+        )
+        .refusing(OF_READS)
+        .verb("prove", &[]),
+        show: show::proof,
+        fault: |proof| (!proof.faults.is_empty()).then(|| proof.faults.join("; "));
+}
 
-impl Typed for Prove {
-    type Request = InvoiceRequest;
-    type Reply = Proof;
-
-    const PATH: &'static str = "/v1/invoices/{invoice}/proof";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesProve",
-        READS,
-        "List every record of an invoice and what is under way, and compare it with the ledger",
-        "The records.",
-    )
-    .refusing(OF_READS)
-    .verb("prove", &[]);
-
-    fn show(proof: &Proof) -> String {
-        show::proof(proof)
-    }
-
-    fn fault(proof: &Proof) -> Option<String> {
-        (!proof.faults.is_empty()).then(|| proof.faults.join("; "))
-    }
-
-    fn carry_out(asked: Asked<'_>, request: InvoiceRequest) -> Carrying<'_, Proof> {
-        Box::pin(async move {
-            // The tables first: the ledger then has at least what they call done.
-            let mut proof = read(asked.backend, request.consistency, move |tables| {
-                Proof::read(tables, &request.invoice)
-            })
-            .await?;
-            let books = outside(asked.parts).books.as_deref();
-            proof.unread = proof.look_into(books).await.err().map(|NotBooked(why)| why);
-            proof.add_up();
-            Ok(Answer::from(proof))
-        })
-    }
+async fn prove(asked: Asked<'_>, request: InvoiceRequest) -> HandlerResult<Proof> {
+    // The tables first: the ledger then has at least what they call done.
+    let mut proof = read(asked.backend, request.consistency, move |tables| {
+        Proof::read(tables, &request.invoice)
+    })
+    .await?;
+    let books = outside(asked.parts).books.as_deref();
+    proof.unread = proof.look_into(books).await.err().map(|NotBooked(why)| why);
+    proof.add_up();
+    Ok(Answer::from(proof))
 }

@@ -10,7 +10,7 @@ use crate::{
     types::{ChangeRequest, SubscribeRequest, Subscription},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, Typed,
+    Answer, Asked, HandlerResult, Problem, Typed, operations,
     page::ListRequest,
     table::{Operation, Reply},
 };
@@ -44,67 +44,83 @@ async fn change(
     Ok(Answer::from(subscription).replayed(is_replayed))
 }
 
-/// Begins a subscription.
-pub struct Subscribe;
+operations! {
+    /// Begins a subscription.
+    Subscribe: SubscribeRequest => Subscription, at "/v1/invoices/subscriptions/{id}", by subscribe,
+        changing::<Self>(
+            Method::PUT,
+            "invoicesSubscribe",
+            "Begin a subscription: an invoice for each period",
+        )
+        .with_body::<Self>("Its terms.")
+        .verb("subscribe", &[("lines", "line")]),
+        show: show::subscription;
 
-impl Typed for Subscribe {
-    type Request = SubscribeRequest;
-    type Reply = Subscription;
+    /// Gives a subscription other lines.
+    Change: ChangeRequest => Subscription, at "/v1/invoices/subscriptions/{id}/change", by handle_change,
+        changing::<Self>(
+            Method::POST,
+            "invoicesChange",
+            "Give a subscription other lines, with proration",
+        )
+        .with_body::<Self>("The lines.")
+        .verb("change", &[("lines", "line")]),
+        show: show::subscription;
 
-    const PATH: &'static str = "/v1/invoices/subscriptions/{id}";
-    const OPERATION: Operation = changing::<Self>(
-        Method::PUT,
-        "invoicesSubscribe",
-        "Begin a subscription: an invoice for each period",
-    )
-    .with_body::<Self>("Its terms.")
-    .verb("subscribe", &[("lines", "line")]);
+    /// Ends a subscription.
+    Cancel: CancelRequest => Subscription, at "/v1/invoices/subscriptions/{id}/cancel", by cancel,
+        changing::<Self>(
+            Method::POST,
+            "invoicesCancel",
+            "End a subscription with its period, or earlier",
+        )
+        .with_body::<Self>("The day.")
+        .verb("cancel", &[]),
+        show: show::subscription;
 
-    fn show(reply: &Subscription) -> String {
-        show::subscription(reply)
-    }
+    /// Reads a subscription.
+    GetSubscription: ReadRequest => Subscription, at Subscribe::PATH, by get_subscription,
+        Operation::read::<Self>(
+            "invoicesSubscription",
+            READS,
+            "Read a subscription",
+            "The subscription.",
+        )
+        .refusing(OF_READS)
+        .verb("subscription", &[]),
+        show: show::subscription;
 
-    fn carry_out(asked: Asked<'_>, mut request: SubscribeRequest) -> Carrying<'_, Subscription> {
-        Box::pin(async move {
-            request.tidy().map_err(Problem::bad_request)?;
-            require(
-                &asked,
-                &[
-                    (request.send, Need::Mail),
-                    (request.collect, Need::Provider),
-                ],
-            )?;
-            change(&asked, request.id.clone(), Order::Subscribe(request)).await
-        })
-    }
+    /// Lists the subscriptions.
+    Subscriptions: ListRequest => Page<Subscription>, at "/v1/invoices/subscriptions", by subscriptions,
+        Operation::read::<Self>(
+            "invoicesSubscriptions",
+            READS,
+            "List the subscriptions",
+            "A page, in the order of the ids.",
+        )
+        .refusing(OF_READS)
+        .verb("subscriptions", &[]),
+        show: |page| page.items.iter().map(show::subscription).collect();
 }
 
-/// Gives a subscription other lines.
-pub struct Change;
+async fn subscribe(asked: Asked<'_>, mut request: SubscribeRequest) -> HandlerResult<Subscription> {
+    request.tidy().map_err(Problem::bad_request)?;
+    require(
+        &asked,
+        &[
+            (request.send, Need::Mail),
+            (request.collect, Need::Provider),
+        ],
+    )?;
+    change(&asked, request.id.clone(), Order::Subscribe(request)).await
+}
 
-impl Typed for Change {
-    type Request = ChangeRequest;
-    type Reply = Subscription;
-
-    const PATH: &'static str = "/v1/invoices/subscriptions/{id}/change";
-    const OPERATION: Operation = changing::<Self>(
-        Method::POST,
-        "invoicesChange",
-        "Give a subscription other lines, with proration",
-    )
-    .with_body::<Self>("The lines.")
-    .verb("change", &[("lines", "line")]);
-
-    fn show(reply: &Subscription) -> String {
-        show::subscription(reply)
-    }
-
-    fn carry_out(asked: Asked<'_>, mut request: ChangeRequest) -> Carrying<'_, Subscription> {
-        Box::pin(async move {
-            request.tidy().map_err(Problem::bad_request)?;
-            change(&asked, request.id.clone(), Order::Change(request)).await
-        })
-    }
+async fn handle_change(
+    asked: Asked<'_>,
+    mut request: ChangeRequest,
+) -> HandlerResult<Subscription> {
+    request.tidy().map_err(Problem::bad_request)?;
+    change(&asked, request.id.clone(), Order::Change(request)).await
 }
 
 /// A subscription to end.
@@ -119,104 +135,38 @@ pub struct CancelRequest {
     pub from: Option<Date>,
 }
 
-/// Ends a subscription.
-pub struct Cancel;
-
-impl Typed for Cancel {
-    type Request = CancelRequest;
-    type Reply = Subscription;
-
-    const PATH: &'static str = "/v1/invoices/subscriptions/{id}/cancel";
-    const OPERATION: Operation = changing::<Self>(
-        Method::POST,
-        "invoicesCancel",
-        "End a subscription with its period, or earlier",
-    )
-    .with_body::<Self>("The day.")
-    .verb("cancel", &[]);
-
-    fn show(reply: &Subscription) -> String {
-        show::subscription(reply)
-    }
-
-    fn carry_out(
-        asked: Asked<'_>,
-        CancelRequest { id, from }: CancelRequest,
-    ) -> Carrying<'_, Subscription> {
-        Box::pin(async move { change(&asked, id.clone(), Order::Cancel { id, from }).await })
-    }
+async fn cancel(
+    asked: Asked<'_>,
+    CancelRequest { id, from }: CancelRequest,
+) -> HandlerResult<Subscription> {
+    change(&asked, id.clone(), Order::Cancel { id, from }).await
 }
 
-/// Reads a subscription.
-pub struct GetSubscription;
-
-impl Typed for GetSubscription {
-    type Request = ReadRequest;
-    type Reply = Subscription;
-
-    const PATH: &'static str = Subscribe::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesSubscription",
-        READS,
-        "Read a subscription",
-        "The subscription.",
-    )
-    .refusing(OF_READS)
-    .verb("subscription", &[]);
-
-    fn show(reply: &Subscription) -> String {
-        show::subscription(reply)
-    }
-
-    fn carry_out(
-        asked: Asked<'_>,
-        ReadRequest { id, consistency }: ReadRequest,
-    ) -> Carrying<'_, Subscription> {
-        Box::pin(async move {
-            read(asked.backend, consistency, move |tables| {
-                store::subscription(tables, &id)
-            })
-            .await
-            .map(Answer::from)
-        })
-    }
+async fn get_subscription(
+    asked: Asked<'_>,
+    ReadRequest { id, consistency }: ReadRequest,
+) -> HandlerResult<Subscription> {
+    read(asked.backend, consistency, move |tables| {
+        store::subscription(tables, &id)
+    })
+    .await
+    .map(Answer::from)
 }
 
-/// Lists the subscriptions.
-pub struct Subscriptions;
-
-impl Typed for Subscriptions {
-    type Request = ListRequest;
-    type Reply = Page<Subscription>;
-
-    const PATH: &'static str = "/v1/invoices/subscriptions";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "invoicesSubscriptions",
-        READS,
-        "List the subscriptions",
-        "A page, in the order of the ids.",
-    )
-    .refusing(OF_READS)
-    .verb("subscriptions", &[]);
-
-    fn show(page: &Page<Subscription>) -> String {
-        page.items.iter().map(show::subscription).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, Page<Subscription>> {
-        let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
-            let sql = "SELECT body FROM invoices_subscriptions WHERE id > ?1 ORDER BY id LIMIT ?2";
-            tables.all(
-                sql,
-                params![from.unwrap_or_default().0, limit as i64],
-                store::body::<Subscription>,
-            )
-        };
-        Box::pin(async move {
-            asked
-                .list(&request, PAGE, read, |last| AtId(last.terms.id.clone()))
-                .await
-                .map(Page::answer)
-        })
-    }
+async fn subscriptions(
+    asked: Asked<'_>,
+    request: ListRequest,
+) -> HandlerResult<Page<Subscription>> {
+    let read = |tables: Reader<'_>, from: Option<AtId>, limit| {
+        let sql = "SELECT body FROM invoices_subscriptions WHERE id > ?1 ORDER BY id LIMIT ?2";
+        tables.all(
+            sql,
+            params![from.unwrap_or_default().0, limit as i64],
+            store::body::<Subscription>,
+        )
+    };
+    asked
+        .list(&request, PAGE, read, |last| AtId(last.terms.id.clone()))
+        .await
+        .map(Page::answer)
 }

@@ -3,9 +3,10 @@
 use super::types::Key;
 use crate::etcd::{Etcd, serve::Caller};
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, ProblemKind as P, Scope, Typed,
+    Answer, Asked, HandlerResult, Problem, ProblemKind as P, Scope, Typed,
     backend::{COMMAND, READ},
     call::cut,
+    operations,
     page::{ListRequest, PageRequest, Position},
     table::{Operation, Path, Reply},
     typed_paths, units,
@@ -176,161 +177,121 @@ const fn change<T: Typed>(
     operation.taking(&[]).refusing(&[OWN, COMMAND])
 }
 
-/// Grants a lease.
-pub struct Grant;
+operations! {
+    /// Grants a lease.
+    Grant: GrantRequest => Lease, at "/v1/kv/leases", by grant,
+        change::<Self>(
+            Method::POST,
+            "kvGrant",
+            "Grant a lease. Its keys are deleted when it is not renewed in time",
+            "The lease.",
+        )
+        .with_body::<Self>("The lease's time.")
+        .verb("grant", &[("ttl", "")]),
+        show: |reply| format!("{}\n", reply.lease);
 
-impl Typed for Grant {
-    type Request = GrantRequest;
-    type Reply = Lease;
+    /// Lists the leases.
+    Leases: ListRequest => LeasesReply, at "/v1/kv/leases", by leases,
+        Operation::read::<Self>("kvLeases", Scope::KV_READ, "List the leases", "A page of leases.")
+            .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
+            .verb("leases", &[]);
 
-    const PATH: &'static str = "/v1/kv/leases";
-    const OPERATION: Operation = change::<Self>(
-        Method::POST,
-        "kvGrant",
-        "Grant a lease. Its keys are deleted when it is not renewed in time",
-        "The lease.",
-    )
-    .with_body::<Self>("The lease's time.")
-    .verb("grant", &[("ttl", "")]);
+    /// Tells a lease's time and keys.
+    Show: LeaseRequest => LeaseDetails, at "/v1/kv/leases/{lease}", by show,
+        Operation::read::<Self>(
+            "kvLease",
+            Scope::KV_READ,
+            "Show the time that a lease has left, and its keys",
+            "The lease.",
+        )
+        .refusing(&[&[P::NotFound, P::OutcomeUnknown], READ])
+        .verb("lease", &[]);
 
-    fn show(reply: &Lease) -> String {
-        format!("{}\n", reply.lease)
-    }
+    /// Ends a lease.
+    Revoke: LeaseRequest => RevisionReply, at "/v1/kv/leases/{lease}", by revoke,
+        change::<Self>(
+            Method::DELETE,
+            "kvRevoke",
+            "End a lease, and delete its keys",
+            "It has ended.",
+        )
+        .verb("revoke", &[]);
 
-    fn carry_out(asked: Asked<'_>, request: GrantRequest) -> Carrying<'_, Lease> {
-        Box::pin(async move {
-            let (etcd, caller) = parts(&asked);
-            let seconds = request.ttl.read("ttl")?.as_millis().div_ceil(1000);
-            let ttl = seconds.try_into().unwrap_or(i64::MAX);
-            let granted = etcd.grant(&caller, etcd::LeaseGrantRequest { ttl, id: 0 });
-            let (_, granted) = granted.await.map_err(refusal)?;
-            Ok(Lease::new(granted.id, granted.ttl).into())
-        })
-    }
+    /// Gives a lease its whole time again.
+    Renew: LeaseRequest => Lease, at "/v1/kv/leases/{lease}/renew", by renew,
+        change::<Self>(Method::POST, "kvRenew", "Give a lease its whole time again", "The lease.")
+            .verb("renew", &[]);
+
+    /// Waits for a lock.
+    Lock: LockRequest => LockReply, at "/v1/kv/lock", by lock,
+        change::<Self>(
+            Method::POST,
+            "kvLock",
+            "Wait for a lock, and hold it as long as a lease lives; needs `kv:read`, too",
+            "The lock is held.",
+        )
+        .with_body::<Self>("The lock and the lease.")
+        .refusing(&[OWN, &[P::WrongStatus], COMMAND]);
+
+    /// Gives up a lock.
+    Unlock: UnlockRequest => RevisionReply, at "/v1/kv/unlock", by unlock,
+        change::<Self>(Method::POST, "kvUnlock", "Give up a lock", "It is not held any more.")
+            .with_body::<Self>("The lock's key.");
 }
 
-/// Lists the leases.
-pub struct Leases;
-
-impl Typed for Leases {
-    type Request = ListRequest;
-    type Reply = LeasesReply;
-
-    const PATH: &'static str = "/v1/kv/leases";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "kvLeases",
-        Scope::KV_READ,
-        "List the leases",
-        "A page of leases.",
-    )
-    .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
-    .verb("leases", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, LeasesReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page::<LeasePosition>(PAGE)?;
-            let store: &super::KvApi = asked.parts.get().expect("the node brings it");
-            let all = store.read(request.consistency).await?.annex.leases;
-            let after = from.map(|LeasePosition(id)| id);
-            let ids = all
-                .ids(after.unwrap_or(i64::MIN))
-                .filter(|id| Some(*id) != after);
-            let mut ids: Vec<i64> = ids.take(limit + 1).collect();
-            let next = cut(&mut ids, limit, |id| LeasePosition(*id));
-            let described = |id| Some(Lease::new(id, all.get(id)?.ttl as i64));
-            let reply = LeasesReply {
-                leases: ids.into_iter().filter_map(described).collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+async fn grant(asked: Asked<'_>, request: GrantRequest) -> HandlerResult<Lease> {
+    let (etcd, caller) = parts(&asked);
+    let seconds = request.ttl.read("ttl")?.as_millis().div_ceil(1000);
+    let ttl = seconds.try_into().unwrap_or(i64::MAX);
+    let granted = etcd.grant(&caller, etcd::LeaseGrantRequest { ttl, id: 0 });
+    let (_, granted) = granted.await.map_err(refusal)?;
+    Ok(Lease::new(granted.id, granted.ttl).into())
 }
 
-/// Tells a lease's time and keys.
-pub struct Show;
-
-impl Typed for Show {
-    type Request = LeaseRequest;
-    type Reply = LeaseDetails;
-
-    const PATH: &'static str = "/v1/kv/leases/{lease}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "kvLease",
-        Scope::KV_READ,
-        "Show the time that a lease has left, and its keys",
-        "The lease.",
-    )
-    .refusing(&[&[P::NotFound, P::OutcomeUnknown], READ])
-    .verb("lease", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, LeaseDetails> {
-        Box::pin(async move {
-            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
-            let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
-            let (_, found) = found.await.map_err(refusal)?;
-            let details = LeaseDetails {
-                lease: Lease::new(id, found.granted_ttl),
-                left: found
-                    .ttl
-                    .try_into()
-                    .map_err(|_| refusal(Error::LEASE_NOT_FOUND))?,
-                keys: found.keys.into_iter().map(Key).collect(),
-            };
-            Ok(details.into())
-        })
-    }
+async fn leases(asked: Asked<'_>, request: ListRequest) -> HandlerResult<LeasesReply> {
+    let PageRequest { limit, from } = request.page::<LeasePosition>(PAGE)?;
+    let store: &super::KvApi = asked.parts.get().expect("the node brings it");
+    let all = store.read(request.consistency).await?.annex.leases;
+    let after = from.map(|LeasePosition(id)| id);
+    let ids = all
+        .ids(after.unwrap_or(i64::MIN))
+        .filter(|id| Some(*id) != after);
+    let mut ids: Vec<i64> = ids.take(limit + 1).collect();
+    let next = cut(&mut ids, limit, |id| LeasePosition(*id));
+    let described = |id| Some(Lease::new(id, all.get(id)?.ttl as i64));
+    let reply = LeasesReply {
+        leases: ids.into_iter().filter_map(described).collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
 }
 
-/// Ends a lease.
-pub struct Revoke;
-
-impl Typed for Revoke {
-    type Request = LeaseRequest;
-    type Reply = RevisionReply;
-
-    const PATH: &'static str = "/v1/kv/leases/{lease}";
-    const OPERATION: Operation = change::<Self>(
-        Method::DELETE,
-        "kvRevoke",
-        "End a lease, and delete its keys",
-        "It has ended.",
-    )
-    .verb("revoke", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, RevisionReply> {
-        Box::pin(async move {
-            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
-            let revision = etcd.revoke(&caller, id).await.map_err(refusal)?;
-            Ok(RevisionReply { revision }.into())
-        })
-    }
+async fn show(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<LeaseDetails> {
+    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+    let found = etcd.time_to_live(&caller, etcd::LeaseTimeToLiveRequest { id, keys: true });
+    let (_, found) = found.await.map_err(refusal)?;
+    let details = LeaseDetails {
+        lease: Lease::new(id, found.granted_ttl),
+        left: found
+            .ttl
+            .try_into()
+            .map_err(|_| refusal(Error::LEASE_NOT_FOUND))?,
+        keys: found.keys.into_iter().map(Key).collect(),
+    };
+    Ok(details.into())
 }
 
-/// Gives a lease its whole time again.
-pub struct Renew;
+async fn revoke(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<RevisionReply> {
+    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+    let revision = etcd.revoke(&caller, id).await.map_err(refusal)?;
+    Ok(RevisionReply { revision }.into())
+}
 
-impl Typed for Renew {
-    type Request = LeaseRequest;
-    type Reply = Lease;
-
-    const PATH: &'static str = "/v1/kv/leases/{lease}/renew";
-    const OPERATION: Operation = change::<Self>(
-        Method::POST,
-        "kvRenew",
-        "Give a lease its whole time again",
-        "The lease.",
-    )
-    .verb("renew", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: LeaseRequest) -> Carrying<'_, Lease> {
-        Box::pin(async move {
-            let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
-            match etcd.renew(&caller, vec![id]).await.map_err(refusal)?.1[..] {
-                [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
-                _ => Err(refusal(Error::LEASE_NOT_FOUND)),
-            }
-        })
+async fn renew(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<Lease> {
+    let ((etcd, caller), id) = (parts(&asked), lease_id(&request.lease)?);
+    match etcd.renew(&caller, vec![id]).await.map_err(refusal)?.1[..] {
+        [ttl] if ttl > 0 => Ok(Lease::new(id, ttl).into()),
+        _ => Err(refusal(Error::LEASE_NOT_FOUND)),
     }
 }
 
@@ -356,44 +317,24 @@ pub struct LockReply {
     pub fence: u64,
 }
 
-/// Waits for a lock.
-pub struct Lock;
-
-impl Typed for Lock {
-    type Request = LockRequest;
-    type Reply = LockReply;
-
-    const PATH: &'static str = "/v1/kv/lock";
-    const OPERATION: Operation = change::<Self>(
-        Method::POST,
-        "kvLock",
-        "Wait for a lock, and hold it as long as a lease lives; needs `kv:read`, too",
-        "The lock is held.",
-    )
-    .with_body::<Self>("The lock and the lease.")
-    .refusing(&[OWN, &[P::WrongStatus], COMMAND]);
-
-    fn carry_out(asked: Asked<'_>, request: LockRequest) -> Carrying<'_, LockReply> {
-        Box::pin(async move {
-            let (etcd, caller) = parts(&asked);
-            let wait = request.wait.map(|wait| wait.read("wait")).transpose()?;
-            let campaign = etcd::CampaignRequest {
-                name: request.name.0,
-                lease: lease_id(&request.lease)?,
-                ..etcd::CampaignRequest::default()
-            };
-            let won = etcd.win(&caller, campaign, wait).await;
-            let (_, won) = won.map_err(|error| match error.code {
-                Code::DeadlineExceeded => Problem::new(
-                    P::WrongStatus,
-                    "the lock is held: there is an older key that begins with its name and `/`",
-                ),
-                _ => refusal(error),
-            })?;
-            let (key, fence) = (Key(won.key), won.rev as u64);
-            Ok(LockReply { key, fence }.into())
-        })
-    }
+async fn lock(asked: Asked<'_>, request: LockRequest) -> HandlerResult<LockReply> {
+    let (etcd, caller) = parts(&asked);
+    let wait = request.wait.map(|wait| wait.read("wait")).transpose()?;
+    let campaign = etcd::CampaignRequest {
+        name: request.name.0,
+        lease: lease_id(&request.lease)?,
+        ..etcd::CampaignRequest::default()
+    };
+    let won = etcd.win(&caller, campaign, wait).await;
+    let (_, won) = won.map_err(|error| match error.code {
+        Code::DeadlineExceeded => Problem::new(
+            P::WrongStatus,
+            "the lock is held: there is an older key that begins with its name and `/`",
+        ),
+        _ => refusal(error),
+    })?;
+    let (key, fence) = (Key(won.key), won.rev as u64);
+    Ok(LockReply { key, fence }.into())
 }
 
 /// Names a lock that is held.
@@ -404,30 +345,11 @@ pub struct UnlockRequest {
     pub key: Key,
 }
 
-/// Gives up a lock.
-pub struct Unlock;
-
-impl Typed for Unlock {
-    type Request = UnlockRequest;
-    type Reply = RevisionReply;
-
-    const PATH: &'static str = "/v1/kv/unlock";
-    const OPERATION: Operation = change::<Self>(
-        Method::POST,
-        "kvUnlock",
-        "Give up a lock",
-        "It is not held any more.",
-    )
-    .with_body::<Self>("The lock's key.");
-
-    fn carry_out(asked: Asked<'_>, request: UnlockRequest) -> Carrying<'_, RevisionReply> {
-        Box::pin(async move {
-            let (etcd, caller) = parts(&asked);
-            let revision = etcd
-                .unlock(&caller, &request.key.0)
-                .await
-                .map_err(refusal)?;
-            Ok(RevisionReply { revision }.into())
-        })
-    }
+async fn unlock(asked: Asked<'_>, request: UnlockRequest) -> HandlerResult<RevisionReply> {
+    let (etcd, caller) = parts(&asked);
+    let revision = etcd
+        .unlock(&caller, &request.key.0)
+        .await
+        .map_err(refusal)?;
+    Ok(RevisionReply { revision }.into())
 }

@@ -10,9 +10,9 @@ use crate::{
     journal::{Class, Command, Journal, Named, Naming, names, naming},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P,
     call::cut,
-    list_request,
+    list_request, operations,
     page::{PageRequest, Position},
     table::{Operation, Reply},
     time::Exact,
@@ -248,66 +248,82 @@ async fn check_name(
     }
 }
 
-/// Opens an account.
-pub struct Open;
+operations! {
+    /// Opens an account.
+    Open: OpenRequest => AccountReply, at "/v1/ledger/accounts/{id}", by open,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerOpen",
+            WRITES,
+            "Open an account",
+            Reply::json::<AccountReply>("The account, new or as it was opened before."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The account.")
+        .verb("open", &[]);
 
-impl Typed for Open {
-    type Request = OpenRequest;
-    type Reply = AccountReply;
+    /// Reads an account.
+    GetAccount: AccountRequest => AccountReply, at Open::PATH, by get_account,
+        Operation::read::<Self>(
+            "ledgerAccount",
+            READS,
+            "Read an account, with its balance now or at any time",
+            "The account.",
+        )
+        .refusing(OF_READS)
+        .verb("account", &[]);
 
-    const PATH: &'static str = "/v1/ledger/accounts/{id}";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerOpen",
-        WRITES,
-        "Open an account",
-        Reply::json::<AccountReply>("The account, new or as it was opened before."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The account.")
-    .verb("open", &[]);
+    /// Lists accounts.
+    Accounts: AccountsRequest => AccountsReply, at "/v1/ledger/accounts", by accounts,
+        Operation::read::<Self>(
+            "ledgerAccounts",
+            READS,
+            "List the accounts with their balances",
+            "A page of accounts.",
+        )
+        .refusing(OF_READS)
+        .verb("accounts", &[]),
+        show: show_accounts;
+}
 
-    fn carry_out(asked: Asked<'_>, request: OpenRequest) -> Carrying<'_, AccountReply> {
-        Box::pin(async move {
-            let (id, name) = request.names(&asked).await?;
-            let class = request.class.or_else(|| name.and_then(Class::of_name));
-            if let Some(name) = name {
-                check_name(&asked, id, name, class).await?;
-            }
-            let account = Account {
-                id,
-                ledger: request.ledger,
-                code: request.code,
-                flags: request.rule.flag(class),
-                user_data_128: request.user_data_128.0,
-                user_data_64: request.user_data_64,
-                user_data_32: request.user_data_32,
-                ..Account::default()
-            };
-            let change = Change::Accounts(std::slice::from_ref(&account));
-            let results = create(&asked, change, CreateResult::<AccountStatus>::from_bytes).await?;
-            match results[0].status {
-                AccountStatus::Created | AccountStatus::Exists => {}
-                refusal => return Err(refused("the account", refusal.name())),
-            }
-            // Last, so that an account that is refused stays as it is.
-            if let Some(name) = name {
-                let command = Command::Name {
-                    id,
-                    name: name.to_owned(),
-                    class,
-                };
-                let named = asked.propose_part::<Journal>(&command).await?;
-                named
-                    .outcome
-                    .map_err(|refusal| refused_words(name, &refusal))?;
-            }
-            account_of(&asked, &request.id, Consistency::Stale)
-                .await
-                .map(Answer::from)
-        })
+async fn open(asked: Asked<'_>, request: OpenRequest) -> HandlerResult<AccountReply> {
+    let (id, name) = request.names(&asked).await?;
+    let class = request.class.or_else(|| name.and_then(Class::of_name));
+    if let Some(name) = name {
+        check_name(&asked, id, name, class).await?;
     }
+    let account = Account {
+        id,
+        ledger: request.ledger,
+        code: request.code,
+        flags: request.rule.flag(class),
+        user_data_128: request.user_data_128.0,
+        user_data_64: request.user_data_64,
+        user_data_32: request.user_data_32,
+        ..Account::default()
+    };
+    let change = Change::Accounts(std::slice::from_ref(&account));
+    let results = create(&asked, change, CreateResult::<AccountStatus>::from_bytes).await?;
+    match results[0].status {
+        AccountStatus::Created | AccountStatus::Exists => {}
+        refusal => return Err(refused("the account", refusal.name())),
+    }
+    // Last, so that an account that is refused stays as it is.
+    if let Some(name) = name {
+        let command = Command::Name {
+            id,
+            name: name.to_owned(),
+            class,
+        };
+        let named = asked.propose_part::<Journal>(&command).await?;
+        named
+            .outcome
+            .map_err(|refusal| refused_words(name, &refusal))?;
+    }
+    account_of(&asked, &request.id, Consistency::Stale)
+        .await
+        .map(Answer::from)
 }
 
 /// Names an account.
@@ -380,41 +396,21 @@ pub(super) fn as_of<H: History>(ledger: &Ledger<H>, account: &Account, at: u64) 
     }
 }
 
-/// Reads an account.
-pub struct GetAccount;
-
-impl Typed for GetAccount {
-    type Request = AccountRequest;
-    type Reply = AccountReply;
-
-    const PATH: &'static str = Open::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerAccount",
-        READS,
-        "Read an account, with its balance now or at any time",
-        "The account.",
-    )
-    .refusing(OF_READS)
-    .verb("account", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: AccountRequest) -> Carrying<'_, AccountReply> {
-        Box::pin(async move {
-            let Some(at) = moment("at", request.at.as_deref())? else {
-                let account = account_of(&asked, &request.id, request.consistency);
-                return account.await.map(Answer::from);
-            };
-            let id = account_name::id(&asked, &request.id).await?;
-            let found = read(&asked, request.consistency, move |ledger| {
-                let account = *ledger.lookup_accounts(&[id]).first()?;
-                Some((as_of(ledger, &account, at), ledger.limits_of(id)))
-            });
-            let found = found.await?.ok_or_else(|| unknown(&request.id))?;
-            let found = told(&asked, request.consistency, vec![found])
-                .await?
-                .remove(0);
-            Ok(Answer::from(found))
-        })
-    }
+async fn get_account(asked: Asked<'_>, request: AccountRequest) -> HandlerResult<AccountReply> {
+    let Some(at) = moment("at", request.at.as_deref())? else {
+        let account = account_of(&asked, &request.id, request.consistency);
+        return account.await.map(Answer::from);
+    };
+    let id = account_name::id(&asked, &request.id).await?;
+    let found = read(&asked, request.consistency, move |ledger| {
+        let account = *ledger.lookup_accounts(&[id]).first()?;
+        Some((as_of(ledger, &account, at), ledger.limits_of(id)))
+    });
+    let found = found.await?.ok_or_else(|| unknown(&request.id))?;
+    let found = told(&asked, request.consistency, vec![found])
+        .await?
+        .remove(0);
+    Ok(Answer::from(found))
 }
 
 list_request! {
@@ -447,56 +443,36 @@ impl Position for AccountPosition {
     const LIST: u8 = 13;
 }
 
-/// Lists accounts.
-pub struct Accounts;
+async fn accounts(asked: Asked<'_>, request: AccountsRequest) -> HandlerResult<AccountsReply> {
+    let PageRequest { limit, from } = request.page(PAGE)?;
+    let from = from.map_or(0, |AccountPosition(last)| last + 1);
+    let filter = QueryFilter {
+        ledger: request.ledger,
+        code: request.code,
+        timestamp_min: from,
+        limit: limit as u32 + 1,
+        ..QueryFilter::default()
+    };
+    let found = read(&asked, request.consistency, move |ledger| {
+        let accounts = ledger.query_accounts(&filter).into_iter();
+        let limited = accounts.map(|account| (account, ledger.limits_of(account.id)));
+        limited.collect::<Vec<_>>()
+    });
+    let mut found = found.await?;
+    let next = cut(&mut found, limit, |(account, _)| {
+        AccountPosition(account.timestamp)
+    });
+    let reply = AccountsReply {
+        accounts: told(&asked, request.consistency, found).await?,
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-impl Typed for Accounts {
-    type Request = AccountsRequest;
-    type Reply = AccountsReply;
-
-    const PATH: &'static str = "/v1/ledger/accounts";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerAccounts",
-        READS,
-        "List the accounts with their balances",
-        "A page of accounts.",
-    )
-    .refusing(OF_READS)
-    .verb("accounts", &[]);
-
-    fn show(reply: &AccountsReply) -> String {
-        let row = |one: &AccountReply| {
-            let name = one.name.clone().unwrap_or_else(|| one.id.to_string());
-            format!("{name}\t{}\t{}\n", one.balance, one.ledger)
-        };
-        reply.accounts.iter().map(row).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: AccountsRequest) -> Carrying<'_, AccountsReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page(PAGE)?;
-            let from = from.map_or(0, |AccountPosition(last)| last + 1);
-            let filter = QueryFilter {
-                ledger: request.ledger,
-                code: request.code,
-                timestamp_min: from,
-                limit: limit as u32 + 1,
-                ..QueryFilter::default()
-            };
-            let found = read(&asked, request.consistency, move |ledger| {
-                let accounts = ledger.query_accounts(&filter).into_iter();
-                let limited = accounts.map(|account| (account, ledger.limits_of(account.id)));
-                limited.collect::<Vec<_>>()
-            });
-            let mut found = found.await?;
-            let next = cut(&mut found, limit, |(account, _)| {
-                AccountPosition(account.timestamp)
-            });
-            let reply = AccountsReply {
-                accounts: told(&asked, request.consistency, found).await?,
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+fn show_accounts(reply: &AccountsReply) -> String {
+    let row = |one: &AccountReply| {
+        let name = one.name.clone().unwrap_or_else(|| one.id.to_string());
+        format!("{name}\t{}\t{}\n", one.balance, one.ledger)
+    };
+    reply.accounts.iter().map(row).collect()
 }

@@ -7,9 +7,9 @@ use super::{
     transfers::{PAGE, TransferKind, TransferReply, Transfers},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Typed,
+    Answer, Asked, HandlerResult,
     call::cut,
-    list_request,
+    list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
     time::Exact,
@@ -59,68 +59,62 @@ impl Position for ChangePosition {
     const LIST: u8 = 17;
 }
 
-/// Lists the transfers of all accounts in their order, so that another system can follow the ledger.
-pub struct Changes;
+operations! {
+    /// Lists the transfers of all accounts in their order, so that another system can follow the ledger.
+    Changes: ChangesRequest => ChangesReply, at Transfers::PATH, by changes,
+        Operation::read::<Self>(
+            "ledgerChanges",
+            READS,
+            "List the transfers of all accounts in their order, also after a time",
+            "A page of changes.",
+        )
+        .refusing(OF_READS)
+        .verb("changes", &[]),
+        show: show_changes;
+}
 
-impl Typed for Changes {
-    type Request = ChangesRequest;
-    type Reply = ChangesReply;
+async fn changes(asked: Asked<'_>, request: ChangesRequest) -> HandlerResult<ChangesReply> {
+    let PageRequest { limit, from } = request.page(PAGE)?;
+    let after = moment("after", request.after.as_deref())?.unwrap_or(0);
+    let after = from.map_or(after, |ChangePosition(last)| last.max(after));
+    let found = read(&asked, request.consistency, move |ledger| {
+        let mut found = Vec::new();
+        let mut show = |event: &Event| found.push(*event);
+        if after < MAX_TIMESTAMP {
+            let times = after + 1..=MAX_TIMESTAMP;
+            ledger.history().events(times, limit + 1, &mut show);
+        }
+        found
+    });
+    let mut found = found.await?;
+    let next = cut(&mut found, limit, |event| ChangePosition(event.timestamp));
+    let words = Words::of(&asked, request.consistency, &found).await?;
+    let changes = found.iter().map(|event| ChangeReply {
+        at: Exact(event.timestamp).to_string(),
+        ran_out: event.is_expiry(),
+        transfer: TransferReply::of(event, &words),
+    });
+    let reply = ChangesReply {
+        changes: changes.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-    const PATH: &'static str = Transfers::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerChanges",
-        READS,
-        "List the transfers of all accounts in their order, also after a time",
-        "A page of changes.",
-    )
-    .refusing(OF_READS)
-    .verb("changes", &[]);
-
-    fn show(reply: &ChangesReply) -> String {
-        let row = |one: &ChangeReply| {
-            let TransferReply {
-                id, amount, kind, ..
-            } = &one.transfer;
-            let [debit, credit] = one.transfer.accounts();
-            let kind = match (one.ran_out, kind) {
-                (true, _) => "ran out",
-                (false, TransferKind::Final) => "",
-                (false, TransferKind::Pending) => "reserved",
-                (false, TransferKind::Post) => "posted",
-                (false, TransferKind::Void) => "voided",
-            };
-            format!("{}\t{id}\t{debit}\t{credit}\t{amount}\t{kind}\n", one.at)
+fn show_changes(reply: &ChangesReply) -> String {
+    let row = |one: &ChangeReply| {
+        let TransferReply {
+            id, amount, kind, ..
+        } = &one.transfer;
+        let [debit, credit] = one.transfer.accounts();
+        let kind = match (one.ran_out, kind) {
+            (true, _) => "ran out",
+            (false, TransferKind::Final) => "",
+            (false, TransferKind::Pending) => "reserved",
+            (false, TransferKind::Post) => "posted",
+            (false, TransferKind::Void) => "voided",
         };
-        reply.changes.iter().map(row).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ChangesRequest) -> Carrying<'_, ChangesReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page(PAGE)?;
-            let after = moment("after", request.after.as_deref())?.unwrap_or(0);
-            let after = from.map_or(after, |ChangePosition(last)| last.max(after));
-            let found = read(&asked, request.consistency, move |ledger| {
-                let mut found = Vec::new();
-                let mut show = |event: &Event| found.push(*event);
-                if after < MAX_TIMESTAMP {
-                    let times = after + 1..=MAX_TIMESTAMP;
-                    ledger.history().events(times, limit + 1, &mut show);
-                }
-                found
-            });
-            let mut found = found.await?;
-            let next = cut(&mut found, limit, |event| ChangePosition(event.timestamp));
-            let words = Words::of(&asked, request.consistency, &found).await?;
-            let changes = found.iter().map(|event| ChangeReply {
-                at: Exact(event.timestamp).to_string(),
-                ran_out: event.is_expiry(),
-                transfer: TransferReply::of(event, &words),
-            });
-            let reply = ChangesReply {
-                changes: changes.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+        format!("{}\t{id}\t{debit}\t{credit}\t{amount}\t{kind}\n", one.at)
+    };
+    reply.changes.iter().map(row).collect()
 }

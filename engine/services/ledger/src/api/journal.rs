@@ -9,7 +9,7 @@ use super::{
     transactions::TransactionReply,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Typed, list_request,
+    Answer, Asked, Consistency, HandlerResult, Problem, list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
 };
@@ -118,45 +118,51 @@ fn is_linked(group: &[Event]) -> bool {
         .is_some_and(|event| event.transfer.has(Transfer::LINKED))
 }
 
-/// Lists the journal.
-pub struct Journal;
+operations! {
+    /// Lists the journal.
+    Journal: JournalRequest => JournalReply, at "/v1/ledger/journal", by journal,
+        Operation::read::<Self>(
+            "ledgerJournal",
+            READS,
+            "List everything that was booked, in its order",
+            "A page of the journal.",
+        )
+        .refusing(OF_READS)
+        .verb("journal", &[]),
+        show: show_journal;
 
-impl Typed for Journal {
-    type Request = JournalRequest;
-    type Reply = JournalReply;
+    /// Writes the journal as a file for plain-text accounting.
+    ExportJournal: ExportRequest => ExportReply, at "/v1/ledger/export", by export_journal,
+        Operation::read::<Self>(
+            "ledgerExport",
+            READS,
+            "Write the journal as a file for hledger or beancount, with the balances for them to check",
+            "A part of the file.",
+        )
+        .refusing(OF_READS)
+        .verb("export", &[]),
+        show: |reply| reply.text.clone();
+}
 
-    const PATH: &'static str = "/v1/ledger/journal";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerJournal",
-        READS,
-        "List everything that was booked, in its order",
-        "A page of the journal.",
-    )
-    .refusing(OF_READS)
-    .verb("journal", &[]);
+async fn journal(asked: Asked<'_>, request: JournalRequest) -> HandlerResult<JournalReply> {
+    let PageRequest { limit, from } = request.page(PAGE)?;
+    let since = moment("from", request.from.as_deref())?.unwrap_or(0);
+    let from = from.map_or(since, |JournalPosition(from)| from.max(since));
+    let until = moment("until", request.until.as_deref())?;
+    let until = until.map_or(MAX_TIMESTAMP, |until| until.saturating_sub(1));
+    let found = page(&asked, (from, until), limit, request.consistency);
+    let (transactions, next) = found.await?;
+    let next = next.map(|next| JournalPosition(next).to_cursor());
+    let reply = JournalReply {
+        transactions,
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-    fn show(reply: &JournalReply) -> String {
-        let texts = reply.transactions.iter().map(|one| one.text() + "\n");
-        texts.collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: JournalRequest) -> Carrying<'_, JournalReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page(PAGE)?;
-            let since = moment("from", request.from.as_deref())?.unwrap_or(0);
-            let from = from.map_or(since, |JournalPosition(from)| from.max(since));
-            let until = moment("until", request.until.as_deref())?;
-            let until = until.map_or(MAX_TIMESTAMP, |until| until.saturating_sub(1));
-            let found = page(&asked, (from, until), limit, request.consistency);
-            let (transactions, next) = found.await?;
-            let next = next.map(|next| JournalPosition(next).to_cursor());
-            let reply = JournalReply {
-                transactions,
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+fn show_journal(reply: &JournalReply) -> String {
+    let texts = reply.transactions.iter().map(|one| one.text() + "\n");
+    texts.collect()
 }
 
 /// Asks for the journal as a file.
@@ -194,63 +200,39 @@ impl Position for ExportPosition {
     const LIST: u8 = 16;
 }
 
-/// Writes the journal as a file for plain-text accounting.
-pub struct ExportJournal;
-
-impl Typed for ExportJournal {
-    type Request = ExportRequest;
-    type Reply = ExportReply;
-
-    const PATH: &'static str = "/v1/ledger/export";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerExport",
-        READS,
-        "Write the journal as a file for hledger or beancount, with the balances for them to check",
-        "A part of the file.",
-    )
-    .refusing(OF_READS)
-    .verb("export", &[]);
-
-    fn show(reply: &ExportReply) -> String {
-        reply.text.clone()
+async fn export_journal(asked: Asked<'_>, request: ExportRequest) -> HandlerResult<ExportReply> {
+    let cursor = request.cursor.as_deref();
+    let cursor = cursor.map(ExportPosition::of_cursor).transpose()?;
+    let at = cursor.as_ref().map(|position| position.until);
+    let export = Export::begin(&asked, request.format, at).await?;
+    let mut text = match cursor {
+        Some(_) => String::new(),
+        None => export.head(),
+    };
+    let (from, latest) = cursor.map_or((0, 0), |one| (one.from, one.latest));
+    let found = page(&asked, (from, export.until), PAGE, Consistency::Stale);
+    let (transactions, next) = found.await?;
+    let mut latest = latest;
+    for transaction in &transactions {
+        let day = day("date", Some(&transaction.date))?;
+        latest = latest.max(day.unwrap_or(0));
+        text += &export.transaction(transaction);
     }
-
-    fn carry_out(asked: Asked<'_>, request: ExportRequest) -> Carrying<'_, ExportReply> {
-        Box::pin(async move {
-            let cursor = request.cursor.as_deref();
-            let cursor = cursor.map(ExportPosition::of_cursor).transpose()?;
-            let at = cursor.as_ref().map(|position| position.until);
-            let export = Export::begin(&asked, request.format, at).await?;
-            let mut text = match cursor {
-                Some(_) => String::new(),
-                None => export.head(),
-            };
-            let (from, latest) = cursor.map_or((0, 0), |one| (one.from, one.latest));
-            let found = page(&asked, (from, export.until), PAGE, Consistency::Stale);
-            let (transactions, next) = found.await?;
-            let mut latest = latest;
-            for transaction in &transactions {
-                let day = day("date", Some(&transaction.date))?;
-                latest = latest.max(day.unwrap_or(0));
-                text += &export.transaction(transaction);
-            }
-            let next = match next {
-                Some(from) => Some(ExportPosition {
-                    from,
-                    until: export.until,
-                    latest,
-                }),
-                None => {
-                    text += &export.balances(&asked, latest).await?;
-                    None
-                }
-            };
-            let next = next.map(|next| next.to_cursor());
-            let reply = ExportReply {
-                text,
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+    let next = match next {
+        Some(from) => Some(ExportPosition {
+            from,
+            until: export.until,
+            latest,
+        }),
+        None => {
+            text += &export.balances(&asked, latest).await?;
+            None
+        }
+    };
+    let next = next.map(|next| next.to_cursor());
+    let reply = ExportReply {
+        text,
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
 }

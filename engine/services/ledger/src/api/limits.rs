@@ -10,7 +10,7 @@ use crate::{
     journal::{Class, names},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::BalanceLimits;
@@ -54,57 +54,50 @@ pub(super) fn told(
     (floor.map(Signed), ceiling.map(Signed))
 }
 
-/// Limits the balance of an account.
-pub struct Limit;
+operations! {
+    /// Limits the balance of an account.
+    Limit: LimitRequest => AccountReply, at "/v1/ledger/accounts/{id}/limits", by limit,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerLimit",
+            WRITES,
+            "Set a floor and a ceiling for the balance of an account, in place of those before",
+            Reply::json::<AccountReply>(
+                "The account. Its balance can be beyond a new limit, and then only comes nearer.",
+            ),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The limits.")
+        .verb("limit", &[]);
+}
 
-impl Typed for Limit {
-    type Request = LimitRequest;
-    type Reply = AccountReply;
-
-    const PATH: &'static str = "/v1/ledger/accounts/{id}/limits";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerLimit",
-        WRITES,
-        "Set a floor and a ceiling for the balance of an account, in place of those before",
-        Reply::json::<AccountReply>(
-            "The account. Its balance can be beyond a new limit, and then only comes nearer.",
-        ),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The limits.")
-    .verb("limit", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: LimitRequest) -> Carrying<'_, AccountReply> {
-        Box::pin(async move {
-            let id = account_name::id(&asked, &request.id).await?;
-            let found = read(&asked, Consistency::Linearizable, move |ledger| {
-                !ledger.lookup_accounts(&[id]).is_empty()
-            });
-            if !found.await? {
-                return Err(unknown(&request.id));
-            }
-            let is_turned = |(floor, ceiling): (Signed, Signed)| floor > ceiling;
-            if request.floor.zip(request.ceiling).is_some_and(is_turned) {
-                return Err(Problem::bad_request("`floor` must not be above `ceiling`"));
-            }
-            let named = tables(&asked, Consistency::Linearizable, move |reader| {
-                names(reader, [id])
-            });
-            let class = named.await?.remove(&id).and_then(|named| named.class);
-            let [floor, ceiling] = [request.floor, request.ceiling].map(|one| one.map(|one| one.0));
-            let [floor, ceiling] = turned(class, floor, ceiling);
-            let known = asked.backend.tables.require(SINCE).await;
-            known.map_err(|error| asked.backend.not_carried_out(error))?;
-            let limits = BalanceLimits {
-                floor: floor.unwrap_or(i128::MIN),
-                ceiling: ceiling.unwrap_or(i128::MAX),
-                ..BalanceLimits::none(id)
-            };
-            propose(&asked, Change::Limits(limits)).await?;
-            let account = account_of(&asked, &request.id, Consistency::Stale);
-            account.await.map(Answer::from)
-        })
+async fn limit(asked: Asked<'_>, request: LimitRequest) -> HandlerResult<AccountReply> {
+    let id = account_name::id(&asked, &request.id).await?;
+    let found = read(&asked, Consistency::Linearizable, move |ledger| {
+        !ledger.lookup_accounts(&[id]).is_empty()
+    });
+    if !found.await? {
+        return Err(unknown(&request.id));
     }
+    let is_turned = |(floor, ceiling): (Signed, Signed)| floor > ceiling;
+    if request.floor.zip(request.ceiling).is_some_and(is_turned) {
+        return Err(Problem::bad_request("`floor` must not be above `ceiling`"));
+    }
+    let named = tables(&asked, Consistency::Linearizable, move |reader| {
+        names(reader, [id])
+    });
+    let class = named.await?.remove(&id).and_then(|named| named.class);
+    let [floor, ceiling] = [request.floor, request.ceiling].map(|one| one.map(|one| one.0));
+    let [floor, ceiling] = turned(class, floor, ceiling);
+    let known = asked.backend.tables.require(SINCE).await;
+    known.map_err(|error| asked.backend.not_carried_out(error))?;
+    let limits = BalanceLimits {
+        floor: floor.unwrap_or(i128::MIN),
+        ceiling: ceiling.unwrap_or(i128::MAX),
+        ..BalanceLimits::none(id)
+    };
+    propose(&asked, Change::Limits(limits)).await?;
+    let account = account_of(&asked, &request.id, Consistency::Stale);
+    account.await.map(Answer::from)
 }

@@ -14,7 +14,7 @@ use crate::journal::{
     names,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::{Transfer, TransferStatus};
@@ -198,71 +198,106 @@ fn table<const N: usize>(rows: &[[String; N]]) -> String {
     text
 }
 
-/// Reads the trial balance.
-pub struct TrialBalance;
+operations! {
+    /// Reads the trial balance.
+    TrialBalance: ReportRequest => TrialBalanceReply, at "/v1/ledger/trial-balance", by trial_balance,
+        Operation::read::<Self>(
+            "ledgerTrialBalance",
+            READS,
+            "List all accounts with their balances, and the sums of both sides",
+            "The trial balance.",
+        )
+        .refusing(OF_READS)
+        .verb("trial-balance", &[]),
+        show: show_trial_balance;
 
-impl Typed for TrialBalance {
-    type Request = ReportRequest;
-    type Reply = TrialBalanceReply;
+    /// Reads the balance sheet.
+    BalanceSheet: ReportRequest => BalanceSheetReply, at "/v1/ledger/balance-sheet", by balance_sheet,
+        Operation::read::<Self>(
+            "ledgerBalanceSheet",
+            READS,
+            "Tell what is owned, what is owed, and the owners' part",
+            "The balance sheet.",
+        )
+        .refusing(OF_READS)
+        .verb("balance-sheet", &[]),
+        show: show_balance_sheet;
 
-    const PATH: &'static str = "/v1/ledger/trial-balance";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerTrialBalance",
-        READS,
-        "List all accounts with their balances, and the sums of both sides",
-        "The trial balance.",
-    )
-    .refusing(OF_READS)
-    .verb("trial-balance", &[]);
+    /// Reads the income statement.
+    Income: IncomeRequest => IncomeReply, at "/v1/ledger/income-statement", by income,
+        Operation::read::<Self>(
+            "ledgerIncomeStatement",
+            READS,
+            "Tell the income and the expenses of a time",
+            "The income statement.",
+        )
+        .refusing(OF_READS)
+        .verb("income-statement", &[]),
+        show: show_income;
 
-    fn show(reply: &TrialBalanceReply) -> String {
-        let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
-        let amount = |number: Number| match number.is_zero() {
-            true => String::new(),
-            false => number.to_string(),
-        };
-        rows.extend(reply.accounts.iter().map(|line| {
-            [
-                line.account.clone(),
-                amount(line.debit),
-                amount(line.credit),
-            ]
-        }));
-        rows.push([
-            "total".to_owned(),
-            reply.debit.to_string(),
-            reply.credit.to_string(),
-        ]);
-        table(&rows)
-    }
+    /// Closes the books up to a day.
+    Close: CloseRequest => CloseReply, at "/v1/ledger/periods/{date}", by close,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerClose",
+            WRITES,
+            "Close the books up to a day for good: no other transaction can have a date until then",
+            Reply::json::<CloseReply>("The books are closed."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The account that takes the income of the period.")
+        .verb("close", &[]);
+}
 
-    fn carry_out(asked: Asked<'_>, request: ReportRequest) -> Carrying<'_, TrialBalanceReply> {
-        Box::pin(async move {
-            let until = day("date", request.date.as_deref())?;
-            let books = books(&asked, request.ledger, until, true).await?;
-            let lines = books
-                .lines
-                .iter()
-                .filter(|line| line.debits != line.credits);
-            let accounts = lines.map(|line| TrialBalanceLine {
-                account: line.name.clone(),
-                class: line.class,
-                debit: Number(line.debits.saturating_sub(line.credits)),
-                credit: Number(line.credits.saturating_sub(line.debits)),
-            });
-            let accounts: Vec<TrialBalanceLine> = accounts.collect();
-            let sum = |side: fn(&TrialBalanceLine) -> Number| {
-                let amounts = accounts.iter().map(|line| side(line).0);
-                Number(amounts.fold(0, u128::saturating_add))
-            };
-            Ok(Answer::from(TrialBalanceReply {
-                debit: sum(|line| line.debit),
-                credit: sum(|line| line.credit),
-                accounts,
-                closed_until: books.closed_until.map(date),
-            }))
-        })
-    }
+async fn trial_balance(
+    asked: Asked<'_>,
+    request: ReportRequest,
+) -> HandlerResult<TrialBalanceReply> {
+    let until = day("date", request.date.as_deref())?;
+    let books = books(&asked, request.ledger, until, true).await?;
+    let lines = books
+        .lines
+        .iter()
+        .filter(|line| line.debits != line.credits);
+    let accounts = lines.map(|line| TrialBalanceLine {
+        account: line.name.clone(),
+        class: line.class,
+        debit: Number(line.debits.saturating_sub(line.credits)),
+        credit: Number(line.credits.saturating_sub(line.debits)),
+    });
+    let accounts: Vec<TrialBalanceLine> = accounts.collect();
+    let sum = |side: fn(&TrialBalanceLine) -> Number| {
+        let amounts = accounts.iter().map(|line| side(line).0);
+        Number(amounts.fold(0, u128::saturating_add))
+    };
+    Ok(Answer::from(TrialBalanceReply {
+        debit: sum(|line| line.debit),
+        credit: sum(|line| line.credit),
+        accounts,
+        closed_until: books.closed_until.map(date),
+    }))
+}
+
+fn show_trial_balance(reply: &TrialBalanceReply) -> String {
+    let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
+    let amount = |number: Number| match number.is_zero() {
+        true => String::new(),
+        false => number.to_string(),
+    };
+    rows.extend(reply.accounts.iter().map(|line| {
+        [
+            line.account.clone(),
+            amount(line.debit),
+            amount(line.credit),
+        ]
+    }));
+    rows.push([
+        "total".to_owned(),
+        reply.debit.to_string(),
+        reply.credit.to_string(),
+    ]);
+    table(&rows)
 }
 
 /// Accounts of one type, with their sum.
@@ -335,50 +370,32 @@ pub struct BalanceSheetReply {
     pub others: Section,
 }
 
-/// Reads the balance sheet.
-pub struct BalanceSheet;
+async fn balance_sheet(
+    asked: Asked<'_>,
+    request: ReportRequest,
+) -> HandlerResult<BalanceSheetReply> {
+    let until = day("date", request.date.as_deref())?;
+    let Books { lines, .. } = books(&asked, request.ledger, until, true).await?;
+    let is_earned = |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
+    let (debits, credits) = totals(lines.iter().filter(is_earned));
+    Ok(Answer::from(BalanceSheetReply {
+        assets: Section::of(&lines, Some(Class::Asset)),
+        liabilities: Section::of(&lines, Some(Class::Liability)),
+        equity: Section::of(&lines, Some(Class::Equity)),
+        earnings: balance(None, debits, credits),
+        others: Section::of(&lines, None),
+    }))
+}
 
-impl Typed for BalanceSheet {
-    type Request = ReportRequest;
-    type Reply = BalanceSheetReply;
-
-    const PATH: &'static str = "/v1/ledger/balance-sheet";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerBalanceSheet",
-        READS,
-        "Tell what is owned, what is owed, and the owners' part",
-        "The balance sheet.",
-    )
-    .refusing(OF_READS)
-    .verb("balance-sheet", &[]);
-
-    fn show(reply: &BalanceSheetReply) -> String {
-        let mut rows = reply.assets.rows("assets");
-        rows.extend(reply.liabilities.rows("liabilities"));
-        rows.extend(reply.equity.rows("equity"));
-        rows.push(["earnings".to_owned(), reply.earnings.clone()]);
-        if !reply.others.accounts.is_empty() {
-            rows.extend(reply.others.rows("accounts without a type"));
-        }
-        table(&rows)
+fn show_balance_sheet(reply: &BalanceSheetReply) -> String {
+    let mut rows = reply.assets.rows("assets");
+    rows.extend(reply.liabilities.rows("liabilities"));
+    rows.extend(reply.equity.rows("equity"));
+    rows.push(["earnings".to_owned(), reply.earnings.clone()]);
+    if !reply.others.accounts.is_empty() {
+        rows.extend(reply.others.rows("accounts without a type"));
     }
-
-    fn carry_out(asked: Asked<'_>, request: ReportRequest) -> Carrying<'_, BalanceSheetReply> {
-        Box::pin(async move {
-            let until = day("date", request.date.as_deref())?;
-            let Books { lines, .. } = books(&asked, request.ledger, until, true).await?;
-            let is_earned =
-                |line: &&Line| matches!(line.class, Some(Class::Income | Class::Expense));
-            let (debits, credits) = totals(lines.iter().filter(is_earned));
-            Ok(Answer::from(BalanceSheetReply {
-                assets: Section::of(&lines, Some(Class::Asset)),
-                liabilities: Section::of(&lines, Some(Class::Liability)),
-                equity: Section::of(&lines, Some(Class::Equity)),
-                earnings: balance(None, debits, credits),
-                others: Section::of(&lines, None),
-            }))
-        })
-    }
+    table(&rows)
 }
 
 /// Asks for the income and the expenses of a time.
@@ -409,66 +426,46 @@ pub struct IncomeReply {
     pub others: Section,
 }
 
-/// Reads the income statement.
-pub struct Income;
-
-impl Typed for Income {
-    type Request = IncomeRequest;
-    type Reply = IncomeReply;
-
-    const PATH: &'static str = "/v1/ledger/income-statement";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerIncomeStatement",
-        READS,
-        "Tell the income and the expenses of a time",
-        "The income statement.",
-    )
-    .refusing(OF_READS)
-    .verb("income-statement", &[]);
-
-    fn show(reply: &IncomeReply) -> String {
-        let mut rows = reply.income.rows("income");
-        rows.extend(reply.expenses.rows("expenses"));
-        rows.push(["net income".to_owned(), reply.net.clone()]);
-        if !reply.others.accounts.is_empty() {
-            rows.extend(reply.others.rows("accounts without a type"));
+async fn income(asked: Asked<'_>, request: IncomeRequest) -> HandlerResult<IncomeReply> {
+    let from = day("from", request.from.as_deref())?;
+    let until = day("until", request.until.as_deref())?;
+    if from.zip(until).is_some_and(|(from, until)| from > until) {
+        return Err(Problem::bad_request("`from` must not be after `until`"));
+    }
+    let Books { mut lines, .. } = books(&asked, request.ledger, until, false).await?;
+    // Nothing is booked before the first day.
+    if let Some(before) = from.and_then(|from| from.checked_sub(1)) {
+        let before = books(&asked, request.ledger, Some(before), false)
+            .await?
+            .lines;
+        let before = before.into_iter().map(|line| (line.id, line));
+        let before: BTreeMap<u128, Line> = before.collect();
+        for line in &mut lines {
+            if let Some(old) = before.get(&line.id) {
+                line.debits = line.debits.saturating_sub(old.debits);
+                line.credits = line.credits.saturating_sub(old.credits);
+            }
         }
-        table(&rows)
     }
+    let (income, expenses) = (Some(Class::Income), Some(Class::Expense));
+    let is_earned = |line: &&Line| line.class == income || line.class == expenses;
+    let (debits, credits) = totals(lines.iter().filter(is_earned));
+    Ok(Answer::from(IncomeReply {
+        income: Section::of(&lines, income),
+        expenses: Section::of(&lines, expenses),
+        net: balance(None, debits, credits),
+        others: Section::of(&lines, None),
+    }))
+}
 
-    fn carry_out(asked: Asked<'_>, request: IncomeRequest) -> Carrying<'_, IncomeReply> {
-        Box::pin(async move {
-            let from = day("from", request.from.as_deref())?;
-            let until = day("until", request.until.as_deref())?;
-            if from.zip(until).is_some_and(|(from, until)| from > until) {
-                return Err(Problem::bad_request("`from` must not be after `until`"));
-            }
-            let Books { mut lines, .. } = books(&asked, request.ledger, until, false).await?;
-            // Nothing is booked before the first day.
-            if let Some(before) = from.and_then(|from| from.checked_sub(1)) {
-                let before = books(&asked, request.ledger, Some(before), false)
-                    .await?
-                    .lines;
-                let before = before.into_iter().map(|line| (line.id, line));
-                let before: BTreeMap<u128, Line> = before.collect();
-                for line in &mut lines {
-                    if let Some(old) = before.get(&line.id) {
-                        line.debits = line.debits.saturating_sub(old.debits);
-                        line.credits = line.credits.saturating_sub(old.credits);
-                    }
-                }
-            }
-            let (income, expenses) = (Some(Class::Income), Some(Class::Expense));
-            let is_earned = |line: &&Line| line.class == income || line.class == expenses;
-            let (debits, credits) = totals(lines.iter().filter(is_earned));
-            Ok(Answer::from(IncomeReply {
-                income: Section::of(&lines, income),
-                expenses: Section::of(&lines, expenses),
-                net: balance(None, debits, credits),
-                others: Section::of(&lines, None),
-            }))
-        })
+fn show_income(reply: &IncomeReply) -> String {
+    let mut rows = reply.income.rows("income");
+    rows.extend(reply.expenses.rows("expenses"));
+    rows.push(["net income".to_owned(), reply.net.clone()]);
+    if !reply.others.accounts.is_empty() {
+        rows.extend(reply.others.rows("accounts without a type"));
     }
+    table(&rows)
 }
 
 /// Closes the books.
@@ -494,76 +491,52 @@ pub struct CloseReply {
     pub transaction: Option<String>,
 }
 
-/// Closes the books up to a day.
-pub struct Close;
-
-impl Typed for Close {
-    type Request = CloseRequest;
-    type Reply = CloseReply;
-
-    const PATH: &'static str = "/v1/ledger/periods/{date}";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerClose",
-        WRITES,
-        "Close the books up to a day for good: no other transaction can have a date until then",
-        Reply::json::<CloseReply>("The books are closed."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The account that takes the income of the period.")
-    .verb("close", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: CloseRequest) -> Carrying<'_, CloseReply> {
-        Box::pin(async move {
-            let last = day("date", Some(&request.date))?.expect("it is there");
-            let taker = match &request.into {
-                None => None,
-                Some(name) => {
-                    let id = id(&asked, name).await?;
-                    let found = read(&asked, Consistency::Linearizable, move |ledger| {
-                        ledger.lookup_accounts(&[id])
-                    });
-                    let found = *found.await?.first().ok_or_else(|| unknown(name))?;
-                    let named = tables(&asked, Consistency::Linearizable, move |reader| {
-                        names(reader, [id])
-                    });
-                    let class = named.await?.remove(&id).and_then(|named| named.class);
-                    if class != Some(Class::Equity) {
-                        let why =
-                            format!("`into` must be an account of equity, and `{name}` is none");
-                        return Err(Problem::bad_request(why));
-                    }
-                    Some(found)
-                }
-            };
-            let today = asked.backend.host.unix_time().as_nanos() / DAY;
-            if u64::from(last) >= today {
-                return Err(refused_words(&request.date, &Refusal::NotOver));
+async fn close(asked: Asked<'_>, request: CloseRequest) -> HandlerResult<CloseReply> {
+    let last = day("date", Some(&request.date))?.expect("it is there");
+    let taker = match &request.into {
+        None => None,
+        Some(name) => {
+            let id = id(&asked, name).await?;
+            let found = read(&asked, Consistency::Linearizable, move |ledger| {
+                ledger.lookup_accounts(&[id])
+            });
+            let found = *found.await?.first().ok_or_else(|| unknown(name))?;
+            let named = tables(&asked, Consistency::Linearizable, move |reader| {
+                names(reader, [id])
+            });
+            let class = named.await?.remove(&id).and_then(|named| named.class);
+            if class != Some(Class::Equity) {
+                let why = format!("`into` must be an account of equity, and `{name}` is none");
+                return Err(Problem::bad_request(why));
             }
-            let closed = tables(&asked, Consistency::Linearizable, closed_until).await?;
-            // The end of a later period has taken the income of this one, too.
-            let taker = taker.filter(|_| closed.is_none_or(|closed| closed <= last));
-            let mut transaction = None;
-            // First, so that a refusal leaves the books open, and again for what was booked meanwhile.
-            if let Some(taker) = taker {
-                transaction = end_period(&asked, last, taker.id, taker.ledger).await?;
-            }
-            let command = Command::Close { day: last };
-            let closed = asked.propose_part::<Journal>(&command).await?;
-            let closed = closed
-                .outcome
-                .map_err(|refusal| refused_words(&request.date, &refusal))?;
-            if let Some(taker) = taker {
-                let rest = end_period(&asked, last, taker.id, taker.ledger).await?;
-                transaction = rest.or(transaction);
-            }
-            Ok(Answer::from(CloseReply {
-                closed_until: date(closed.unwrap_or(last)),
-                transaction,
-            }))
-        })
+            Some(found)
+        }
+    };
+    let today = asked.backend.host.unix_time().as_nanos() / DAY;
+    if u64::from(last) >= today {
+        return Err(refused_words(&request.date, &Refusal::NotOver));
     }
+    let closed = tables(&asked, Consistency::Linearizable, closed_until).await?;
+    // The end of a later period has taken the income of this one, too.
+    let taker = taker.filter(|_| closed.is_none_or(|closed| closed <= last));
+    let mut transaction = None;
+    // First, so that a refusal leaves the books open, and again for what was booked meanwhile.
+    if let Some(taker) = taker {
+        transaction = end_period(&asked, last, taker.id, taker.ledger).await?;
+    }
+    let command = Command::Close { day: last };
+    let closed = asked.propose_part::<Journal>(&command).await?;
+    let closed = closed
+        .outcome
+        .map_err(|refusal| refused_words(&request.date, &refusal))?;
+    if let Some(taker) = taker {
+        let rest = end_period(&asked, last, taker.id, taker.ledger).await?;
+        transaction = rest.or(transaction);
+    }
+    Ok(Answer::from(CloseReply {
+        closed_until: date(closed.unwrap_or(last)),
+        transaction,
+    }))
 }
 
 /// Moves the balances of income and expenses to an account of equity. Returns the id of the last transaction that did so, if there was

@@ -7,8 +7,9 @@ use super::{
     transfers::{TransferReply, event_of},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Typed,
+    Answer, Asked, HandlerResult,
     call::cut,
+    operations,
     page::{ListRequest, PageRequest, Position},
     table::Operation,
 };
@@ -36,52 +37,46 @@ impl Position for ReservationPosition {
     const LIST: u8 = 18;
 }
 
-/// Lists the open reservations.
-pub struct Reservations;
+operations! {
+    /// Lists the open reservations.
+    Reservations: ListRequest => ReservationsReply, at "/v1/ledger/reservations", by reservations,
+        Operation::read::<Self>(
+            "ledgerReservations",
+            READS,
+            "List the amounts that are reserved, and neither posted nor voided",
+            "A page of reservations.",
+        )
+        .refusing(OF_READS)
+        .verb("reservations", &[]),
+        show: show_reservations;
+}
 
-impl Typed for Reservations {
-    type Request = ListRequest;
-    type Reply = ReservationsReply;
+async fn reservations(asked: Asked<'_>, request: ListRequest) -> HandlerResult<ReservationsReply> {
+    let PageRequest { limit, from } = request.page(PAGE)?;
+    let from = from.map_or(0, |ReservationPosition(last)| last + 1);
+    let found = read(&asked, request.consistency, move |ledger| {
+        let open = ledger.open_reservations(from).take(limit + 1);
+        let events = open.filter_map(|transfer| event_of(ledger, transfer.id));
+        events.collect::<Vec<_>>()
+    });
+    let mut found = found.await?;
+    let next = cut(&mut found, limit, |event| {
+        ReservationPosition(event.transfer.id)
+    });
+    let words = Words::of(&asked, request.consistency, &found).await?;
+    let open = found.iter().map(|event| TransferReply::of(event, &words));
+    let reply = ReservationsReply {
+        reservations: open.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-    const PATH: &'static str = "/v1/ledger/reservations";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerReservations",
-        READS,
-        "List the amounts that are reserved, and neither posted nor voided",
-        "A page of reservations.",
-    )
-    .refusing(OF_READS)
-    .verb("reservations", &[]);
-
-    fn show(reply: &ReservationsReply) -> String {
-        let row = |one: &TransferReply| {
-            let until = one.expires_at.as_deref().unwrap_or_default();
-            let [debit, credit] = one.accounts();
-            format!("{}\t{debit}\t{credit}\t{}\t{until}\n", one.id, one.amount)
-        };
-        reply.reservations.iter().map(row).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: ListRequest) -> Carrying<'_, ReservationsReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page(PAGE)?;
-            let from = from.map_or(0, |ReservationPosition(last)| last + 1);
-            let found = read(&asked, request.consistency, move |ledger| {
-                let open = ledger.open_reservations(from).take(limit + 1);
-                let events = open.filter_map(|transfer| event_of(ledger, transfer.id));
-                events.collect::<Vec<_>>()
-            });
-            let mut found = found.await?;
-            let next = cut(&mut found, limit, |event| {
-                ReservationPosition(event.transfer.id)
-            });
-            let words = Words::of(&asked, request.consistency, &found).await?;
-            let open = found.iter().map(|event| TransferReply::of(event, &words));
-            let reply = ReservationsReply {
-                reservations: open.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+fn show_reservations(reply: &ReservationsReply) -> String {
+    let row = |one: &TransferReply| {
+        let until = one.expires_at.as_deref().unwrap_or_default();
+        let [debit, credit] = one.accounts();
+        format!("{}\t{debit}\t{credit}\t{}\t{until}\n", one.id, one.amount)
+    };
+    reply.reservations.iter().map(row).collect()
 }

@@ -9,9 +9,9 @@ use super::{
     transfers::{PAGE, TransferKind, kind},
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Typed,
+    Answer, Asked, HandlerResult,
     call::cut,
-    list_request,
+    list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
     time::Exact,
@@ -110,77 +110,71 @@ impl Position for EntryPosition {
     const LIST: u8 = 14;
 }
 
-/// Lists an account's transfers, each with the balance after it.
-pub struct Statement;
+operations! {
+    /// Lists an account's transfers, each with the balance after it.
+    Statement: StatementRequest => StatementReply, at "/v1/ledger/accounts/{id}/statement", by statement,
+        Operation::read::<Self>(
+            "ledgerStatement",
+            READS,
+            "List an account's transfers, each with the balance after it",
+            "A page of the statement.",
+        )
+        .refusing(OF_READS)
+        .verb("statement", &[]),
+        show: show_statement;
+}
 
-impl Typed for Statement {
-    type Request = StatementRequest;
-    type Reply = StatementReply;
+async fn statement(asked: Asked<'_>, request: StatementRequest) -> HandlerResult<StatementReply> {
+    let PageRequest { limit, from } = request.page(PAGE)?;
+    let after = from.map_or(0, |EntryPosition(last)| last + 1);
+    let since = moment("from", request.from.as_deref())?.unwrap_or(0);
+    let until = moment("until", request.until.as_deref())?;
+    let id = id(&asked, &request.id).await?;
+    let filter = AccountFilter {
+        account_id: id,
+        timestamp_min: since.max(after),
+        timestamp_max: until.map_or(0, |until| until.saturating_sub(1).max(1)),
+        limit: limit as u32 + 1,
+        flags: AccountFilter::DEBITS | AccountFilter::CREDITS,
+        ..AccountFilter::default()
+    };
+    let found = read(&asked, request.consistency, move |ledger| {
+        let is_known = !ledger.lookup_accounts(&[id]).is_empty();
+        is_known.then(|| ledger.get_account_events(&filter))
+    });
+    let mut found = found.await?.ok_or_else(|| unknown(&request.id))?;
+    let next = cut(&mut found, limit, |event| EntryPosition(event.timestamp));
+    let words = Words::of(&asked, request.consistency, &found).await?;
+    let entries = found.iter();
+    let entries = entries.map(|event| StatementEntry::of(event, id, &words));
+    let reply = StatementReply {
+        entries: entries.collect(),
+        next: next.clone(),
+    };
+    Ok(Answer::from(reply).then(next))
+}
 
-    const PATH: &'static str = "/v1/ledger/accounts/{id}/statement";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerStatement",
-        READS,
-        "List an account's transfers, each with the balance after it",
-        "A page of the statement.",
-    )
-    .refusing(OF_READS)
-    .verb("statement", &[]);
-
-    fn show(reply: &StatementReply) -> String {
-        let row = |one: &StatementEntry| {
-            let kind = match one.kind {
-                TransferKind::Final => String::new(),
-                TransferKind::Pending => format!("{} reserved", one.amount),
-                TransferKind::Post => "posted".to_owned(),
-                TransferKind::Void => "voided".to_owned(),
-            };
-            let other = one.other_account.clone();
-            let other = other.unwrap_or_else(|| one.other_account_id.to_string());
-            let id = one
-                .transaction
-                .clone()
-                .unwrap_or_else(|| one.id.to_string());
-            let StatementEntry {
-                created_at,
-                change,
-                balance,
-                ..
-            } = one;
-            format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}\n")
+fn show_statement(reply: &StatementReply) -> String {
+    let row = |one: &StatementEntry| {
+        let kind = match one.kind {
+            TransferKind::Final => String::new(),
+            TransferKind::Pending => format!("{} reserved", one.amount),
+            TransferKind::Post => "posted".to_owned(),
+            TransferKind::Void => "voided".to_owned(),
         };
-        reply.entries.iter().map(row).collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: StatementRequest) -> Carrying<'_, StatementReply> {
-        Box::pin(async move {
-            let PageRequest { limit, from } = request.page(PAGE)?;
-            let after = from.map_or(0, |EntryPosition(last)| last + 1);
-            let since = moment("from", request.from.as_deref())?.unwrap_or(0);
-            let until = moment("until", request.until.as_deref())?;
-            let id = id(&asked, &request.id).await?;
-            let filter = AccountFilter {
-                account_id: id,
-                timestamp_min: since.max(after),
-                timestamp_max: until.map_or(0, |until| until.saturating_sub(1).max(1)),
-                limit: limit as u32 + 1,
-                flags: AccountFilter::DEBITS | AccountFilter::CREDITS,
-                ..AccountFilter::default()
-            };
-            let found = read(&asked, request.consistency, move |ledger| {
-                let is_known = !ledger.lookup_accounts(&[id]).is_empty();
-                is_known.then(|| ledger.get_account_events(&filter))
-            });
-            let mut found = found.await?.ok_or_else(|| unknown(&request.id))?;
-            let next = cut(&mut found, limit, |event| EntryPosition(event.timestamp));
-            let words = Words::of(&asked, request.consistency, &found).await?;
-            let entries = found.iter();
-            let entries = entries.map(|event| StatementEntry::of(event, id, &words));
-            let reply = StatementReply {
-                entries: entries.collect(),
-                next: next.clone(),
-            };
-            Ok(Answer::from(reply).then(next))
-        })
-    }
+        let other = one.other_account.clone();
+        let other = other.unwrap_or_else(|| one.other_account_id.to_string());
+        let id = one
+            .transaction
+            .clone()
+            .unwrap_or_else(|| one.id.to_string());
+        let StatementEntry {
+            created_at,
+            change,
+            balance,
+            ..
+        } = one;
+        format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}\n")
+    };
+    reply.entries.iter().map(row).collect()
 }

@@ -16,7 +16,7 @@ use crate::{
     journal::{DAY, Description, described},
 };
 use holdfast_api::{
-    Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed,
+    Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -345,51 +345,67 @@ async fn transaction(
     Ok((reply, events))
 }
 
-/// Books a transaction.
-pub struct Book;
+operations! {
+    /// Books a transaction.
+    Book: BookRequest => TransactionReply, at "/v1/ledger/transactions/{id}", by book,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerBook",
+            WRITES,
+            "Book a transaction with any number of postings, all of them or none",
+            Reply::json::<TransactionReply>("The transaction, new or as it was booked before."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The transaction.")
+        .verb("book", &[("notes", "note")]),
+        show: |reply| reply.text();
 
-impl Typed for Book {
-    type Request = BookRequest;
-    type Reply = TransactionReply;
+    /// Reads a transaction.
+    GetTransaction: TransactionRequest => TransactionReply, at Book::PATH, by get_transaction,
+        Operation::read::<Self>(
+            "ledgerTransaction",
+            READS,
+            "Read a transaction",
+            "The transaction.",
+        )
+        .refusing(OF_READS)
+        .verb("transaction", &[]),
+        show: |reply| reply.text();
 
-    const PATH: &'static str = "/v1/ledger/transactions/{id}";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerBook",
-        WRITES,
-        "Book a transaction with any number of postings, all of them or none",
-        Reply::json::<TransactionReply>("The transaction, new or as it was booked before."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The transaction.")
-    .verb("book", &[("notes", "note")]);
+    /// Books the opposite of a transaction, once.
+    Reverse: ReverseRequest => TransactionReply, at "/v1/ledger/transactions/{id}/reversal", by reverse,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerReverse",
+            WRITES,
+            "Reverse a transaction: book its opposite, once",
+            Reply::json::<TransactionReply>("The reversal, new or as it was booked before."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .verb("reverse", &[]),
+        show: |reply| reply.text();
+}
 
-    fn show(reply: &TransactionReply) -> String {
-        reply.text()
+async fn book(asked: Asked<'_>, request: BookRequest) -> HandlerResult<TransactionReply> {
+    let description = request.description()?;
+    let [debits, credits] = request.sides(&asked).await?;
+    let transfers = booking::transfers(description.id, request.code, &debits, &credits);
+    let unequal = || {
+        let (debit, credit) = (sum(&debits), sum(&credits));
+        let why = match debit == credit {
+            true => request.across_ledgers(debits.iter().chain(&credits)),
+            false => format!("debits are {debit} and credits {credit}: they must be equal"),
+        };
+        Problem::bad_request(why)
+    };
+    let transfers = transfers.ok_or_else(unequal)?;
+    if let Err(cause) = booking::book(&asked, description, transfers).await? {
+        return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await);
     }
-
-    fn carry_out(asked: Asked<'_>, request: BookRequest) -> Carrying<'_, TransactionReply> {
-        Box::pin(async move {
-            let description = request.description()?;
-            let [debits, credits] = request.sides(&asked).await?;
-            let transfers = booking::transfers(description.id, request.code, &debits, &credits);
-            let unequal = || {
-                let (debit, credit) = (sum(&debits), sum(&credits));
-                let why = match debit == credit {
-                    true => request.across_ledgers(debits.iter().chain(&credits)),
-                    false => format!("debits are {debit} and credits {credit}: they must be equal"),
-                };
-                Problem::bad_request(why)
-            };
-            let transfers = transfers.ok_or_else(unequal)?;
-            if let Err(cause) = booking::book(&asked, description, transfers).await? {
-                return Err(refused_cause(&asked, &format!("`{}`", request.id), &cause).await);
-            }
-            let booked = transaction(&asked, &request.id, Consistency::Stale);
-            booked.await.map(|(reply, _)| reply.into())
-        })
-    }
+    let booked = transaction(&asked, &request.id, Consistency::Stale);
+    booked.await.map(|(reply, _)| reply.into())
 }
 
 /// Names a transaction.
@@ -403,33 +419,12 @@ pub struct TransactionRequest {
     pub consistency: Consistency,
 }
 
-/// Reads a transaction.
-pub struct GetTransaction;
-
-impl Typed for GetTransaction {
-    type Request = TransactionRequest;
-    type Reply = TransactionReply;
-
-    const PATH: &'static str = Book::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerTransaction",
-        READS,
-        "Read a transaction",
-        "The transaction.",
-    )
-    .refusing(OF_READS)
-    .verb("transaction", &[]);
-
-    fn show(reply: &TransactionReply) -> String {
-        reply.text()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: TransactionRequest) -> Carrying<'_, TransactionReply> {
-        Box::pin(async move {
-            let found = transaction(&asked, &request.id, request.consistency);
-            found.await.map(|(reply, _)| reply.into())
-        })
-    }
+async fn get_transaction(
+    asked: Asked<'_>,
+    request: TransactionRequest,
+) -> HandlerResult<TransactionReply> {
+    let found = transaction(&asked, &request.id, request.consistency);
+    found.await.map(|(reply, _)| reply.into())
 }
 
 /// Asks for the reversal of a transaction.
@@ -440,87 +435,60 @@ pub struct ReverseRequest {
     pub id: String,
 }
 
-/// Books the opposite of a transaction, once.
-pub struct Reverse;
-
-impl Typed for Reverse {
-    type Request = ReverseRequest;
-    type Reply = TransactionReply;
-
-    const PATH: &'static str = "/v1/ledger/transactions/{id}/reversal";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerReverse",
-        WRITES,
-        "Reverse a transaction: book its opposite, once",
-        Reply::json::<TransactionReply>("The reversal, new or as it was booked before."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .verb("reverse", &[]);
-
-    fn show(reply: &TransactionReply) -> String {
-        reply.text()
+async fn reverse(asked: Asked<'_>, request: ReverseRequest) -> HandlerResult<TransactionReply> {
+    let found = transaction(&asked, &request.id, Consistency::Linearizable);
+    let (original, events) = found.await?;
+    let is_blind = Mutant::ReversedAgain.is_in(ledger(&asked)?.mutant);
+    if let Some(by) = original.reversed_by.filter(|_| !is_blind) {
+        let known = transaction(&asked, &by, Consistency::Stale);
+        return known.await.map(|(reply, _)| reply.into());
     }
-
-    fn carry_out(asked: Asked<'_>, request: ReverseRequest) -> Carrying<'_, TransactionReply> {
-        Box::pin(async move {
-            let found = transaction(&asked, &request.id, Consistency::Linearizable);
-            let (original, events) = found.await?;
-            let is_blind = Mutant::ReversedAgain.is_in(ledger(&asked)?.mutant);
-            if let Some(by) = original.reversed_by.filter(|_| !is_blind) {
-                let known = transaction(&asked, &by, Consistency::Stale);
-                return known.await.map(|(reply, _)| reply.into());
+    let today = (asked.backend.host.unix_time().as_nanos() / DAY) as u32;
+    // The end of a period is taken back on its own day. Others are not reversed before their day.
+    let day = day("date", Some(&original.date))?;
+    let day = day.filter(|day| original.ends_period || *day > today);
+    let sides = |account: fn(&Transfer) -> u128| -> Vec<Side> {
+        let transfers = events.iter().map(|event| &event.transfer);
+        let sides = transfers.map(|transfer| Side {
+            account: account(transfer),
+            ledger: transfer.ledger,
+            amount: transfer.amount,
+        });
+        sides.collect()
+    };
+    let debits = sides(|transfer| transfer.credit_account_id);
+    let credits = sides(|transfer| transfer.debit_account_id);
+    for attempt in 1..=MAX_REVERSALS {
+        let mut id = reversal(&request.id, attempt);
+        if is_blind {
+            id += &asked.backend.host.now().as_nanos().to_string();
+        }
+        let description = Description {
+            id: number_of(&id),
+            name: id.clone(),
+            day,
+            text: format!("Reversal of {}", request.id),
+            notes: BTreeMap::new(),
+            ends_period: original.ends_period,
+        };
+        let code = events[0].transfer.code;
+        let transfers = booking::transfers(description.id, code, &debits, &credits);
+        let transfers = transfers.expect("a transaction is balanced, and so is its opposite");
+        match booking::book(&asked, description, transfers).await? {
+            Ok(_) => {
+                let booked = transaction(&asked, &id, Consistency::Stale);
+                return booked.await.map(|(reply, _)| reply.into());
             }
-            let today = (asked.backend.host.unix_time().as_nanos() / DAY) as u32;
-            // The end of a period is taken back on its own day. Others are not reversed before their day.
-            let day = day("date", Some(&original.date))?;
-            let day = day.filter(|day| original.ends_period || *day > today);
-            let sides = |account: fn(&Transfer) -> u128| -> Vec<Side> {
-                let transfers = events.iter().map(|event| &event.transfer);
-                let sides = transfers.map(|transfer| Side {
-                    account: account(transfer),
-                    ledger: transfer.ledger,
-                    amount: transfer.amount,
-                });
-                sides.collect()
-            };
-            let debits = sides(|transfer| transfer.credit_account_id);
-            let credits = sides(|transfer| transfer.debit_account_id);
-            for attempt in 1..=MAX_REVERSALS {
-                let mut id = reversal(&request.id, attempt);
-                if is_blind {
-                    id += &asked.backend.host.now().as_nanos().to_string();
-                }
-                let description = Description {
-                    id: number_of(&id),
-                    name: id.clone(),
-                    day,
-                    text: format!("Reversal of {}", request.id),
-                    notes: BTreeMap::new(),
-                    ends_period: original.ends_period,
-                };
-                let code = events[0].transfer.code;
-                let transfers = booking::transfers(description.id, code, &debits, &credits);
-                let transfers =
-                    transfers.expect("a transaction is balanced, and so is its opposite");
-                match booking::book(&asked, description, transfers).await? {
-                    Ok(_) => {
-                        let booked = transaction(&asked, &id, Consistency::Stale);
-                        return booked.await.map(|(reply, _)| reply.into());
-                    }
-                    // This attempt was refused earlier, and can never succeed.
-                    Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
-                    Err(cause) => {
-                        return Err(refused_cause(&asked, &format!("`{id}`"), &cause).await);
-                    }
-                }
+            // This attempt was refused earlier, and can never succeed.
+            Err(cause) if cause.status == TransferStatus::IdAlreadyFailed => {}
+            Err(cause) => {
+                return Err(refused_cause(&asked, &format!("`{id}`"), &cause).await);
             }
-            let why = format!(
-                "`{}` cannot be reversed: {MAX_REVERSALS} tries were refused",
-                request.id
-            );
-            Err(Problem::new(P::WrongStatus, why))
-        })
+        }
     }
+    let why = format!(
+        "`{}` cannot be reversed: {MAX_REVERSALS} tries were refused",
+        request.id
+    );
+    Err(Problem::new(P::WrongStatus, why))
 }

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::Change;
 use holdfast_api::{
-    Answer, Asked, Carrying, Consistency, Problem, ProblemKind as P, Typed,
+    Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, operations,
     table::{Operation, Reply},
     time::Exact,
 };
@@ -277,50 +277,63 @@ async fn transfer_of(
     })
 }
 
-/// Makes a transfer.
-pub struct Write;
+operations! {
+    /// Makes a transfer.
+    Write: WriteRequest => TransferReply, at "/v1/ledger/transfers/{id}", by write,
+        Operation::change::<Self>(
+            Method::PUT,
+            "ledgerTransfer",
+            WRITES,
+            "Move an amount from one account to another, or reserve it",
+            Reply::json::<TransferReply>("The transfer, new or as it was made before."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The transfer.")
+        .verb(
+            "transfer",
+            &[
+                ("debit_account_id", "debit"),
+                ("credit_account_id", "credit"),
+                ("pending_id", "pending"),
+            ],
+        );
 
-impl Typed for Write {
-    type Request = WriteRequest;
-    type Reply = TransferReply;
+    /// Reads a transfer.
+    GetTransfer: GetTransferRequest => TransferReply, at Write::PATH, by get_transfer,
+        Operation::read::<Self>("ledgerGetTransfer", READS, "Read a transfer", "The transfer.")
+            .refusing(OF_READS)
+            .verb("get", &[]);
 
-    const PATH: &'static str = "/v1/ledger/transfers/{id}";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "ledgerTransfer",
-        WRITES,
-        "Move an amount from one account to another, or reserve it",
-        Reply::json::<TransferReply>("The transfer, new or as it was made before."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The transfer.")
-    .verb(
-        "transfer",
-        &[
-            ("debit_account_id", "debit"),
-            ("credit_account_id", "credit"),
-            ("pending_id", "pending"),
-        ],
-    );
+    /// Makes several transfers.
+    Transfers: TransfersRequest => TransfersReply, at "/v1/ledger/transfers", by transfers,
+        Operation::change::<Self>(
+            Method::POST,
+            "ledgerTransfers",
+            WRITES,
+            "Make several transfers, each alone or all of them or none",
+            Reply::json::<TransfersReply>("A result for each."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .with_body::<Self>("The transfers.")
+        .verb("transfers", &[("transfers", "")]),
+        fault: transfers_failure;
+}
 
-    fn carry_out(asked: Asked<'_>, request: WriteRequest) -> Carrying<'_, TransferReply> {
-        Box::pin(async move {
-            let ids = WriteRequest::ids(&asked, std::slice::from_ref(&request)).await?;
-            let transfer = request.transfer(&ids)?;
-            let change = Change::Transfers(std::slice::from_ref(&transfer));
-            let results =
-                create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
-            let status = results[0].status;
-            if !matches!(status, TransferStatus::Created | TransferStatus::Exists) {
-                let cause = Cause { transfer, status };
-                return Err(refused_cause(&asked, "the transfer", &cause).await);
-            }
-            transfer_of(&asked, request.id, Consistency::Stale)
-                .await
-                .map(Answer::from)
-        })
+async fn write(asked: Asked<'_>, request: WriteRequest) -> HandlerResult<TransferReply> {
+    let ids = WriteRequest::ids(&asked, std::slice::from_ref(&request)).await?;
+    let transfer = request.transfer(&ids)?;
+    let change = Change::Transfers(std::slice::from_ref(&transfer));
+    let results = create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?;
+    let status = results[0].status;
+    if !matches!(status, TransferStatus::Created | TransferStatus::Exists) {
+        let cause = Cause { transfer, status };
+        return Err(refused_cause(&asked, "the transfer", &cause).await);
     }
+    transfer_of(&asked, request.id, Consistency::Stale)
+        .await
+        .map(Answer::from)
 }
 
 /// Names a transfer.
@@ -334,29 +347,12 @@ pub struct GetTransferRequest {
     pub consistency: Consistency,
 }
 
-/// Reads a transfer.
-pub struct GetTransfer;
-
-impl Typed for GetTransfer {
-    type Request = GetTransferRequest;
-    type Reply = TransferReply;
-
-    const PATH: &'static str = Write::PATH;
-    const OPERATION: Operation = Operation::read::<Self>(
-        "ledgerGetTransfer",
-        READS,
-        "Read a transfer",
-        "The transfer.",
-    )
-    .refusing(OF_READS)
-    .verb("get", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: GetTransferRequest) -> Carrying<'_, TransferReply> {
-        Box::pin(async move {
-            let transfer = transfer_of(&asked, request.id, request.consistency);
-            transfer.await.map(Answer::from)
-        })
-    }
+async fn get_transfer(
+    asked: Asked<'_>,
+    request: GetTransferRequest,
+) -> HandlerResult<TransferReply> {
+    let transfer = transfer_of(&asked, request.id, request.consistency);
+    transfer.await.map(Answer::from)
 }
 
 /// Transfers to make at once.
@@ -389,79 +385,55 @@ pub struct Transferred {
     pub at: String,
 }
 
-/// Makes several transfers.
-pub struct Transfers;
-
-impl Typed for Transfers {
-    type Request = TransfersRequest;
-    type Reply = TransfersReply;
-
-    const PATH: &'static str = "/v1/ledger/transfers";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "ledgerTransfers",
-        WRITES,
-        "Make several transfers, each alone or all of them or none",
-        Reply::json::<TransfersReply>("A result for each."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .with_body::<Self>("The transfers.")
-    .verb("transfers", &[("transfers", "")]);
-
-    fn fault(reply: &TransfersReply) -> Option<String> {
-        let is_made = |one: &&Transferred| one.status == "created" || one.status == "exists";
-        let made = reply.results.iter().filter(is_made).count();
-        let refused = reply.results.len() - made;
-        (refused > 0).then(|| {
-            format!(
-                "{refused} of {} transfers were refused",
-                reply.results.len()
-            )
-        })
+async fn transfers(asked: Asked<'_>, request: TransfersRequest) -> HandlerResult<TransfersReply> {
+    let count = request.transfers.len();
+    if count == 0 || count > MAX_RESULTS {
+        let detail = format!("`transfers` must have 1 to {MAX_RESULTS} of them, not {count}");
+        return Err(Problem::bad_request(detail));
     }
-
-    fn carry_out(asked: Asked<'_>, request: TransfersRequest) -> Carrying<'_, TransfersReply> {
-        Box::pin(async move {
-            let count = request.transfers.len();
-            if count == 0 || count > MAX_RESULTS {
-                let detail =
-                    format!("`transfers` must have 1 to {MAX_RESULTS} of them, not {count}");
-                return Err(Problem::bad_request(detail));
-            }
-            let ids = WriteRequest::ids(&asked, &request.transfers).await?;
-            let transfers = request.transfers.iter().map(|one| one.transfer(&ids));
-            let mut transfers = transfers.collect::<Result<Vec<_>, _>>()?;
-            if request.all_or_none {
-                let (_, others) = transfers.split_last_mut().expect("there is one");
-                others
-                    .iter_mut()
-                    .for_each(|one| one.flags |= Transfer::LINKED);
-            }
-            let results = match request.all_or_none {
-                false => {
-                    let change = Change::Transfers(&transfers);
-                    create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?
-                }
-                true => match create_all(&asked, transfers.clone()).await? {
-                    Ok(results) => results,
-                    Err(cause) => {
-                        let id = cause.transfer.id;
-                        let what = format!("none of {count} transfers was made: {id}");
-                        return Err(refused_cause(&asked, &what, &cause).await);
-                    }
-                },
-            };
-            let results = transfers
-                .iter()
-                .zip(results)
-                .map(|(transfer, result)| Transferred {
-                    id: Number(transfer.id),
-                    status: result.status.name().to_owned(),
-                    at: Exact(result.timestamp).to_string(),
-                });
-            let results = results.collect();
-            Ok(Answer::from(TransfersReply { results }))
-        })
+    let ids = WriteRequest::ids(&asked, &request.transfers).await?;
+    let transfers = request.transfers.iter().map(|one| one.transfer(&ids));
+    let mut transfers = transfers.collect::<Result<Vec<_>, _>>()?;
+    if request.all_or_none {
+        let (_, others) = transfers.split_last_mut().expect("there is one");
+        others
+            .iter_mut()
+            .for_each(|one| one.flags |= Transfer::LINKED);
     }
+    let results = match request.all_or_none {
+        false => {
+            let change = Change::Transfers(&transfers);
+            create(&asked, change, CreateResult::<TransferStatus>::from_bytes).await?
+        }
+        true => match create_all(&asked, transfers.clone()).await? {
+            Ok(results) => results,
+            Err(cause) => {
+                let id = cause.transfer.id;
+                let what = format!("none of {count} transfers was made: {id}");
+                return Err(refused_cause(&asked, &what, &cause).await);
+            }
+        },
+    };
+    let results = transfers
+        .iter()
+        .zip(results)
+        .map(|(transfer, result)| Transferred {
+            id: Number(transfer.id),
+            status: result.status.name().to_owned(),
+            at: Exact(result.timestamp).to_string(),
+        });
+    let results = results.collect();
+    Ok(Answer::from(TransfersReply { results }))
+}
+
+fn transfers_failure(reply: &TransfersReply) -> Option<String> {
+    let is_made = |one: &&Transferred| one.status == "created" || one.status == "exists";
+    let made = reply.results.iter().filter(is_made).count();
+    let refused = reply.results.len() - made;
+    (refused > 0).then(|| {
+        format!(
+            "{refused} of {} transfers were refused",
+            reply.results.len()
+        )
+    })
 }

@@ -7,7 +7,7 @@ use crate::{
     record::check_alias,
 };
 use holdfast_api::{
-    Answer, Asked, Carrying, Problem, Typed,
+    Answer, Asked, Problem, Typed, operations,
     table::{Operation, Reply},
     units::{parse_bytes, parse_duration},
 };
@@ -278,46 +278,46 @@ async fn carry(asked: Asked<'_>, made: Made) -> Result<Answer<Changed>, Problem>
     Ok(Answer::from(changed).replayed(is_replayed))
 }
 
-/// Declares a change by the function that makes its order.
-macro_rules! change {
-    ($name:ident, $method:ident $path:literal $id:literal, $summary:literal, $request:ty $(: $body:literal)?, $verb:literal $places:expr, $order:expr) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = Changed;
-
-            const PATH: &'static str = $path;
-            const OPERATION: Operation = Operation::change::<Self>(Method::$method, $id, WRITES, $summary, Reply::json::<Changed>("The model."))
-                .refusing(OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $places);
-
-            fn show(reply: &Changed) -> String {
-                reply.text()
-            }
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, Changed> {
-                Box::pin(carry(asked, ($order)(request)))
-            }
-        }
-    };
+/// Describes a change whose reply is the model.
+const fn changing<T: Typed>(method: Method, id: &'static str, summary: &'static str) -> Operation {
+    let reply = Reply::json::<T::Reply>("The model.");
+    Operation::change::<T>(method, id, WRITES, summary, reply).refusing(OF_CHANGES)
 }
 
-change!(Deploy, POST "/v1/models/{name}/deploy" "modelsDeploy", "Make a version live, and end the canary",
-    DeployRequest: "The version.", "deploy" &[("version", "")], deploy);
-change!(Canary, POST "/v1/models/{name}/canary" "modelsCanary", "Let a version answer a share of the requests",
-    ShareRequest: "The version and its share.", "canary" &[("version", "")], |request| share(request, Role::Canary));
-change!(Shadow, POST "/v1/models/{name}/shadow" "modelsShadow", "Run a version beside the live one, only for comparison",
-    ShareRequest: "The version and its share.", "shadow" &[("version", "")], |request| share(request, Role::Shadow));
-change!(Alias, POST "/v1/models/{name}/alias" "modelsAlias", "Give a version a name that requests can use, or remove one",
-    AliasRequest: "The alias and its version.", "alias" &[("alias", ""), ("version", "")], alias);
-change!(Rollback, POST "/v1/models/{name}/rollback" "modelsRollback", "End the canary; without one, go back to the version that was live before",
-    Named, "rollback" &[], |Named { name }| Ok((name, Order::Rollback)));
-change!(Set, PATCH "/v1/models/{name}" "modelsSet", "Change the batches, the queue or the log of a model",
-    SetRequest: "The new settings.", "set" &[], set);
-change!(Load, POST "/v1/models/{name}/load" "modelsLoad", "Serve an unloaded model again",
-    Named, "load" &[], |Named { name }| Ok((name, Order::Load)));
-change!(Unload, POST "/v1/models/{name}/unload" "modelsUnload", "Stop serving a model on all nodes, and keep its versions",
-    Named, "unload" &[], |Named { name }| Ok((name, Order::Unload)));
-change!(Delete, DELETE "/v1/models/{name}" "modelsDelete", "Delete a model with its versions and its log, or one version",
-    DeleteRequest, "delete" &[], |DeleteRequest { name, version }| Ok((name, Order::Delete { version })));
+operations! {
+    Deploy: DeployRequest => Changed, at "/v1/models/{name}/deploy", by |asked, request| carry(asked, deploy(request)),
+        changing::<Self>(Method::POST, "modelsDeploy", "Make a version live, and end the canary")
+            .with_body::<Self>("The version.").verb("deploy", &[("version", "")]), show: Changed::text;
+
+    Canary: ShareRequest => Changed, at "/v1/models/{name}/canary", by |asked, request| carry(asked, share(request, Role::Canary)),
+        changing::<Self>(Method::POST, "modelsCanary", "Let a version answer a share of the requests")
+            .with_body::<Self>("The version and its share.").verb("canary", &[("version", "")]), show: Changed::text;
+
+    Shadow: ShareRequest => Changed, at "/v1/models/{name}/shadow", by |asked, request| carry(asked, share(request, Role::Shadow)),
+        changing::<Self>(Method::POST, "modelsShadow", "Run a version beside the live one, only for comparison")
+            .with_body::<Self>("The version and its share.").verb("shadow", &[("version", "")]), show: Changed::text;
+
+    Alias: AliasRequest => Changed, at "/v1/models/{name}/alias", by |asked, request| carry(asked, alias(request)),
+        changing::<Self>(Method::POST, "modelsAlias", "Give a version a name that requests can use, or remove one")
+            .with_body::<Self>("The alias and its version.").verb("alias", &[("alias", ""), ("version", "")]), show: Changed::text;
+
+    Rollback: Named => Changed, at "/v1/models/{name}/rollback", by |asked, Named { name }| carry(asked, Ok((name, Order::Rollback))),
+        changing::<Self>(Method::POST, "modelsRollback", "End the canary; without one, go back to the version that was live before")
+            .verb("rollback", &[]), show: Changed::text;
+
+    Set: SetRequest => Changed, at "/v1/models/{name}", by |asked, request| carry(asked, set(request)),
+        changing::<Self>(Method::PATCH, "modelsSet", "Change the batches, the queue or the log of a model")
+            .with_body::<Self>("The new settings.").verb("set", &[]), show: Changed::text;
+
+    Load: Named => Changed, at "/v1/models/{name}/load", by |asked, Named { name }| carry(asked, Ok((name, Order::Load))),
+        changing::<Self>(Method::POST, "modelsLoad", "Serve an unloaded model again").verb("load", &[]), show: Changed::text;
+
+    Unload: Named => Changed, at "/v1/models/{name}/unload", by |asked, Named { name }| carry(asked, Ok((name, Order::Unload))),
+        changing::<Self>(Method::POST, "modelsUnload", "Stop serving a model on all nodes, and keep its versions").verb("unload", &[]),
+        show: Changed::text;
+
+    Delete: DeleteRequest => Changed, at "/v1/models/{name}",
+        by |asked, DeleteRequest { name, version }| carry(asked, Ok((name, Order::Delete { version }))),
+        changing::<Self>(Method::DELETE, "modelsDelete", "Delete a model with its versions and its log, or one version")
+            .verb("delete", &[]), show: Changed::text;
+}

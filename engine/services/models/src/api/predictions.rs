@@ -1,11 +1,11 @@
 //! The operations that read the log of predictions.
 
-use super::{OF_READS, READS, reads::read};
+use super::reads::{on_server, reading};
 use crate::{
     Drift, Prediction, Repeated, Server, Shadowing,
     watch::{Filter, ROWS},
 };
-use holdfast_api::{Asked, Carrying, Problem, Typed, show, table::Operation};
+use holdfast_api::{Problem, operations, show};
 use holdfast_insight::{DriftVerdict, OutputAgreement, PredictionExplanation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -243,18 +243,27 @@ fn repeated(reply: &Repeated) -> String {
     }
 }
 
-read!(Log, "/v1/models/{name}/predictions" "modelsLog", "List the newest predictions", LogRequest => Logged, "log" &[], log, listed);
-read!(GetPrediction, "/v1/models/{name}/predictions/{prediction}" "modelsPrediction", "Show the inputs and outputs of a prediction",
-    PredictionName => Prediction, "prediction" &[], get, whole);
-read!(Repeat, "/v1/models/{name}/predictions/{prediction}/repeat" "modelsRepeat", "Make a prediction again, and compare the outputs",
-    RepeatRequest => Repeated, "repeat" &[], repeat, repeated,
-    |reply: &Repeated| reply.is_wrong.then(|| "the same version has given other outputs".to_owned()));
-read!(Explain, "/v1/models/{name}/predictions/{prediction}/explain" "modelsExplain", "Show how much each feature has added to a prediction",
-    ExplainRequest => Explained, "explain" &[], explain,
-    |reply: &Explained| format!("{}\ncompared with rows of the {}\n", reply.explanation.to_string().trim_end(), reply.background));
-read!(GetDrift, "/v1/models/{name}/drift" "modelsDrift", "Compare the newest inputs and outputs with the training sample; fails if they have drifted",
-    DriftRequest => Drift, "drift" &[], drift, |reply: &Drift| format!("version {}: {}\n", reply.version, reply.report.to_string().trim_end()),
-    |reply: &Drift| (reply.report.verdict == DriftVerdict::Drifted).then(|| "the predictions have drifted from the sample".to_owned()));
-read!(Compare, "/v1/models/{name}/comparison" "modelsCompare", "Compare the outputs of the shadow with those that clients got",
-    CompareRequest => Shadowing, "compare" &[], compare,
-    |reply: &Shadowing| format!("version {} beside version {}\n{}", reply.version, reply.beside, agreement(&reply.outputs)));
+operations! {
+    Log: LogRequest => Logged, at "/v1/models/{name}/predictions", by on_server(log),
+        reading::<Self>("modelsLog", "List the newest predictions").verb("log", &[]), show: listed;
+
+    GetPrediction: PredictionName => Prediction, at "/v1/models/{name}/predictions/{prediction}", by on_server(get),
+        reading::<Self>("modelsPrediction", "Show the inputs and outputs of a prediction").verb("prediction", &[]), show: whole;
+
+    Repeat: RepeatRequest => Repeated, at "/v1/models/{name}/predictions/{prediction}/repeat", by on_server(repeat),
+        reading::<Self>("modelsRepeat", "Make a prediction again, and compare the outputs").verb("repeat", &[]), show: repeated,
+        fault: |reply| reply.is_wrong.then(|| "the same version has given other outputs".to_owned());
+
+    Explain: ExplainRequest => Explained, at "/v1/models/{name}/predictions/{prediction}/explain", by on_server(explain),
+        reading::<Self>("modelsExplain", "Show how much each feature has added to a prediction").verb("explain", &[]),
+        show: |reply| format!("{}\ncompared with rows of the {}\n", reply.explanation.to_string().trim_end(), reply.background);
+
+    GetDrift: DriftRequest => Drift, at "/v1/models/{name}/drift", by on_server(drift),
+        reading::<Self>("modelsDrift", "Compare the newest inputs and outputs with the training sample; fails if they have drifted")
+            .verb("drift", &[]), show: |reply| format!("version {}: {}\n", reply.version, reply.report.to_string().trim_end()),
+        fault: |reply| (reply.report.verdict == DriftVerdict::Drifted).then(|| "the predictions have drifted from the sample".to_owned());
+
+    Compare: CompareRequest => Shadowing, at "/v1/models/{name}/comparison", by on_server(compare),
+        reading::<Self>("modelsCompare", "Compare the outputs of the shadow with those that clients got").verb("compare", &[]),
+        show: |reply| format!("version {} beside version {}\n{}", reply.version, reply.beside, agreement(&reply.outputs));
+}

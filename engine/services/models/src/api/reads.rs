@@ -5,6 +5,7 @@ use crate::{Model, Server, Version, VersionStats, record::no_model};
 use holdfast_api::{
     Answer, Asked, Carrying, Consistency, Problem, Typed,
     call::cut,
+    operations,
     page::{ListRequest, Page, PageRequest, Position},
     show,
     table::Operation,
@@ -17,34 +18,25 @@ use std::time::Duration;
 
 const PAGE: usize = 200;
 
-/// Declares a read by its function and the function that shows its reply.
-macro_rules! read {
-    ($name:ident, $path:literal $id:literal, $summary:literal, $request:ty => $reply:ty, $verb:literal $places:expr, $run:ident, $show:expr $(, $fault:expr)?) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl Typed for $name {
-            type Request = $request;
-            type Reply = $reply;
-
-            const PATH: &'static str = $path;
-            const OPERATION: Operation = Operation::read::<Self>($id, READS, $summary, "What was asked for.").refusing(OF_READS).verb($verb, $places);
-
-            fn show(reply: &$reply) -> String {
-                ($show)(reply)
-            }
-
-            $(fn fault(reply: &$reply) -> Option<String> {
-                ($fault)(reply)
-            })?
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> Carrying<'_, $reply> {
-                Box::pin(async move { Ok($run(Server::of(asked.parts)?, request).await?.into()) })
-            }
-        }
-    };
+/// Describes a read.
+pub(super) const fn reading<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "What was asked for.").refusing(OF_READS)
 }
-pub(super) use read;
+
+/// Turns a function of the model server into a handler.
+pub(super) fn on_server<'a, Q: Send + 'a, R, T: Into<Answer<R>>, F>(
+    run: impl FnOnce(&'a Server, Q) -> F + Send + 'a,
+) -> impl FnOnce(Asked<'a>, Q) -> Carrying<'a, R>
+where
+    F: Future<Output = Result<T, Problem>> + Send,
+{
+    |asked, request| {
+        Box::pin(async move {
+            let server: &Server = Server::of(asked.parts)?;
+            Ok(run(server, request).await?.into())
+        })
+    }
+}
 
 /// A model with its versions.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -227,8 +219,14 @@ fn counted(reply: &StatsReply) -> String {
     format!("this node serves revision {}{live}\n", reply.revision) + &lines.collect::<String>()
 }
 
-read!(List, "/v1/models" "modelsList", "List the models", ListRequest => Page<Model>, "list" &[], list,
-    |page: &Page<Model>| page.items.iter().map(line).collect());
-read!(Get, "/v1/models/{name}" "modelsGet", "Show a model, its tensors and its versions", Named => Shown, "show" &[], get, shown);
-read!(Stats, "/v1/models/{name}/stats" "modelsStats", "Show the requests, errors and times of a model at the node that is asked",
-    Named => StatsReply, "stats" &[], stats, counted);
+operations! {
+    List: ListRequest => Page<Model>, at "/v1/models", by on_server(list),
+        reading::<Self>("modelsList", "List the models").verb("list", &[]), show: |page| page.items.iter().map(line).collect();
+
+    Get: Named => Shown, at "/v1/models/{name}", by on_server(get),
+        reading::<Self>("modelsGet", "Show a model, its tensors and its versions").verb("show", &[]), show: shown;
+
+    Stats: Named => StatsReply, at "/v1/models/{name}/stats", by on_server(stats),
+        reading::<Self>("modelsStats", "Show the requests, errors and times of a model at the node that is asked").verb("stats", &[]),
+        show: counted;
+}

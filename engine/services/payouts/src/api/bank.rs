@@ -1,8 +1,8 @@
 //! Operations on files, answers, lines of statements and findings.
 
 use super::{
-    AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, outside, proposer,
-    read_back, show,
+    AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, outside, posting,
+    proposer, read_back, reading, show,
 };
 use crate::{
     command::{Applied, Order, conflict},
@@ -14,10 +14,10 @@ use crate::{
     worker,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, ProblemKind,
+    Answer, Asked, Consistency, Problem, ProblemKind, operations,
     page::{ListRequest, Page},
     show::columns,
-    table::{Operation, Reply},
+    table::Reply,
 };
 use holdfast_money::Currency;
 use holdfast_tables::{Reader, Row, SqlError};
@@ -313,26 +313,49 @@ async fn reconcile(
 
 const FILE: Reply = Reply::json::<File>("The file.");
 
-operation!(Files, "/files", "List the files for banks", ListRequest => Page<File>, read "payoutsFiles", "files", "A page, the newest first.",
-    files, |page: &Page<File>| page.items.iter().map(show::file).collect());
-operation!(GetFile, "/files/{file}", "Read the state of a file for a bank", FileName => File, read "payoutsFile", "file", "The file.", file, show::file);
-operation!(ResolveFile, "/files/{file}/resolve", "Say what has become of a file, after you have asked the bank", ResolveFileRequest => File,
-    POST "payoutsResolveFile", TREASURY, "resolve-file" &[("verdict", "")], FILE, body "Its fate.",
-    by |asked, ResolveFileRequest { file, verdict }| change_file(asked, Order::ResolveFile { file, verdict }), show::file);
-operation!(@declare Take, "/files/{file}/take", "Take a file to bring it to the bank yourself; only the first request succeeds", FileName => File,
-    Operation::change::<Self>(http::Method::POST, "payoutsTake", TREASURY, "Take a file to bring it to the bank yourself; only the first request succeeds", FILE)
-        .refusing(super::OF_CHANGES),
-    take);
-operation!(Answers, "/answers", "List the files from banks that were read", ListRequest => Page<types::Answer>, read "payoutsAnswers", "answers",
-    "A page, the newest first.", answers, |page: &Page<types::Answer>| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect());
-operation!(Unmatched, "/lines", "List the lines of statements that match nothing, with the payouts that they may be for", ListRequest => Page<BankLine>,
-    read "payoutsUnmatched", "unmatched", "A page, the oldest first.", unmatched, |page: &Page<BankLine>| page.items.iter().map(show::line).collect());
-operation!(Assign, "/lines/{line}/assign", "Say which payouts, file or account of the ledger a line is for", AssignRequest => (),
-    POST "payoutsAssign", TREASURY, "assign" &[], Reply::nothing("It is matched."), body "The payouts, the file or the account.", by assign);
-operation!(Findings, "/findings", "List what banks and the ledger have said that a person must look at", ListRequest => Page<Finding>,
-    read "payoutsFindings", "findings", "A page, the oldest first.", findings, |page: &Page<Finding>| columns(&page.items, &["id", "time", "text"]));
-operation!(Dismiss, "/findings/{finding}/dismiss", "Close a finding that has been dealt with", DismissRequest => CountReply,
-    POST "payoutsDismiss", TREASURY, "dismiss" &[], Reply::json::<CountReply>("The number of findings."), by dismiss, |reply| show::count(reply, "dismissed"));
-operation!(Reconcile, "/reconciliation", "Compare the ledger with the latest statement of each account; the command fails if they differ",
-    super::NoMembers => Page<Reconciliation>, read "payoutsReconcile", "reconcile", "All accounts.",
-    reconcile, |page: &Page<Reconciliation>| page.items.iter().map(show::reconciliation).collect());
+operations! {
+    Files: ListRequest => Page<File>, at "/v1/payouts/files", by files,
+        reading::<Self>("payoutsFiles", "List the files for banks", "A page, the newest first.").verb("files", &[]),
+        show: |page| page.items.iter().map(show::file).collect();
+
+    GetFile: FileName => File, at "/v1/payouts/files/{file}", by file,
+        reading::<Self>("payoutsFile", "Read the state of a file for a bank", "The file.").verb("file", &[]), show: show::file;
+
+    ResolveFile: ResolveFileRequest => File, at "/v1/payouts/files/{file}/resolve",
+        by |asked, ResolveFileRequest { file, verdict }| change_file(asked, Order::ResolveFile { file, verdict }),
+        posting::<Self>("payoutsResolveFile", TREASURY, "Say what has become of a file, after you have asked the bank", FILE)
+            .with_body::<Self>("Its fate.").verb("resolve-file", &[("verdict", "")]), show: show::file;
+
+    Take: FileName => File, at "/v1/payouts/files/{file}/take", by take,
+        posting::<Self>("payoutsTake", TREASURY, "Take a file to bring it to the bank yourself; only the first request succeeds", FILE);
+
+    Answers: ListRequest => Page<types::Answer>, at "/v1/payouts/answers", by answers,
+        reading::<Self>("payoutsAnswers", "List the files from banks that were read", "A page, the newest first.").verb("answers", &[]),
+        show: |page| page.items.iter().map(|it| format!("{}  {}", it.read, it.text())).collect();
+
+    Unmatched: ListRequest => Page<BankLine>, at "/v1/payouts/lines", by unmatched,
+        reading::<Self>("payoutsUnmatched", "List the lines of statements that match nothing, with the payouts that they may be for",
+            "A page, the oldest first.")
+            .verb("unmatched", &[]), show: |page| page.items.iter().map(show::line).collect();
+
+    Assign: AssignRequest => (), at "/v1/payouts/lines/{line}/assign", by assign,
+        posting::<Self>("payoutsAssign", TREASURY, "Say which payouts, file or account of the ledger a line is for",
+            Reply::nothing("It is matched."))
+            .with_body::<Self>("The payouts, the file or the account.").verb("assign", &[]);
+
+    Findings: ListRequest => Page<Finding>, at "/v1/payouts/findings", by findings,
+        reading::<Self>("payoutsFindings", "List what banks and the ledger have said that a person must look at",
+            "A page, the oldest first.")
+            .verb("findings", &[]), show: |page| columns(&page.items, &["id", "time", "text"]);
+
+    Dismiss: DismissRequest => CountReply, at "/v1/payouts/findings/{finding}/dismiss", by dismiss,
+        posting::<Self>("payoutsDismiss", TREASURY, "Close a finding that has been dealt with",
+            Reply::json::<CountReply>("The number of findings."))
+            .verb("dismiss", &[]), show: |reply| show::count(reply, "dismissed"), fault: show::count_failure;
+
+    Reconcile: super::NoMembers => Page<Reconciliation>, at "/v1/payouts/reconciliation", by reconcile,
+        reading::<Self>("payoutsReconcile",
+            "Compare the ledger with the latest statement of each account; the command fails if they differ", "All accounts.")
+            .verb("reconcile", &[]), show: |page| page.items.iter().map(show::reconciliation).collect(),
+        fault: show::reconciliation_failure;
+}

@@ -1,6 +1,6 @@
 //! Operations that concern all payouts.
 
-use super::{TREASURY, WRITES, books, outside, proposer, read_back, show};
+use super::{TREASURY, WRITES, books, outside, posting, proposer, read_back, reading, show};
 use crate::{
     command::{Order, not_found},
     course::Course,
@@ -11,10 +11,7 @@ use crate::{
     types::{File, FileState},
     worker,
 };
-use holdfast_api::{
-    Answer, Asked, Backend, Consistency, Problem,
-    table::{Operation, Reply},
-};
+use holdfast_api::{Answer, Asked, Backend, Consistency, Problem, operations, table::Reply};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -184,11 +181,23 @@ async fn order(asked: Asked<'_>, order: Order) -> Result<Answer<()>, Problem> {
     proposer(&asked).propose(order).await.map(|_| ().into())
 }
 
-operation!(SendNow, "/send", "Put the approved payouts into files now, before their cut-off; those for a later day stay", SendRequest => SendReply,
-    POST "payoutsSend", WRITES, "send" &[], Reply::json::<SendReply>("The files."), by send, show::sent);
-operation!(Check, "/troubles", "Tell what is stuck or needs a person; the command fails if anything does", NoMembers => CheckReply,
-    read "payoutsCheck", "check", "The troubles.", check, show::troubles);
-operation!(Pause, "/pause", "Let no file leave; payouts are still taken, and answers read", NoMembers => (),
-    POST "payoutsPause", TREASURY, "pause" &[], Reply::nothing("It is done."), by |asked, _| order(asked, Order::Pause));
-operation!(Resume, "/resume", "Let files leave again after a pause, a restore, or a jump of the clock", NoMembers => (),
-    POST "payoutsResume", TREASURY, "resume" &[], Reply::nothing("It is done."), by |asked, _| order(asked, Order::Resume));
+operations! {
+    SendNow: SendRequest => SendReply, at "/v1/payouts/send", by send,
+        posting::<Self>("payoutsSend", WRITES, "Put the approved payouts into files now, before their cut-off; those for a later day stay",
+            Reply::json::<SendReply>("The files."))
+            .verb("send", &[]), show: show::sent;
+
+    Check: NoMembers => CheckReply, at "/v1/payouts/troubles", by check,
+        reading::<Self>("payoutsCheck", "Tell what is stuck or needs a person; the command fails if anything does", "The troubles.")
+            .verb("check", &[]), show: show::troubles, fault: show::check_failure;
+
+    Pause: NoMembers => (), at "/v1/payouts/pause", by |asked, _| order(asked, Order::Pause),
+        posting::<Self>("payoutsPause", TREASURY, "Let no file leave; payouts are still taken, and answers read",
+            Reply::nothing("It is done."))
+            .verb("pause", &[]);
+
+    Resume: NoMembers => (), at "/v1/payouts/resume", by |asked, _| order(asked, Order::Resume),
+        posting::<Self>("payoutsResume", TREASURY, "Let files leave again after a pause, a restore, or a jump of the clock",
+            Reply::nothing("It is done."))
+            .verb("resume", &[]);
+}

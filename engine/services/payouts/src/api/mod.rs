@@ -1,44 +1,5 @@
 //! The operations for clients.
 
-/// Declares an operation: its name, its path below `/v1/payouts`, its request and reply, its entry in the route table without the
-/// summary, the function that carries it out, and the one that shows its reply.
-macro_rules! operation {
-    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, read $id:literal, $verb:literal, $about:literal, $($rest:tt)*) => {
-        operation!(@declare $name, $path, $summary, $request => $reply,
-            Operation::read::<Self>($id, $crate::api::READS, $summary, $about).refusing($crate::api::OF_READS).verb($verb, &[]), $($rest)*);
-    };
-    ($name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $method:ident $id:literal, $scope:expr, $verb:literal $flags:expr,
-        $answer:expr, $(body $body:literal,)? by $($rest:tt)*) => {
-        operation!(@declare $name, $path, $summary, $request => $reply,
-            Operation::change::<Self>(http::Method::$method, $id, $scope, $summary, $answer)
-                .refusing($crate::api::OF_CHANGES)$(.with_body::<Self>($body))?.verb($verb, $flags), $($rest)*);
-    };
-    (@declare $name:ident, $path:literal, $summary:literal, $request:ty => $reply:ty, $operation:expr, $carry_out:expr $(, $show:expr)?) => {
-        #[doc = concat!($summary, ".")]
-        pub struct $name;
-
-        impl holdfast_api::Typed for $name {
-            type Request = $request;
-            type Reply = $reply;
-
-            const PATH: &'static str = concat!("/v1/payouts", $path);
-            const OPERATION: Operation = $operation;
-
-            $(fn show(reply: &$reply) -> String {
-                $show(reply)
-            })?
-
-            fn fault(reply: &$reply) -> Option<String> {
-                $crate::api::show::fault(reply)
-            }
-
-            fn carry_out(asked: Asked<'_>, request: $request) -> holdfast_api::Carrying<'_, $reply> {
-                Box::pin($carry_out(asked, request))
-            }
-        }
-    };
-}
-
 mod bank;
 mod candidates;
 mod control;
@@ -72,13 +33,14 @@ use crate::{
     Books, CheckMutant, Outside, Payouts, command::Applied, mutant::Unchecked, proposer::Proposer,
 };
 use holdfast_api::{
-    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope,
+    Asked, Backend, Consistency, Parts, Problem, ProblemKind as P, Scope, Typed,
     backend::{COMMAND, READ},
     page::Position,
-    table::{Path, Service, joined},
+    table::{Operation, Path, Reply, Service, joined},
     typed_paths,
 };
 use holdfast_tables::Reader;
+use http::Method;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -159,6 +121,23 @@ struct AtRow(i64);
 
 impl Position for AtRow {
     const LIST: u8 = 25;
+}
+
+const fn reading<T: Typed>(
+    id: &'static str,
+    summary: &'static str,
+    about: &'static str,
+) -> Operation {
+    Operation::read::<T>(id, READS, summary, about).refusing(OF_READS)
+}
+
+const fn posting<T: Typed>(
+    id: &'static str,
+    scope: Scope,
+    summary: &'static str,
+    reply: Reply,
+) -> Operation {
+    Operation::change::<T>(Method::POST, id, scope, summary, reply).refusing(OF_CHANGES)
 }
 
 /// Returns true if an id is a word of the paths, so that a payout with it could not be reached.

@@ -1,8 +1,8 @@
 //! Operations on payouts.
 
 use super::{
-    APPROVES, AtRow, CountReply, PAGE, TREASURY, WRITES, books, is_reserved, proposer, read_back,
-    show,
+    APPROVES, AtRow, CountReply, PAGE, TREASURY, WRITES, books, is_reserved, posting, proposer,
+    read_back, reading, show,
 };
 use crate::{
     Books,
@@ -19,9 +19,9 @@ use crate::{
     view,
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem, list_request,
+    Answer, Asked, Consistency, Problem, list_request, operations,
     page::{Page, Position},
-    table::{Operation, Reply},
+    table::Reply,
 };
 use holdfast_money::{Currency, text::latin};
 use holdfast_tables::{Reader, SqlError, params};
@@ -478,30 +478,53 @@ async fn resolve(
 const PAYOUT: Reply = Reply::json::<Payout>("The payout.");
 const COUNT: Reply = Reply::json::<CountReply>("The numbers of payouts.");
 
-operation!(List, "", "List and search payouts", ListPayouts => Page<Payout>, read "payoutsList", "list", "A page, the newest first.",
-    list, |page: &Page<Payout>| page.items.iter().map(show::row).collect());
-operation!(Create, "", "Order a payout, and reserve its amount in the ledger", CreateRequest => Payout,
-    POST "payoutsCreate", WRITES, "create" &[], PAYOUT, body "The payout.", by create, show::payout);
-operation!(GetPayout, "/{payout}", "Read a payout with its attempts and their history", PayoutRequest => Payout,
-    read "payoutsGet", "get", "The payout.", get, show::payout);
-operation!(Approve, "/{payout}/approve", "Approve a payout that somebody else has made", PayoutName => Payout,
-    POST "payoutsApprove", APPROVES, "approve" &[], PAYOUT,
-    by |asked, PayoutName { payout }| change(asked, Order::Approve(Targets::Payout(payout))), show::payout);
-operation!(Cancel, "/{payout}/cancel", "Cancel a payout that is in no file yet", PayoutName => Payout,
-    POST "payoutsCancel", WRITES, "cancel" &[], PAYOUT,
-    by |asked, PayoutName { payout }| change(asked, Order::Cancel(Targets::Payout(payout))), show::payout);
-operation!(Retry, "/{payout}/retry", "Try a payout again that has failed, come back or been cancelled, with its recipient's present details",
-    RetryRequest => Payout, POST "payoutsRetry", WRITES, "retry" &[], PAYOUT,
-    by |asked, RetryRequest { payout, rail }| change(asked, Order::Retry { payout, rail }), show::payout);
-operation!(Recall, "/{payout}/recall", "Ask the recipient's bank for the money back, with a camt.056", RecallRequest => Payout,
-    POST "payoutsRecall", WRITES, "recall" &[], PAYOUT, body "The reason.", by recall, show::payout);
-operation!(Resolve, "/{payout}/resolve", "Say how a payout has ended, after you have asked the bank", ResolveRequest => Payout,
-    POST "payoutsResolve", TREASURY, "resolve" &[("outcome", "")], PAYOUT, body "Its end.", by resolve, show::payout);
-operation!(ApproveList, "/lists/{list}/approve", "Approve the payouts of an imported list", ListName => CountReply,
-    POST "payoutsApproveList", APPROVES, "approve-list" &[], COUNT,
-    by |asked, ListName { list }| change_list(asked, list, Order::Approve), |reply| show::count(reply, "approved"));
-operation!(CancelList, "/lists/{list}/cancel", "Cancel the payouts of an imported list that are in no file yet", ListName => CountReply,
-    POST "payoutsCancelList", WRITES, "cancel-list" &[], COUNT,
-    by |asked, ListName { list }| change_list(asked, list, Order::Cancel), |reply| show::count(reply, "cancelled"));
-operation!(Events, "/events", "List the changes of status", EventsRequest => Page<Event>, read "payoutsEvents", "events", "A page, the oldest first.",
-    events, |page: &Page<Event>| holdfast_api::show::columns(&page.items, &["sequence", "time", "end_to_end", "status", "amount", "currency"]));
+operations! {
+    List: ListPayouts => Page<Payout>, at "/v1/payouts", by list,
+        reading::<Self>("payoutsList", "List and search payouts", "A page, the newest first.").verb("list", &[]),
+        show: |page| page.items.iter().map(show::row).collect();
+
+    Create: CreateRequest => Payout, at "/v1/payouts", by create,
+        posting::<Self>("payoutsCreate", WRITES, "Order a payout, and reserve its amount in the ledger", PAYOUT)
+            .with_body::<Self>("The payout.").verb("create", &[]), show: show::payout;
+
+    GetPayout: PayoutRequest => Payout, at "/v1/payouts/{payout}", by get,
+        reading::<Self>("payoutsGet", "Read a payout with its attempts and their history", "The payout.").verb("get", &[]),
+        show: show::payout;
+
+    Approve: PayoutName => Payout, at "/v1/payouts/{payout}/approve",
+        by |asked, PayoutName { payout }| change(asked, Order::Approve(Targets::Payout(payout))),
+        posting::<Self>("payoutsApprove", APPROVES, "Approve a payout that somebody else has made", PAYOUT).verb("approve", &[]),
+        show: show::payout;
+
+    Cancel: PayoutName => Payout, at "/v1/payouts/{payout}/cancel",
+        by |asked, PayoutName { payout }| change(asked, Order::Cancel(Targets::Payout(payout))),
+        posting::<Self>("payoutsCancel", WRITES, "Cancel a payout that is in no file yet", PAYOUT).verb("cancel", &[]), show: show::payout;
+
+    Retry: RetryRequest => Payout, at "/v1/payouts/{payout}/retry",
+        by |asked, RetryRequest { payout, rail }| change(asked, Order::Retry { payout, rail }),
+        posting::<Self>("payoutsRetry", WRITES,
+            "Try a payout again that has failed, come back or been cancelled, with its recipient's present details", PAYOUT)
+            .verb("retry", &[]), show: show::payout;
+
+    Recall: RecallRequest => Payout, at "/v1/payouts/{payout}/recall", by recall,
+        posting::<Self>("payoutsRecall", WRITES, "Ask the recipient's bank for the money back, with a camt.056", PAYOUT)
+            .with_body::<Self>("The reason.").verb("recall", &[]), show: show::payout;
+
+    Resolve: ResolveRequest => Payout, at "/v1/payouts/{payout}/resolve", by resolve,
+        posting::<Self>("payoutsResolve", TREASURY, "Say how a payout has ended, after you have asked the bank", PAYOUT)
+            .with_body::<Self>("Its end.").verb("resolve", &[("outcome", "")]), show: show::payout;
+
+    ApproveList: ListName => CountReply, at "/v1/payouts/lists/{list}/approve",
+        by |asked, ListName { list }| change_list(asked, list, Order::Approve),
+        posting::<Self>("payoutsApproveList", APPROVES, "Approve the payouts of an imported list", COUNT).verb("approve-list", &[]),
+        show: |reply| show::count(reply, "approved"), fault: show::count_failure;
+
+    CancelList: ListName => CountReply, at "/v1/payouts/lists/{list}/cancel",
+        by |asked, ListName { list }| change_list(asked, list, Order::Cancel),
+        posting::<Self>("payoutsCancelList", WRITES, "Cancel the payouts of an imported list that are in no file yet", COUNT)
+            .verb("cancel-list", &[]), show: |reply| show::count(reply, "cancelled"), fault: show::count_failure;
+
+    Events: EventsRequest => Page<Event>, at "/v1/payouts/events", by events,
+        reading::<Self>("payoutsEvents", "List the changes of status", "A page, the oldest first.").verb("events", &[]),
+        show: |page| holdfast_api::show::columns(&page.items, &["sequence", "time", "end_to_end", "status", "amount", "currency"]);
+}

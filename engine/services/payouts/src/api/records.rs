@@ -1,6 +1,6 @@
 //! Sets, reads, lists and deletes records.
 
-use super::{PAGE, TREASURY, WRITES, books, proposer, read_back};
+use super::{OF_CHANGES, OF_READS, PAGE, READS, TREASURY, WRITES, books, proposer, read_back};
 use crate::{
     command::{Applied, Order, invalid, not_found},
     proposer::{now, read},
@@ -9,7 +9,7 @@ use crate::{
     types::{Account, Notice, Rail, Recipient, Record, Rule, Scheme, Webhook, check_id},
 };
 use holdfast_api::{
-    Answer, Asked, Consistency, Problem,
+    Answer, Asked, Consistency, Problem, Scope, Typed, operations,
     page::{ListRequest, Page, Position},
     show::columns,
     table::{Operation, Reply},
@@ -17,6 +17,7 @@ use holdfast_api::{
 };
 use holdfast_money::Currency;
 use holdfast_tables::Reader;
+use http::Method;
 use rand_chacha::rand_core::RngCore;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -213,47 +214,110 @@ async fn delete<R: Record>(asked: Asked<'_>, Named { id }: Named) -> Result<Answ
     Ok(Answer::from(()).replayed(is_replayed))
 }
 
-/// Declares an operation on one kind of record. The texts are its path, its id, its verb and its summary.
-macro_rules! on_record {
-    (set $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal, $scope:expr, $set:expr) => {
-        operation!($name, $path, $summary, $record => $record, PATCH $id, $scope,
-            $verb &[("cut_offs", "cut-off"), ("holidays", "holiday"), ("approvers", "approver"), ("events", "event")],
-            Reply::json::<$record>("The whole record."), body "The members to set. The others stay, and an empty text removes one.", by $set);
-    };
-    (get $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal) => {
-        operation!($name, $path, $summary, Named => $record, read $id, $verb, "The record.", get);
-    };
-    (list $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal, $columns:expr) => {
-        operation!($name, $path, $summary, ListRequest => Page<$record>, read $id, $verb, "A page, in the order of the ids.", list,
-            |page: &Page<$record>| columns(&page.items, &$columns));
-    };
-    (delete $name:ident: $record:ty, $path:literal, $id:literal, $verb:literal, $summary:literal, $scope:expr) => {
-        operation!($name, $path, $summary, Named => (), DELETE $id, $scope, $verb &[], Reply::nothing("It is deleted."), by delete::<$record>,
-            |_| "deleted\n".to_owned());
-    };
+/// Describes the operation that adds or changes a record.
+const fn setting<T: Typed>(
+    id: &'static str,
+    scope: Scope,
+    verb: &'static str,
+    summary: &'static str,
+) -> Operation {
+    let reply = Reply::json::<T::Reply>("The whole record.");
+    Operation::change::<T>(Method::PATCH, id, scope, summary, reply)
+        .refusing(OF_CHANGES)
+        .with_body::<T>("The members to set. The others stay, and an empty text removes one.")
+        .verb(
+            verb,
+            &[
+                ("cut_offs", "cut-off"),
+                ("holidays", "holiday"),
+                ("approvers", "approver"),
+                ("events", "event"),
+            ],
+        )
 }
 
-on_record!(set SetAccount: Account, "/accounts/{id}", "payoutsSetAccount", "set-account", "Add or change a bank account of yours", TREASURY, set_account);
-on_record!(delete DeleteAccount: Account, "/accounts/{id}", "payoutsDeleteAccount", "delete-account", "Delete an account that was never used", TREASURY);
-on_record!(list Accounts: Account, "/accounts", "payoutsAccounts", "accounts", "List your bank accounts", ["id", "currency", "name", "iban", "routing", "account_number"]);
+const fn getting<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "The record.").refusing(OF_READS)
+}
 
-on_record!(set SetRail: Rail, "/rails/{id}", "payoutsSetRail", "set-rail", "Add or change a rail: a scheme at an account, with the bank's terms", TREASURY, set_rail);
-on_record!(get GetRail: Rail, "/rails/{id}", "payoutsRail", "rail", "Read a rail");
-on_record!(delete DeleteRail: Rail, "/rails/{id}", "payoutsDeleteRail", "delete-rail", "Delete a rail that was never used", TREASURY);
-on_record!(list Rails: Rail, "/rails", "payoutsRails", "rails", "List the rails", ["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
+const fn listing<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
+    Operation::read::<T>(id, READS, summary, "A page, in the order of the ids.").refusing(OF_READS)
+}
 
-on_record!(set SetRecipient: Recipient, "/recipients/{id}", "payoutsSetRecipient", "set-recipient", "Add or change a recipient", WRITES, set);
-on_record!(get GetRecipient: Recipient, "/recipients/{id}", "payoutsRecipient", "recipient", "Read a recipient");
-on_record!(delete DeleteRecipient: Recipient, "/recipients/{id}", "payoutsDeleteRecipient", "delete-recipient", "Delete a recipient; its payouts stay", WRITES);
-on_record!(list Recipients: Recipient, "/recipients", "payoutsRecipients", "recipients", "List the recipients", ["id", "name", "iban", "routing", "account_number"]);
+const fn deleting<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
+    let reply = Reply::nothing("It is deleted.");
+    Operation::change::<T>(Method::DELETE, id, scope, summary, reply).refusing(OF_CHANGES)
+}
 
-on_record!(set SetRule: Rule, "/rules/{id}", "payoutsSetRule", "set-rule", "Add or change a rule that has new payouts approved or refused", TREASURY, set);
-on_record!(delete DeleteRule: Rule, "/rules/{id}", "payoutsDeleteRule", "delete-rule", "Delete a rule; payouts that await an approval still need it", TREASURY);
-on_record!(list Rules: Rule, "/rules", "payoutsRules", "rules", "List the rules", ["id", "above", "currency", "approvals", "approvers", "refuse"]);
+fn deleted((): &()) -> String {
+    "deleted\n".to_owned()
+}
 
-on_record!(set SetWebhook: Webhook, "/webhooks/{id}", "payoutsSetWebhook", "set-webhook", "Add or change a webhook", TREASURY, set_webhook);
-on_record!(delete DeleteWebhook: Webhook, "/webhooks/{id}", "payoutsDeleteWebhook", "delete-webhook", "Delete a webhook", TREASURY);
-on_record!(list Webhooks: Webhook, "/webhooks", "payoutsWebhooks", "webhooks", "List the webhooks", ["id", "url", "events"]);
+operations! {
+    SetAccount: Account => Account, at "/v1/payouts/accounts/{id}", by set_account,
+        setting::<Self>("payoutsSetAccount", TREASURY, "set-account", "Add or change a bank account of yours");
 
-on_record!(list Notices: Notice, "/notices", "payoutsNotices", "notices", "List the accounts that banks have blocked or corrected", ["id", "blocked", "corrected"]);
-on_record!(delete ForgetNotice: Notice, "/notices/{id}", "payoutsForgetNotice", "forget-notice", "Forget that an account is blocked or corrected", TREASURY);
+    DeleteAccount: Named => (), at "/v1/payouts/accounts/{id}", by delete::<Account>,
+        deleting::<Self>("payoutsDeleteAccount", TREASURY, "Delete an account that was never used").verb("delete-account", &[]),
+        show: deleted;
+
+    Accounts: ListRequest => Page<Account>, at "/v1/payouts/accounts", by list,
+        listing::<Self>("payoutsAccounts", "List your bank accounts").verb("accounts", &[]),
+        show: |page| columns(&page.items, &["id", "currency", "name", "iban", "routing", "account_number"]);
+
+    SetRail: Rail => Rail, at "/v1/payouts/rails/{id}", by set_rail,
+        setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Add or change a rail: a scheme at an account, with the bank's terms");
+
+    GetRail: Named => Rail, at "/v1/payouts/rails/{id}", by get,
+        getting::<Self>("payoutsRail", "Read a rail").verb("rail", &[]);
+
+    DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
+        deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
+
+    Rails: ListRequest => Page<Rail>, at "/v1/payouts/rails", by list,
+        listing::<Self>("payoutsRails", "List the rails").verb("rails", &[]),
+        show: |page| columns(&page.items, &["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
+
+    SetRecipient: Recipient => Recipient, at "/v1/payouts/recipients/{id}", by set,
+        setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Add or change a recipient");
+
+    GetRecipient: Named => Recipient, at "/v1/payouts/recipients/{id}", by get,
+        getting::<Self>("payoutsRecipient", "Read a recipient").verb("recipient", &[]);
+
+    DeleteRecipient: Named => (), at "/v1/payouts/recipients/{id}", by delete::<Recipient>,
+        deleting::<Self>("payoutsDeleteRecipient", WRITES, "Delete a recipient; its payouts stay").verb("delete-recipient", &[]),
+        show: deleted;
+
+    Recipients: ListRequest => Page<Recipient>, at "/v1/payouts/recipients", by list,
+        listing::<Self>("payoutsRecipients", "List the recipients").verb("recipients", &[]),
+        show: |page| columns(&page.items, &["id", "name", "iban", "routing", "account_number"]);
+
+    SetRule: Rule => Rule, at "/v1/payouts/rules/{id}", by set,
+        setting::<Self>("payoutsSetRule", TREASURY, "set-rule", "Add or change a rule that has new payouts approved or refused");
+
+    DeleteRule: Named => (), at "/v1/payouts/rules/{id}", by delete::<Rule>,
+        deleting::<Self>("payoutsDeleteRule", TREASURY, "Delete a rule; payouts that await an approval still need it")
+            .verb("delete-rule", &[]), show: deleted;
+
+    Rules: ListRequest => Page<Rule>, at "/v1/payouts/rules", by list,
+        listing::<Self>("payoutsRules", "List the rules").verb("rules", &[]),
+        show: |page| columns(&page.items, &["id", "above", "currency", "approvals", "approvers", "refuse"]);
+
+    SetWebhook: Webhook => Webhook, at "/v1/payouts/webhooks/{id}", by set_webhook,
+        setting::<Self>("payoutsSetWebhook", TREASURY, "set-webhook", "Add or change a webhook");
+
+    DeleteWebhook: Named => (), at "/v1/payouts/webhooks/{id}", by delete::<Webhook>,
+        deleting::<Self>("payoutsDeleteWebhook", TREASURY, "Delete a webhook").verb("delete-webhook", &[]), show: deleted;
+
+    Webhooks: ListRequest => Page<Webhook>, at "/v1/payouts/webhooks", by list,
+        listing::<Self>("payoutsWebhooks", "List the webhooks").verb("webhooks", &[]),
+        show: |page| columns(&page.items, &["id", "url", "events"]);
+
+    Notices: ListRequest => Page<Notice>, at "/v1/payouts/notices", by list,
+        listing::<Self>("payoutsNotices", "List the accounts that banks have blocked or corrected").verb("notices", &[]),
+        show: |page| columns(&page.items, &["id", "blocked", "corrected"]);
+
+    ForgetNotice: Named => (), at "/v1/payouts/notices/{id}", by delete::<Notice>,
+        deleting::<Self>("payoutsForgetNotice", TREASURY, "Forget that an account is blocked or corrected").verb("forget-notice", &[]),
+        show: deleted;
+}

@@ -3,24 +3,28 @@
 use super::{CheckReply, CountReply, ImportReply, SendReply};
 use crate::types::{Answer, AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
 use holdfast_api::{page::Page, show::lines};
-use std::{any::Any, fmt::Write};
+use std::fmt::Write;
 
-/// Says why a command fails although it has a reply.
-pub(super) fn fault(reply: &dyn Any) -> Option<String> {
-    if let Some(check) = reply.downcast_ref::<CheckReply>() {
-        return (!check.troubles.is_empty()).then(|| "payouts need a person".to_owned());
-    }
-    if let Some(CountReply {
-        refused: refused @ 1..,
-        ..
-    }) = reply.downcast_ref()
-    {
-        return Some(format!(
+/// Says why `check` fails although it has a reply.
+pub(super) fn check_failure(reply: &CheckReply) -> Option<String> {
+    (!reply.troubles.is_empty()).then(|| "payouts need a person".to_owned())
+}
+
+/// Says why a command for many payouts fails although it has a reply.
+pub(super) fn count_failure(CountReply { refused, .. }: &CountReply) -> Option<String> {
+    (*refused > 0).then(|| {
+        format!(
             "for {refused} it is too late or not allowed: `engine payouts list --list` shows them"
-        ));
-    }
-    let accounts = &reply.downcast_ref::<Page<Reconciliation>>()?.items;
-    let differing = accounts.iter().find(|it| it.bank.is_some() && !it.agrees)?;
+        )
+    })
+}
+
+/// Says why `reconcile` fails although it has a reply.
+pub(super) fn reconciliation_failure(page: &Page<Reconciliation>) -> Option<String> {
+    let differing = page
+        .items
+        .iter()
+        .find(|it| it.bank.is_some() && !it.agrees)?;
     Some(format!(
         "the books of `{}` differ from the bank's: `engine payouts check` may say why",
         differing.account

@@ -3,7 +3,7 @@
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
 use crate::handle::Refusal;
 use holdfast_api::{
-    Asked, Carrying, Problem, ProblemKind, Typed,
+    Asked, HandlerResult, Problem, ProblemKind, operations,
     table::{Operation, Reply},
 };
 use holdfast_fulltext::{Action, Effect, Write, options::text_of};
@@ -83,64 +83,78 @@ pub struct WritesReply {
     pub refused: Vec<Refused>,
 }
 
-/// Adds, replaces and deletes documents.
-pub struct Writes;
+operations! {
+    /// Adds, replaces and deletes documents.
+    Writes: WritesRequest => WritesReply, at "/v1/search/writes", by writes,
+        Operation::change::<Self>(
+            Method::POST,
+            "searchWrite",
+            WRITES,
+            "Add, replace and delete documents",
+            Reply::json::<WritesReply>("Searches see the changes."),
+        )
+        .with_body::<Self>("The changes.")
+        .taking(&[])
+        .refusing(OF_CHANGES);
 
-impl Typed for Writes {
-    type Request = WritesRequest;
-    type Reply = WritesReply;
-    const PATH: &'static str = "/v1/search/writes";
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::POST,
-        "searchWrite",
-        WRITES,
-        "Add, replace and delete documents",
-        Reply::json::<WritesReply>("Searches see the changes."),
-    )
-    .with_body::<Self>("The changes.")
-    .taking(&[])
-    .refusing(OF_CHANGES);
+    /// Reads a document.
+    Get: GetRequest => DocumentReply, at "/v1/search/indexes/{index}/documents/{+id}", by get,
+        Operation::read::<Self>("searchGet", READS, "Print a document", "The document.")
+            .refusing(OF_READS)
+            .verb("get", &[]),
+        show: |reply| format!("{}\n", reply.document);
 
-    fn carry_out(asked: Asked<'_>, request: WritesRequest) -> Carrying<'_, WritesReply> {
-        Box::pin(async move {
-            let puts = request
-                .put
-                .into_iter()
-                .map(|put| (put.id, Action::Put(Box::<str>::from(put.document).into())));
-            let changes = puts.chain(request.delete.into_iter().map(|id| (id, Action::Delete)));
-            let writes = changes
-                .map(|(id, action)| Write {
-                    index: request.index.clone(),
-                    id: Some(id),
-                    action,
-                    if_version: None,
-                })
-                .collect();
-            let mut reply = WritesReply::default();
-            for (place, result) in reach(&asked)?.write(writes).await.into_iter().enumerate() {
-                match result {
-                    Ok(written) => {
-                        reply.version = Some(written.version);
-                        reply.created += u64::from(written.effect == Effect::Created);
-                        reply.replaced += u64::from(written.effect == Effect::Updated);
-                        reply.deleted += u64::from(written.effect == Effect::Deleted);
-                    }
-                    Err(Refusal::Index(error)) => reply.refused.push(Refused {
-                        place,
-                        reason: error.message,
-                    }),
-                    Err(Refusal::Node(problem)) if reply.version.is_none() => return Err(problem),
-                    Err(Refusal::Node(problem)) => {
-                        return Err(Problem::new(
-                            ProblemKind::OutcomeUnknown,
-                            format!("only the first {place} changes are certain: {problem}"),
-                        ));
-                    }
-                }
-            }
-            Ok(reply.into())
+    /// Deletes a document.
+    Delete: DocumentRequest => (), at Get::PATH, by delete,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "searchDelete",
+            WRITES,
+            "Delete a document",
+            Reply::nothing("It is gone."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .verb("delete", &[]);
+}
+
+async fn writes(asked: Asked<'_>, request: WritesRequest) -> HandlerResult<WritesReply> {
+    let puts = request
+        .put
+        .into_iter()
+        .map(|put| (put.id, Action::Put(Box::<str>::from(put.document).into())));
+    let changes = puts.chain(request.delete.into_iter().map(|id| (id, Action::Delete)));
+    let writes = changes
+        .map(|(id, action)| Write {
+            index: request.index.clone(),
+            id: Some(id),
+            action,
+            if_version: None,
         })
+        .collect();
+    let mut reply = WritesReply::default();
+    for (place, result) in reach(&asked)?.write(writes).await.into_iter().enumerate() {
+        match result {
+            Ok(written) => {
+                reply.version = Some(written.version);
+                reply.created += u64::from(written.effect == Effect::Created);
+                reply.replaced += u64::from(written.effect == Effect::Updated);
+                reply.deleted += u64::from(written.effect == Effect::Deleted);
+            }
+            Err(Refusal::Index(error)) => reply.refused.push(Refused {
+                place,
+                reason: error.message,
+            }),
+            Err(Refusal::Node(problem)) if reply.version.is_none() => return Err(problem),
+            Err(Refusal::Node(problem)) => {
+                return Err(Problem::new(
+                    ProblemKind::OutcomeUnknown,
+                    format!("only the first {place} changes are certain: {problem}"),
+                ));
+            }
+        }
     }
+    Ok(reply.into())
 }
 
 /// Asks for a document.
@@ -168,38 +182,19 @@ pub struct DocumentReply {
     pub document: Box<RawValue>,
 }
 
-/// Reads a document.
-pub struct Get;
-
-impl Typed for Get {
-    type Request = GetRequest;
-    type Reply = DocumentReply;
-    const PATH: &'static str = "/v1/search/indexes/{index}/documents/{+id}";
-    const OPERATION: Operation =
-        Operation::read::<Self>("searchGet", READS, "Print a document", "The document.")
-            .refusing(OF_READS)
-            .verb("get", &[]);
-
-    fn show(reply: &DocumentReply) -> String {
-        format!("{}\n", reply.document)
+async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<DocumentReply> {
+    let (reach, id) = (reach(&asked)?, request.id.clone());
+    let view = reach.view(&request.index, request.version).await?;
+    let found = reach
+        .search(move || view.get(&id))
+        .await?
+        .ok_or_else(|| missing(&request.index, &request.id))?;
+    Ok(DocumentReply {
+        id: found.id,
+        version: found.version,
+        document: raw(found.source),
     }
-
-    fn carry_out(asked: Asked<'_>, request: GetRequest) -> Carrying<'_, DocumentReply> {
-        Box::pin(async move {
-            let (reach, id) = (reach(&asked)?, request.id.clone());
-            let view = reach.view(&request.index, request.version).await?;
-            let found = reach
-                .search(move || view.get(&id))
-                .await?
-                .ok_or_else(|| missing(&request.index, &request.id))?;
-            Ok(DocumentReply {
-                id: found.id,
-                version: found.version,
-                document: raw(found.source),
-            }
-            .into())
-        })
-    }
+    .into())
 }
 
 /// Names a document.
@@ -212,38 +207,15 @@ pub struct DocumentRequest {
     pub id: String,
 }
 
-/// Deletes a document.
-pub struct Delete;
-
-impl Typed for Delete {
-    type Request = DocumentRequest;
-    type Reply = ();
-    const PATH: &'static str = Get::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "searchDelete",
-        WRITES,
-        "Delete a document",
-        Reply::nothing("It is gone."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .verb("delete", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: DocumentRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            let write = Write {
-                index: request.index,
-                id: Some(request.id),
-                action: Action::Delete,
-                if_version: None,
-            };
-            match reach(&asked)?.write(vec![write]).await.remove(0)? {
-                written if written.effect == Effect::NotFound => {
-                    Err(missing(&written.index, &written.id))
-                }
-                _ => Ok(().into()),
-            }
-        })
+async fn delete(asked: Asked<'_>, request: DocumentRequest) -> HandlerResult<()> {
+    let write = Write {
+        index: request.index,
+        id: Some(request.id),
+        action: Action::Delete,
+        if_version: None,
+    };
+    match reach(&asked)?.write(vec![write]).await.remove(0)? {
+        written if written.effect == Effect::NotFound => Err(missing(&written.index, &written.id)),
+        _ => Ok(().into()),
     }
 }

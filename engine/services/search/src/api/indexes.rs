@@ -3,9 +3,9 @@
 use super::{OF_CHANGES, OF_READS, READS, WRITES, reach};
 use crate::handle::{Reach, Refusal};
 use holdfast_api::{
-    Asked, Carrying, Typed,
+    Asked, HandlerResult,
     call::decode,
-    show,
+    operations, show,
     table::{Operation, Reply},
 };
 use holdfast_fulltext::{Absent, Command, Error, IndexInfo};
@@ -82,46 +82,71 @@ impl IndexReply {
     }
 }
 
-/// Describes an index.
-pub struct Show;
+operations! {
+    /// Describes an index.
+    Show: IndexRequest => IndexReply, at "/v1/search/indexes/{index}", by handle_show,
+        Operation::read::<Self>("searchShow", READS, "Show an index and its fields", "The index.")
+            .refusing(OF_READS)
+            .verb("show", &[]),
+        show: show_show;
 
-impl Typed for Show {
-    type Request = IndexRequest;
-    type Reply = IndexReply;
-    const PATH: &'static str = "/v1/search/indexes/{index}";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "searchShow",
-        READS,
-        "Show an index and its fields",
-        "The index.",
-    )
-    .refusing(OF_READS)
-    .verb("show", &[]);
+    /// Lists the indexes.
+    List: ListRequest => ListReply, at "/v1/search/indexes", by list,
+        Operation::read::<Self>("searchList", READS, "List the indexes", "The indexes.")
+            .refusing(OF_READS)
+            .verb("list", &[]),
+        show: show_list;
 
-    fn show(reply: &IndexReply) -> String {
-        show::lines(&[
-            ("index", reply.index.clone()),
-            ("documents", reply.documents.to_string()),
-            (
-                "versions",
-                format!("{} to {}", reply.oldest_version, reply.version),
-            ),
-            (
-                "size",
-                format!("{} bytes in {} parts", reply.bytes, reply.parts),
-            ),
-            ("fields", reply.field_list()),
-            ("settings", reply.definition["settings"].to_string()),
-        ])
-    }
+    /// Creates an index.
+    Create: CreateRequest => IndexReply, at Show::PATH, by create,
+        Operation::change::<Self>(
+            Method::PUT,
+            "searchCreate",
+            WRITES,
+            "Create an index",
+            Reply::json::<IndexReply>("The index."),
+        )
+        .with_body::<Self>("Its language and definition.")
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .verb("create", &[]),
+        show: |reply| format!("created {}\n", reply.index);
 
-    fn carry_out(asked: Asked<'_>, request: IndexRequest) -> Carrying<'_, IndexReply> {
-        Box::pin(async move {
-            Ok(IndexReply::named(reach(&asked)?, &request.index)
-                .await?
-                .into())
-        })
-    }
+    /// Deletes an index.
+    Drop: IndexRequest => (), at Show::PATH, by handle_drop,
+        Operation::change::<Self>(
+            Method::DELETE,
+            "searchDrop",
+            WRITES,
+            "Delete an index with all its documents",
+            Reply::nothing("It is gone."),
+        )
+        .taking(&[])
+        .refusing(OF_CHANGES)
+        .verb("drop", &[]);
+}
+
+async fn handle_show(asked: Asked<'_>, request: IndexRequest) -> HandlerResult<IndexReply> {
+    Ok(IndexReply::named(reach(&asked)?, &request.index)
+        .await?
+        .into())
+}
+
+fn show_show(reply: &IndexReply) -> String {
+    show::lines(&[
+        ("index", reply.index.clone()),
+        ("documents", reply.documents.to_string()),
+        (
+            "versions",
+            format!("{} to {}", reply.oldest_version, reply.version),
+        ),
+        (
+            "size",
+            format!("{} bytes in {} parts", reply.bytes, reply.parts),
+        ),
+        ("fields", reply.field_list()),
+        ("settings", reply.definition["settings"].to_string()),
+    ])
 }
 
 /// Asks for all indexes.
@@ -138,37 +163,22 @@ pub struct ListReply {
     pub indexes: Vec<IndexReply>,
 }
 
-/// Lists the indexes.
-pub struct List;
-
-impl Typed for List {
-    type Request = ListRequest;
-    type Reply = ListReply;
-    const PATH: &'static str = "/v1/search/indexes";
-    const OPERATION: Operation =
-        Operation::read::<Self>("searchList", READS, "List the indexes", "The indexes.")
-            .refusing(OF_READS)
-            .verb("list", &[]);
-
-    fn show(reply: &ListReply) -> String {
-        let line = |one: &IndexReply| {
-            format!(
-                "{}\t{} documents\t{} bytes\tversion {}\n",
-                one.index, one.documents, one.bytes, one.version
-            )
-        };
-        reply.indexes.iter().map(line).collect()
+async fn list(asked: Asked<'_>, _: ListRequest) -> HandlerResult<ListReply> {
+    let all = reach(&asked)?.describe("*", Absent::Skipped).await?;
+    Ok(ListReply {
+        indexes: all.iter().map(IndexReply::of).collect(),
     }
+    .into())
+}
 
-    fn carry_out(asked: Asked<'_>, _: ListRequest) -> Carrying<'_, ListReply> {
-        Box::pin(async move {
-            let all = reach(&asked)?.describe("*", Absent::Skipped).await?;
-            Ok(ListReply {
-                indexes: all.iter().map(IndexReply::of).collect(),
-            }
-            .into())
-        })
-    }
+fn show_list(reply: &ListReply) -> String {
+    let line = |one: &IndexReply| {
+        format!(
+            "{}\t{} documents\t{} bytes\tversion {}\n",
+            one.index, one.documents, one.bytes, one.version
+        )
+    };
+    reply.indexes.iter().map(line).collect()
 }
 
 /// Asks for a new index.
@@ -185,69 +195,21 @@ pub struct CreateRequest {
     pub definition: Option<String>,
 }
 
-/// Creates an index.
-pub struct Create;
-
-impl Typed for Create {
-    type Request = CreateRequest;
-    type Reply = IndexReply;
-    const PATH: &'static str = Show::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::PUT,
-        "searchCreate",
-        WRITES,
-        "Create an index",
-        Reply::json::<IndexReply>("The index."),
-    )
-    .with_body::<Self>("Its language and definition.")
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .verb("create", &[]);
-
-    fn show(reply: &IndexReply) -> String {
-        format!("created {}\n", reply.index)
+async fn create(asked: Asked<'_>, request: CreateRequest) -> HandlerResult<IndexReply> {
+    let mut definition: Value = decode(request.definition.as_deref().unwrap_or("{}").as_bytes())?;
+    if let (Some(language), settings @ (Value::Null | Value::Object(_))) =
+        (request.language, &mut definition["settings"])
+    {
+        settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
     }
-
-    fn carry_out(asked: Asked<'_>, request: CreateRequest) -> Carrying<'_, IndexReply> {
-        Box::pin(async move {
-            let mut definition: Value =
-                decode(request.definition.as_deref().unwrap_or("{}").as_bytes())?;
-            if let (Some(language), settings @ (Value::Null | Value::Object(_))) =
-                (request.language, &mut definition["settings"])
-            {
-                settings["analysis.analyzer.default.type"] = language.to_lowercase().into();
-            }
-            let reach = reach(&asked)?;
-            reach.create(&request.index, definition).await?;
-            Ok(IndexReply::named(reach, &request.index).await?.into())
-        })
-    }
+    let reach = reach(&asked)?;
+    reach.create(&request.index, definition).await?;
+    Ok(IndexReply::named(reach, &request.index).await?.into())
 }
 
-/// Deletes an index.
-pub struct Drop;
-
-impl Typed for Drop {
-    type Request = IndexRequest;
-    type Reply = ();
-    const PATH: &'static str = Show::PATH;
-    const OPERATION: Operation = Operation::change::<Self>(
-        Method::DELETE,
-        "searchDrop",
-        WRITES,
-        "Delete an index with all its documents",
-        Reply::nothing("It is gone."),
-    )
-    .taking(&[])
-    .refusing(OF_CHANGES)
-    .verb("drop", &[]);
-
-    fn carry_out(asked: Asked<'_>, request: IndexRequest) -> Carrying<'_, ()> {
-        Box::pin(async move {
-            reach(&asked)?
-                .propose(Command::Drop(vec![request.index]))
-                .await?;
-            Ok(().into())
-        })
-    }
+async fn handle_drop(asked: Asked<'_>, request: IndexRequest) -> HandlerResult<()> {
+    reach(&asked)?
+        .propose(Command::Drop(vec![request.index]))
+        .await?;
+    Ok(().into())
 }

@@ -6,7 +6,9 @@ use crate::{
     handle::Reach,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use holdfast_api::{Asked, Carrying, Consistency, Problem, ProblemKind, Typed, table::Operation};
+use holdfast_api::{
+    Asked, Consistency, HandlerResult, Problem, ProblemKind, operations, table::Operation,
+};
 use holdfast_fulltext::{
     Asking, By, Definition, Error, Field, Fragments, Highlighter, Hit, Key, Kind, Missing, Page,
     Search, Sort, View,
@@ -132,109 +134,102 @@ struct After {
     keys: Vec<Key>,
 }
 
-/// Searches an index.
-pub struct Find;
-
-impl Typed for Find {
-    type Request = FindRequest;
-    type Reply = FindReply;
-    const PATH: &'static str = "/v1/search/indexes/{index}/query";
-    const OPERATION: Operation =
+operations! {
+    /// Searches an index.
+    Find: FindRequest => FindReply, at "/v1/search/indexes/{index}/query", by find,
         Operation::read::<Self>("searchQuery", READS, "Search an index", "A page of hits.")
             .refusing(OF_READS)
-            .verb("query", &[("q", "")]);
+            .verb("query", &[("q", "")]),
+        show: show_find;
+}
 
-    fn show(reply: &FindReply) -> String {
-        let mut lines = vec![format!(
-            "{} found in version {}",
-            reply.total, reply.version
-        )];
-        for hit in &reply.hits {
-            lines.push(format!("{:8.3}  {}", hit.score, hit.id));
-            lines.extend(hit.highlights.iter().map(|(field, fragments)| {
-                format!("          {field}: {}", plain(&fragments.join(" … ")))
-            }));
-            lines.extend(
-                hit.highlights
-                    .is_empty()
-                    .then(|| format!("          {}", excerpt(hit.document.get()))),
-            );
-        }
-        for (field, values) in &reply.facets {
-            let values: Vec<String> = values
-                .iter()
-                .map(|facet| format!("{} ({})", facet.value, facet.documents))
-                .collect();
-            lines.push(format!("{field}: {}", values.join(", ")));
-        }
-        lines.extend(
-            reply
-                .did_you_mean
-                .iter()
-                .map(|query| format!("did you mean: {query}")),
-        );
-        lines.extend(reply.notes.iter().map(|note| format!("note: {note}")));
-        lines.extend(
-            reply
-                .after
-                .iter()
-                .map(|after| format!("more: --after={after}")),
-        );
-        lines
-            .iter()
-            .map(|line| line.replace(char::is_control, " ") + "\n")
-            .collect()
-    }
-
-    fn carry_out(asked: Asked<'_>, request: FindRequest) -> Carrying<'_, FindReply> {
-        Box::pin(async move {
-            let reach = Reach {
-                consistency: request.consistency,
-                ..reach(&asked)?
-            };
-            let foreign = || {
-                Problem::new(
-                    ProblemKind::InvalidCursor,
-                    "`after` is not from a page of this index",
-                )
-            };
-            let read =
-                |text| postcard::from_bytes::<After>(&URL_SAFE_NO_PAD.decode(text).ok()?).ok();
-            let after = request
-                .after
+async fn find(asked: Asked<'_>, request: FindRequest) -> HandlerResult<FindReply> {
+    let reach = Reach {
+        consistency: request.consistency,
+        ..reach(&asked)?
+    };
+    let foreign = || {
+        Problem::new(
+            ProblemKind::InvalidCursor,
+            "`after` is not from a page of this index",
+        )
+    };
+    let read = |text| postcard::from_bytes::<After>(&URL_SAFE_NO_PAD.decode(text).ok()?).ok();
+    let after = request
+        .after
+        .as_ref()
+        .map(|text| read(text).ok_or_else(foreign))
+        .transpose()?;
+    let view = reach
+        .view(
+            &request.index,
+            after
                 .as_ref()
-                .map(|text| read(text).ok_or_else(foreign))
-                .transpose()?;
-            let view = reach
-                .view(
-                    &request.index,
-                    after
-                        .as_ref()
-                        .map(|after| after.version)
-                        .or(request.version),
-                )
-                .await?;
-            let after = after.unwrap_or(After {
-                index: view.id,
-                version: view.version,
-                now: reach.now(),
-                keys: Vec::new(),
-            });
-            if after.index != view.id {
-                return Err(foreign());
-            }
-            let found = reach.search(move || match request.parse(&view.definition, after.now) {
-                Ok(parsed) => request.answer(view, parsed, after).map(Ok),
-                Err(error) => Ok(Err(error)),
-            });
-            let refused = |error: ParseError| {
-                Problem::bad_request(error.to_string())
-                    .with("position", error.position)
-                    .with("suggestion", error.suggestion)
-            };
-            Ok(found.await?.map_err(refused)?.into())
-        })
+                .map(|after| after.version)
+                .or(request.version),
+        )
+        .await?;
+    let after = after.unwrap_or(After {
+        index: view.id,
+        version: view.version,
+        now: reach.now(),
+        keys: Vec::new(),
+    });
+    if after.index != view.id {
+        return Err(foreign());
     }
+    let found = reach.search(move || match request.parse(&view.definition, after.now) {
+        Ok(parsed) => request.answer(view, parsed, after).map(Ok),
+        Err(error) => Ok(Err(error)),
+    });
+    let refused = |error: ParseError| {
+        Problem::bad_request(error.to_string())
+            .with("position", error.position)
+            .with("suggestion", error.suggestion)
+    };
+    Ok(found.await?.map_err(refused)?.into())
+}
+
+fn show_find(reply: &FindReply) -> String {
+    let mut lines = vec![format!(
+        "{} found in version {}",
+        reply.total, reply.version
+    )];
+    for hit in &reply.hits {
+        lines.push(format!("{:8.3}  {}", hit.score, hit.id));
+        lines.extend(hit.highlights.iter().map(|(field, fragments)| {
+            format!("          {field}: {}", plain(&fragments.join(" … ")))
+        }));
+        lines.extend(
+            hit.highlights
+                .is_empty()
+                .then(|| format!("          {}", excerpt(hit.document.get()))),
+        );
+    }
+    for (field, values) in &reply.facets {
+        let values: Vec<String> = values
+            .iter()
+            .map(|facet| format!("{} ({})", facet.value, facet.documents))
+            .collect();
+        lines.push(format!("{field}: {}", values.join(", ")));
+    }
+    lines.extend(
+        reply
+            .did_you_mean
+            .iter()
+            .map(|query| format!("did you mean: {query}")),
+    );
+    lines.extend(reply.notes.iter().map(|note| format!("note: {note}")));
+    lines.extend(
+        reply
+            .after
+            .iter()
+            .map(|after| format!("more: --after={after}")),
+    );
+    lines
+        .iter()
+        .map(|line| line.replace(char::is_control, " ") + "\n")
+        .collect()
 }
 
 /// Turns a fragment into one line of plain text, with stars around the matches.

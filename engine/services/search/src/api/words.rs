@@ -1,7 +1,7 @@
 //! Completes and corrects the words of queries.
 
 use super::{Facet, OF_READS, READS, listed, reach};
-use holdfast_api::{Asked, Carrying, Typed, table::Operation};
+use holdfast_api::{Asked, HandlerResult, operations, table::Operation};
 use holdfast_fulltext::{
     Error, Field, Kind, View,
     lucene::{Query, Test},
@@ -35,40 +35,35 @@ pub struct CompleteReply {
     pub completions: Vec<Facet>,
 }
 
-/// Completes a word.
-pub struct Complete;
+operations! {
+    /// Completes a word.
+    Complete: CompleteRequest => CompleteReply, at "/v1/search/indexes/{index}/complete", by complete,
+        Operation::read::<Self>(
+            "searchComplete",
+            READS,
+            "Complete the last word of a text",
+            "The completions.",
+        )
+        .refusing(OF_READS)
+        .verb("complete", &[("q", "")]),
+        show: show_complete;
+}
 
-impl Typed for Complete {
-    type Request = CompleteRequest;
-    type Reply = CompleteReply;
-    const PATH: &'static str = "/v1/search/indexes/{index}/complete";
-    const OPERATION: Operation = Operation::read::<Self>(
-        "searchComplete",
-        READS,
-        "Complete the last word of a text",
-        "The completions.",
-    )
-    .refusing(OF_READS)
-    .verb("complete", &[("q", "")]);
-
-    fn show(reply: &CompleteReply) -> String {
-        reply
-            .completions
-            .iter()
-            .map(|one| format!("{}\n", one.value))
-            .collect()
+async fn complete(asked: Asked<'_>, request: CompleteRequest) -> HandlerResult<CompleteReply> {
+    let reach = reach(&asked)?;
+    let view = reach.view(&request.index, None).await?;
+    Ok(CompleteReply {
+        completions: reach.search(move || request.answer(&view)).await?,
     }
+    .into())
+}
 
-    fn carry_out(asked: Asked<'_>, request: CompleteRequest) -> Carrying<'_, CompleteReply> {
-        Box::pin(async move {
-            let reach = reach(&asked)?;
-            let view = reach.view(&request.index, None).await?;
-            Ok(CompleteReply {
-                completions: reach.search(move || request.answer(&view)).await?,
-            }
-            .into())
-        })
-    }
+fn show_complete(reply: &CompleteReply) -> String {
+    reply
+        .completions
+        .iter()
+        .map(|one| format!("{}\n", one.value))
+        .collect()
 }
 
 impl CompleteRequest {
