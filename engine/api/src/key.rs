@@ -1,3 +1,4 @@
+use data_encoding::HEXLOWER;
 use rand_chacha::rand_core::RngCore;
 use ring::digest::{SHA256, digest};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -194,8 +195,7 @@ impl KeyHash {
 
 impl fmt::Display for KeyHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("sha256:")?;
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "sha256:{}", HEXLOWER.encode_display(&self.0))
     }
 }
 
@@ -217,15 +217,10 @@ impl FromStr for KeyHash {
 
     fn from_str(text: &str) -> Result<KeyHash, MalformedHash> {
         let digits = text.strip_prefix("sha256:").ok_or(MalformedHash)?;
-        let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
-        if digits.len() != 64 || !digits.bytes().all(is_hex) {
-            return Err(MalformedHash);
-        }
-        let mut hash = [0; 32];
-        for (byte, at) in hash.iter_mut().zip((0..64).step_by(2)) {
-            *byte = u8::from_str_radix(&digits[at..at + 2], 16).map_err(|_| MalformedHash)?;
-        }
-        Ok(KeyHash(hash))
+        let hash = HEXLOWER
+            .decode(digits.as_bytes())
+            .map_err(|_| MalformedHash)?;
+        hash.try_into().map(KeyHash).map_err(|_| MalformedHash)
     }
 }
 

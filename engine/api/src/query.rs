@@ -3,39 +3,32 @@
 
 use crate::Problem;
 use bytes::Bytes;
-use std::{collections::BTreeMap, fmt::Write, str::FromStr};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str};
+use std::{borrow::Cow, collections::BTreeMap, str::FromStr};
 
 /// Most parameters in one query.
 const MAX_PARAMETERS: usize = 32;
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~')
+    .remove(b'/');
 
 /// Bytes of a percent-encoded text; what is wrong with it otherwise.
 pub fn percent_decode(text: &str) -> Result<Bytes, Problem> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&byte, tail)) = rest.split_first() {
-        if byte != b'%' {
-            out.push(byte);
-            rest = tail;
-            continue;
-        }
-        let digits = tail
-            .first_chunk::<2>()
-            .and_then(|[high, low]| Some((hex_digit(*high)?, hex_digit(*low)?)));
-        let Some((high, low)) = digits else {
-            let at = text.len() - rest.len();
-            return Err(Problem::bad_request(format!(
-                "bad percent-encoding at byte {at} of `{}`: `%` must be followed by two hexadecimal digits",
-                excerpt(text)
-            )));
-        };
-        out.push(high << 4 | low);
-        rest = &tail[2..];
+    // The library passes a malformed escape through.
+    let is_escape = |at: usize| {
+        let digits = text.as_bytes().get(at + 1..at + 3);
+        digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
+    };
+    if let Some((at, _)) = text.match_indices('%').find(|(at, _)| !is_escape(*at)) {
+        return Err(Problem::bad_request(format!(
+            "bad percent-encoding at byte {at} of `{}`: `%` must be followed by two hexadecimal digits",
+            excerpt(text)
+        )));
     }
-    Ok(out.into())
-}
-
-fn hex_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).map(|digit| digit as u8)
+    Ok(Cow::from(percent_decode_str(text)).into_owned().into())
 }
 
 fn excerpt(text: &str) -> String {
@@ -48,15 +41,7 @@ fn excerpt(text: &str) -> String {
 
 /// `bytes` as they stand in a path or a query: unreserved characters and `/` as they are, everything else encoded.
 pub fn percent_encode(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len());
-    for &byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            write!(out, "%{byte:02X}").expect("a string takes what is written");
-        }
-    }
-    out
+    percent_encoding::percent_encode(bytes, ENCODED).to_string()
 }
 
 /// The parameters of a query. Each is taken once; [`finish`](Query::finish) refuses those that nobody took, since a

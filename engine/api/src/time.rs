@@ -1,16 +1,13 @@
 //! Dates and times in UTC: as RFC 3339 and HTTP write them, and in serialised form.
 
 use holdfast_host::UnixTime;
+use jiff::{Timestamp, tz::Offset};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use std::{borrow::Cow, fmt};
-
-const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-const MONTHS: [&str; 12] = [
-    "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-];
-const NANOS_PER_SECOND: i128 = 1_000_000_000;
-const NANOS_PER_MILLI: u64 = 1_000_000;
-const MILLIS_PER_DAY: u64 = 86_400_000;
+use std::{
+    borrow::Cow,
+    fmt,
+    time::{Duration, UNIX_EPOCH},
+};
 
 /// A moment as the Gregorian calendar and a clock in UTC show it, to the millisecond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,17 +31,15 @@ pub struct Civil {
 impl Civil {
     /// The moment that is so many nanoseconds after the epoch.
     pub fn of(nanos: u64) -> Civil {
-        let millis = nanos / NANOS_PER_MILLI;
-        let (year, month, day) = date(millis / MILLIS_PER_DAY);
-        let in_day = millis % MILLIS_PER_DAY;
+        let at = Offset::UTC.to_datetime(timestamp(nanos));
         Civil {
-            year,
-            month,
-            day,
-            hour: in_day / 3_600_000,
-            minute: in_day / 60_000 % 60,
-            second: in_day / 1_000 % 60,
-            milli: in_day % 1_000,
+            year: at.year() as u64,
+            month: at.month() as u64,
+            day: at.day() as u64,
+            hour: at.hour() as u64,
+            minute: at.minute() as u64,
+            second: at.second() as u64,
+            milli: at.millisecond() as u64,
         }
     }
 }
@@ -55,10 +50,7 @@ pub struct Rfc3339(pub u64);
 
 impl fmt::Display for Rfc3339 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let at = Civil::of(self.0);
-        let (hour, minute, second, milli) = (at.hour, at.minute, at.second, at.milli);
-        write!(f, "{:04}-{:02}-{:02}T", at.year, at.month, at.day)?;
-        write!(f, "{hour:02}:{minute:02}:{second:02}.{milli:03}Z")
+        write!(f, "{:.3}", timestamp(self.0))
     }
 }
 
@@ -68,35 +60,18 @@ pub struct Exact(pub u64);
 
 impl fmt::Display for Exact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let whole = Rfc3339(self.0).to_string();
-        let rest = self.0 % NANOS_PER_MILLI;
-        write!(f, "{}{rest:06}Z", whole.trim_end_matches('Z'))
+        write!(f, "{:.9}", timestamp(self.0))
     }
 }
 
 /// A `Date` header's value (RFC 9110, IMF-fixdate) for a reading of the wall clock.
 pub fn http_date(time: UnixTime) -> String {
-    let at = Civil::of(time.as_nanos());
-    let days = time.as_nanos() / NANOS_PER_MILLI / MILLIS_PER_DAY;
-    format!(
-        "{}, {:02} {} {:04} {:02}:{:02}:{:02} GMT",
-        DAYS[(days % 7) as usize],
-        at.day,
-        MONTHS[at.month as usize - 1],
-        at.year,
-        at.hour,
-        at.minute,
-        at.second,
-    )
+    httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_nanos(time.as_nanos()))
 }
 
 /// A time as RFC 3339 writes it, in UTC and to the second.
 pub fn rfc3339(time: UnixTime) -> String {
-    let at = Civil::of(time.as_nanos());
-    format!(
-        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z",
-        at.year, at.month, at.day, at.hour, at.minute, at.second,
-    )
+    format!("{:.0}", timestamp(time.as_nanos()))
 }
 
 /// Reads a time as [`parse`] does.
@@ -118,7 +93,7 @@ pub struct InvalidTime;
 /// # Errors
 /// [`InvalidTime`] when it is none, or not between the epoch and where nanoseconds in 64 bits end.
 pub fn parse(text: &str) -> Result<u64, InvalidTime> {
-    read(text)
+    holdfast_units::rfc3339_nanos(text)
         .and_then(|nanos| u64::try_from(nanos).ok())
         .ok_or(InvalidTime)
 }
@@ -128,94 +103,8 @@ pub fn format(nanos: u64) -> String {
     Rfc3339(nanos).to_string()
 }
 
-fn read(text: &str) -> Option<i128> {
-    let (date, rest) = text.split_at_checked(10)?;
-    let rest = rest.strip_prefix(['T', 't'])?;
-    let (clock, rest) = rest.split_at_checked(8)?;
-    let [year, month, day] = numbers(date, b'-', [4, 2, 2])?;
-    let [hour, minute, second] = numbers(clock, b':', [2, 2, 2])?;
-    let leaps = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let days_of_month = match month {
-        2 => 28 + u32::from(leaps),
-        4 | 6 | 9 | 11 => 30,
-        1..=12 => 31,
-        _ => return None,
-    };
-    if day == 0 || day > days_of_month || hour > 23 || minute > 59 || second > 59 {
-        return None;
-    }
-    let (fraction, offset) = match rest.strip_prefix('.') {
-        None => ("", rest),
-        Some(rest) => {
-            let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-            rest.split_at_checked(digits).filter(|_| digits > 0)?
-        }
-    };
-    let offset = match offset {
-        "Z" | "z" => 0,
-        _ => {
-            let east = match offset.as_bytes().first()? {
-                b'+' => 1,
-                b'-' => -1,
-                _ => return None,
-            };
-            let [hours, minutes] = numbers(&offset[1..], b':', [2, 2])?;
-            if hours > 23 || minutes > 59 {
-                return None;
-            }
-            east * i128::from(hours * 60 + minutes) * 60
-        }
-    };
-    let digits: String = fraction
-        .chars()
-        .chain("000000000".chars())
-        .take(9)
-        .collect();
-    let in_day = i128::from((hour * 60 + minute) * 60 + second);
-    let seconds = day_number(year, month, day) * 86_400 + in_day - offset;
-    Some(seconds * NANOS_PER_SECOND + digits.parse::<i128>().ok()?)
-}
-
-/// Numbers of so many digits each, with `mark` between them.
-fn numbers<const N: usize>(text: &str, mark: u8, digits: [usize; N]) -> Option<[u32; N]> {
-    let mut numbers = [0; N];
-    let mut parts = text.as_bytes().split(|byte| *byte == mark);
-    for (number, digits) in numbers.iter_mut().zip(digits) {
-        let part = parts.next()?;
-        if part.len() != digits || !part.iter().all(u8::is_ascii_digit) {
-            return None;
-        }
-        *number = part
-            .iter()
-            .fold(0, |n, digit| n * 10 + u32::from(digit - b'0'));
-    }
-    parts.next().is_none().then_some(numbers)
-}
-
-/// The date that is `days` after 1970-01-01, in the proleptic Gregorian calendar. Years are counted from March, so
-/// that a leap day is the last of its year.
-fn date(days: u64) -> (u64, u64, u64) {
-    // Days from 0000-03-01 to 1970-01-01.
-    let days = days + 719_468;
-    let (era, of_era) = (days / 146_097, days % 146_097);
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * from_march + 2) / 5 + 1;
-    let month = match from_march {
-        0..10 => from_march + 3,
-        _ => from_march - 9,
-    };
-    (era * 400 + year + u64::from(month <= 2), month, day)
-}
-
-/// The day of a date of the Gregorian calendar, counted from 1970-01-01: the inverse of [`date`].
-fn day_number(year: u32, month: u32, day: u32) -> i128 {
-    // Years that begin in March have their leap day at the end.
-    let year = i128::from(year) - i128::from(month <= 2);
-    let month = i128::from((month + 9) % 12);
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    year * 365 + leap_days + (153 * month + 2) / 5 + i128::from(day) - 1 - 719_468
+fn timestamp(nanos: u64) -> Timestamp {
+    Timestamp::from_nanosecond(nanos.into()).expect("64 bits of nanoseconds end in the year 2554")
 }
 
 /// Nanoseconds since the epoch, for `#[serde(with)]`: text for people, a number otherwise.
@@ -307,6 +196,8 @@ mod tests {
             (u64::MAX, "2554-07-21T23:34:33.709Z"),
         ] {
             assert_eq!(Rfc3339(nanos).to_string(), text);
+            let exact = format!("{}{:06}Z", &text[..23], nanos % 1_000_000);
+            assert_eq!(Exact(nanos).to_string(), exact);
             let to_the_second = format!("{}Z", &text[..19]);
             assert_eq!(rfc3339(UnixTime::from_nanos(nanos)), to_the_second);
         }
@@ -314,9 +205,11 @@ mod tests {
 
     #[test]
     fn every_day_follows_the_one_before() {
+        const NANOS_PER_DAY: u64 = 86_400_000_000_000;
         let (mut year, mut month, mut day) = (1970, 1, 1);
-        for days in 0..300_000 {
-            assert_eq!(date(days), (year, month, day));
+        for days in 0..=u64::MAX / NANOS_PER_DAY {
+            let at = Civil::of(days * NANOS_PER_DAY);
+            assert_eq!((at.year, at.month, at.day), (year, month, day));
             let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
             let length = match month {
                 2 => 28 + u64::from(leap),

@@ -2,6 +2,7 @@
 
 use holdfast_host::UnixTime;
 use http::{HeaderMap, header};
+use jiff::civil::{Date, DateTime, Time};
 use std::time::Duration;
 use url::{Host, Url};
 
@@ -296,31 +297,21 @@ fn cookie_date(text: &str) -> Option<UnixTime> {
         year @ 0..=69 => year + 2000,
         year => year,
     };
-    let (month, day, (hour, minute, second)) = (month?, day?, time?);
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let days_in_month = match month {
-        2 => 28 + u64::from(is_leap),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    if year < 1601 || day < 1 || day > days_in_month || hour > 23 || minute > 59 || second > 59 {
+    if year < 1601 {
         return None;
     }
-    if year < 1970 {
-        return Some(UnixTime::from_nanos(0));
-    }
-    // Days before the year, then before the month.
-    let leap_days = |year: u64| year / 4 - year / 100 + year / 400;
-    let before_year = (year - 1970) * 365 + leap_days(year - 1) - leap_days(1969);
-    let before_month = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334][month - 1]
-        + u64::from(is_leap && month > 2);
-    let days = before_year + before_month + day - 1;
-    let seconds = days * 86_400 + hour * 3_600 + minute * 60 + second;
-    Some(UnixTime::from_nanos(seconds.saturating_mul(1_000_000_000)))
+
+    let (hour, minute, second) = time?;
+    let date = Date::new(year, month?, day? as i8).ok()?;
+    let at = date.to_datetime(Time::new(hour as i8, minute as i8, second as i8, 0).ok()?);
+    let nanos = at
+        .duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0))
+        .as_nanos();
+    Some(UnixTime::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64))
 }
 
 /// The number that a token begins with, of `least` to `most` digits; what follows must not be a digit.
-fn leading_number(token: &str, least: usize, most: usize) -> Option<u64> {
+fn leading_number(token: &str, least: usize, most: usize) -> Option<i16> {
     let digits = token.bytes().take_while(u8::is_ascii_digit).count();
     if !(least..=most).contains(&digits) {
         return None;
@@ -328,7 +319,7 @@ fn leading_number(token: &str, least: usize, most: usize) -> Option<u64> {
     token[..digits].parse().ok()
 }
 
-fn time_of_day(token: &str) -> Option<(u64, u64, u64)> {
+fn time_of_day(token: &str) -> Option<(i16, i16, i16)> {
     let mut fields = token.splitn(3, ':');
     let hour = fields.next()?;
     let minute = fields.next()?;
@@ -344,7 +335,7 @@ fn time_of_day(token: &str) -> Option<(u64, u64, u64)> {
     ))
 }
 
-fn month_number(token: &str) -> Option<usize> {
+fn month_number(token: &str) -> Option<i8> {
     const MONTHS: [&str; 12] = [
         "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
     ];
@@ -352,7 +343,7 @@ fn month_number(token: &str) -> Option<usize> {
     MONTHS
         .iter()
         .position(|month| *month == start)
-        .map(|n| n + 1)
+        .map(|n| n as i8 + 1)
 }
 
 #[cfg(test)]

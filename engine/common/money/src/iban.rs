@@ -54,18 +54,31 @@ pub fn iban(text: &str) -> Result<String, String> {
             "one from {country} has {length} characters, not {found}"
         ));
     }
-    let (head, account) = compact.split_at(4);
-    let digits = account
-        .chars()
-        .chain(head.chars())
-        .filter_map(|c| c.to_digit(36));
-    let remainder = digits.fold(0, |sum, digit| {
-        (sum * if digit < 10 { 10 } else { 100 } + digit) % 97
-    });
-    if remainder != 1 || !("02"..="98").contains(&&head[2..]) {
+    if !has_valid_check_digits(compact) || !("02"..="98").contains(&&compact[2..4]) {
         return wrong("its check digits do not fit, so a character is mistyped");
     }
     Ok(compact.to_owned())
+}
+
+/// Returns whether a text without spaces is a creditor reference of ISO 11649, such as `RF18539007547034`.
+pub fn is_creditor_reference(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'R', b'F', b'0'..=b'9', b'0'..=b'9', ..])
+        && (5..=25).contains(&text.len())
+        && has_valid_check_digits(text)
+}
+
+/// Applies ISO 7064 MOD 97-10 to a text that starts with two letters and two check digits.
+fn has_valid_check_digits(text: &str) -> bool {
+    let (head, body) = text.as_bytes().split_at(4);
+    mod_97(body.iter().chain(head).copied()) == Some(1)
+}
+
+/// Returns the remainder of a number divided by 97. The letters A to Z stand for 10 to 35; any other character gives `None`.
+pub fn mod_97(digits: impl IntoIterator<Item = u8>) -> Option<u32> {
+    digits.into_iter().try_fold(0, |remainder, byte| {
+        let digit = char::from(byte).to_digit(36)?;
+        Some((remainder * if digit < 10 { 10 } else { 100 } + digit) % 97)
+    })
 }
 
 #[cfg(test)]

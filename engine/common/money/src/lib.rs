@@ -12,4 +12,4 @@ mod iban;
 
 pub use amount::{Currency, MAX_AMOUNT, Number, allocate, rounded, whole};
 pub use date::{Date, Interval, Period};
-pub use iban::iban;
+pub use iban::{iban, is_creditor_reference, mod_97};

@@ -116,12 +116,8 @@ impl<'a> Reader<'a> {
 }
 
 /// Writes a number.
-pub fn put_number(out: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
+pub fn put_number(out: &mut Vec<u8>, number: u64) {
+    holdfast_varint::write(out, number);
 }
 
 /// Writes bytes with their length before them.

@@ -135,7 +135,7 @@ impl AsRef<[u8]> for Id {
 
 impl fmt::Display for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "{}", crate::hex::Hex(&self.0))
     }
 }
 

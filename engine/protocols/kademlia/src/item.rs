@@ -6,7 +6,7 @@
 
 use crate::Id;
 use crate::bencode::{self, Raw};
-use crate::hex::Hex;
+use crate::hex::{self, Hex};
 use crate::krpc::{KEY_LEN, MutablePut, SIGNATURE_LEN};
 use ed25519_dalek::hazmat::{ExpandedSecretKey, raw_sign};
 use ed25519_dalek::{Signature, SigningKey, VerifyingKey};
@@ -216,16 +216,7 @@ impl SecretKey {
 
     /// The key of a seed as people keep it in a file: 64 hexadecimal digits.
     pub fn from_seed_text(text: &[u8]) -> Option<SecretKey> {
-        let digits = text.trim_ascii();
-        let mut seed = [0; 32];
-        if digits.len() != 2 * seed.len() {
-            return None;
-        }
-        let digit = |byte: u8| char::from(byte).to_digit(16);
-        for (byte, pair) in seed.iter_mut().zip(digits.chunks_exact(2)) {
-            *byte = (digit(pair[0])? << 4 | digit(pair[1])?) as u8;
-        }
-        Some(SecretKey::from_seed(&seed))
+        hex::decode(text.trim_ascii()).map(|seed| SecretKey::from_seed(&seed))
     }
 
     /// The key of the 64 bytes that a seed is hashed to, the form in which clients of the DHT keep secret keys and in

@@ -6,6 +6,7 @@ use crate::bencode::{self, Decoder, Raw, Value};
 use crate::hex::{self, Hex};
 use crate::item::{SALT_LIMIT_BYTES, mutable_target};
 use crate::krpc::KEY_LEN;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use std::{fmt, str::FromStr};
 use thiserror::Error;
 
@@ -123,10 +124,9 @@ impl FromStr for Magnet {
                 if digits.len() > 2 * SALT_LIMIT_BYTES {
                     return Err(MagnetError::SaltTooLong);
                 }
-                let mut read = vec![0; digits.len() / 2];
-                if !hex::decode_into(&digits, &mut read) {
-                    return Err(MagnetError::MalformedSalt);
-                }
+                let read = HEXLOWER_PERMISSIVE
+                    .decode(&digits)
+                    .map_err(|_| MagnetError::MalformedSalt)?;
                 if salt.replace(read).is_some() {
                     return Err(MagnetError::Duplicate("s"));
                 }

@@ -1,5 +1,5 @@
 use crate::SegmentsError;
-use std::fmt::Write;
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 /// Content bytes in each block of a segment but the last, which has the rest.
 pub const BLOCK_BYTES: usize = 32 << 10;
@@ -33,13 +33,8 @@ impl Segment {
 
     /// Returns the segment whose file has this name and this length. `None`: it is no segment's name.
     pub fn of_file(name: &str, bytes: u64) -> Option<Segment> {
-        let digits = name
-            .strip_prefix(PREFIX)
-            .filter(|digits| digits.len() == 64)?;
-        let mut hash = [0; 32];
-        for (place, byte) in hash.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(digits.get(2 * place..2 * place + 2)?, 16).ok()?;
-        }
+        let digits = name.strip_prefix(PREFIX)?.as_bytes();
+        let hash = HEXLOWER_PERMISSIVE.decode(digits).ok()?.try_into().ok()?;
         let blocks = bytes.saturating_sub(SEGMENT_MAGIC.len() as u64);
         let checksums = blocks.div_ceil((BLOCK_BYTES + CHECKSUM) as u64) * CHECKSUM as u64;
         let length = blocks.saturating_sub(checksums);
@@ -48,11 +43,7 @@ impl Segment {
 
     /// The name of its file.
     pub fn file_name(&self) -> String {
-        let mut name = PREFIX.to_owned();
-        for byte in self.hash {
-            let _ = write!(name, "{byte:02x}");
-        }
-        name
+        format!("{PREFIX}{}", HEXLOWER_PERMISSIVE.encode_display(&self.hash))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The blocks of a file.
 
 use bytes::Bytes;
+use holdfast_varint as varint;
 
 /// The number of entries, and the kind of the block.
 const TAIL_BYTES: usize = 5;
@@ -53,7 +54,7 @@ impl Block {
     pub fn entry(&self, index: usize) -> Option<Entry<'_>> {
         let begin = index.checked_sub(1).map_or(Some(0), |at| self.end(at))?;
         let mut rest = self.bytes.get(begin..self.end(index)?)?;
-        let (key_bytes, number) = (take_number(&mut rest)?, take_number(&mut rest)?);
+        let (key_bytes, number) = (varint::read(&mut rest)?, varint::read(&mut rest)?);
         let (key, value) = rest.split_at_checked(usize::try_from(key_bytes).ok()?)?;
         Some(Entry { key, number, value })
     }
@@ -83,8 +84,8 @@ pub(crate) struct Draft {
 
 impl Draft {
     pub fn add(&mut self, (key, number): (&[u8], u64), value: &[&[u8]]) {
-        put_number(&mut self.entries, key.len() as u64);
-        put_number(&mut self.entries, number);
+        varint::write(&mut self.entries, key.len() as u64);
+        varint::write(&mut self.entries, number);
         self.entries.extend_from_slice(key);
         for part in value {
             self.entries.extend_from_slice(part);
@@ -112,24 +113,4 @@ impl Draft {
         }
         out.push(u8::from(level > 0));
     }
-}
-
-fn put_number(out: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
-fn take_number(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(number);
-        }
-    }
-    None
 }

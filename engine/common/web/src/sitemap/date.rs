@@ -1,5 +1,7 @@
 //! Dates as sitemaps have them.
 
+use jiff::civil::Date;
+
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
@@ -69,15 +71,7 @@ pub(super) fn is_date(text: &str) -> bool {
         let follows = text.as_bytes().get(at - 1) == Some(&before);
         follows && digits(text, at..at + 2).is_some_and(|number| range.contains(&number))
     };
-    let Some((year, month)) = digits(text, 0..4).zip(digits(text, 5..7)) else {
-        return false;
-    };
-    let days = match month {
-        2 => 28 + u32::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    if year == 0 || !within(text, 5, b'-', 1..=12) || !within(text, 8, b'-', 1..=days) {
+    if leading_date(text).is_none() {
         return false;
     }
     let mut rest = &text[10..];
@@ -96,6 +90,14 @@ pub(super) fn is_date(text: &str) -> bool {
     matches!(rest, "" | "Z") || (rest.len() == 6 && has_hours && within(rest, 4, b':', 0..=59))
 }
 
+/// Parses the `YYYY-MM-DD` at the start of a text. XML Schema has no year 0.
+fn leading_date(text: &str) -> Option<Date> {
+    let date = text
+        .get(..10)
+        .filter(|date| date.split('-').map(str::len).eq([4, 2, 2]))?;
+    date.parse().ok().filter(|date: &Date| date.year() > 0)
+}
+
 fn digits(text: &str, place: std::ops::Range<usize>) -> Option<u32> {
     let all = text.as_bytes().get(place)?;
     all.iter().try_fold(0, |sum, digit| {
@@ -105,10 +107,8 @@ fn digits(text: &str, place: std::ops::Range<usize>) -> Option<u32> {
 
 /// Counts the days from the year 0 to a date that [`w3c_date`] has written.
 pub(super) fn day_number(date: &str) -> u32 {
-    let [year, month, day] = [0..4, 5..7, 8..10].map(|place| digits(date, place).unwrap_or(1));
-    let (year, month) = match month {
-        ..3 => (year.saturating_sub(1), month + 9),
-        _ => (year, month - 3),
-    };
-    year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day
+    let start = Date::constant(0, 2, 29);
+    leading_date(date).map_or(0, |date| {
+        (date.duration_since(start).as_hours() / 24) as u32
+    })
 }

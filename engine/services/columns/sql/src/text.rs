@@ -5,6 +5,7 @@ use crate::{
     time::{self, Interval},
     types::power,
 };
+use data_encoding::HEXLOWER_PERMISSIVE;
 use std::io::Write;
 
 impl Type {
@@ -147,20 +148,13 @@ fn read_bool(text: &str) -> Option<bool> {
 }
 
 pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let pairs = digits.as_bytes().chunks(2);
-    pairs
-        .map(|pair| Some((digit(&pair[0])? << 4 | digit(pair.get(1)?)?) as u8))
-        .collect()
+    HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).ok()
 }
 
 fn write_hex(bytes: &[u8], out: &mut Vec<u8>) {
-    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-    out.extend(
-        bytes
-            .iter()
-            .flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]),
-    );
+    let start = out.len();
+    out.resize(start + 2 * bytes.len(), 0);
+    HEXLOWER_PERMISSIVE.encode_mut(bytes, &mut out[start..]);
 }
 
 fn write_float(number: f64, ty: Type, out: &mut Vec<u8>) {

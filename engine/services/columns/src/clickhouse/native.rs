@@ -11,12 +11,8 @@ use holdfast_columnar::{
 };
 use std::io::BufRead;
 
-fn write_number(mut number: usize, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
+fn write_number(number: usize, out: &mut Vec<u8>) {
+    holdfast_varint::write(out, number as u64);
 }
 
 fn write_text(text: &[u8], out: &mut Vec<u8>) {

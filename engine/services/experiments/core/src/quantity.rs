@@ -7,13 +7,12 @@ use std::{borrow::Cow, fmt, str::FromStr};
 
 const SECOND: i64 = 1_000_000;
 pub(crate) const DAY: i64 = 86_400 * SECOND;
-/// The units of a span, from the longest. The first word of each is the short one, and the second is for sentences.
-const UNITS: [(i64, &[&str]); 5] = [
-    (7 * DAY, &["w", "week", "weeks"]),
-    (DAY, &["d", "day", "days"]),
-    (3_600 * SECOND, &["h", "hour", "hours", "hr", "hrs"]),
-    (60 * SECOND, &["m", "minute", "minutes", "min", "mins"]),
-    (SECOND, &["s", "second", "seconds", "sec", "secs"]),
+/// The units in which a span is written, from the longest: the symbol, the singular and the plural.
+const UNITS: [(i64, [&str; 3]); 4] = [
+    (DAY, ["d", "day", "days"]),
+    (3_600 * SECOND, ["h", "hour", "hours"]),
+    (60 * SECOND, ["m", "minute", "minutes"]),
+    (SECOND, ["s", "second", "seconds"]),
 ];
 
 /// A span of time in microseconds, written as `7d` or `90 minutes`. It has whole seconds, and at most ten years.
@@ -22,9 +21,9 @@ pub struct Span(pub i64);
 
 impl Span {
     /// Returns the number and the words of the longest unit that fits. Weeks are told as days.
-    fn whole(self) -> (i64, &'static [&'static str]) {
-        let fits = UNITS[1..].iter().find(|(size, _)| self.0 % size == 0);
-        let (size, words) = fits.unwrap_or(&UNITS[4]);
+    fn whole(self) -> (i64, [&'static str; 3]) {
+        let fits = UNITS.into_iter().find(|(size, _)| self.0 % size == 0);
+        let (size, words) = fits.unwrap_or(UNITS[3]);
         (self.0 / size, words)
     }
 }
@@ -33,12 +32,7 @@ impl FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Span, String> {
-        let lower = text.trim().to_lowercase();
-        let (number, word) = lower.split_at(lower.find(char::is_alphabetic).unwrap_or(0));
-        let unit = UNITS.iter().find(|(_, words)| words.contains(&word));
-        let seconds = unit.zip(number.trim().parse::<f64>().ok());
-        let seconds = seconds.map(|((size, _), number)| (number * (size / SECOND) as f64).round());
-        match seconds {
+        match holdfast_units::parse_seconds(text).map(f64::round) {
             Some(seconds) if (0.0..=3_660.0 * 86_400.0).contains(&seconds) => {
                 Ok(Span(seconds as i64 * SECOND))
             }
@@ -56,6 +50,7 @@ impl fmt::Display for Span {
     }
 }
 
+// Plans enter the log in this form, so it must stay one number and one unit: replicas of earlier versions reject `1h30m`.
 impl Serialize for Span {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (number, words) = self.whole();
@@ -124,5 +119,18 @@ impl JsonSchema for Share {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({"type": "number", "minimum": 0, "maximum": 1})
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_span_is_serialized_with_one_unit() {
+        for (text, json) in [("1h30m", "90m"), ("1w 1d", "8d"), ("2000ms", "2s")] {
+            let span: Span = text.parse().expect(text);
+            assert_eq!(serde_json::to_value(span).expect(text), json);
+        }
     }
 }

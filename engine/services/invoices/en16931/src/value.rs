@@ -4,6 +4,7 @@
 //! edge of a tolerance depends on which, so our rules use `f64` in the same places. Saxon, which runs the
 //! official rules, puts `-0.00` below zero in those comparisons, so a parsed zero keeps its sign.
 
+use jiff::civil::Date;
 use rust_decimal::{Decimal, RoundingStrategy};
 use std::cmp::Ordering;
 
@@ -125,21 +126,10 @@ pub(crate) fn date(text: &str) -> Option<i64> {
         return None;
     };
     let (year, month, day) = (natural(year)?, natural(&[*m1, *m2])?, natural(&[*d1, *d2])?);
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let days_in = |month| match month {
-        2 => 28 + i64::from(is_leap),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    if year == 0 || !(1..=12).contains(&month) || !(1..=days_in(month)).contains(&day) {
-        return None;
-    }
-    let past = year - 1;
-    let days = past * 365 + past / 4 - past / 100
-        + past / 400
-        + (1..month).map(days_in).sum::<i64>()
-        + day;
-    Some(days * 24 * 60 - zone_minutes(zone)?)
+    let date = Date::new(year as i16, month as i8, day as i8)
+        .ok()
+        .filter(|_| year > 0)?;
+    Some(date.duration_since(Date::ZERO).as_mins() - zone_minutes(zone)?)
 }
 
 fn zone_minutes(zone: &[u8]) -> Option<i64> {

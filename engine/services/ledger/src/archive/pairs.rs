@@ -1,5 +1,7 @@
 //! Sorted pairs in blocks that can be read alone.
 
+use holdfast_varint as varint;
+
 /// The key of a record, and the record's place. Both are positive or 0, and the key has at most 62 bits.
 pub(super) type Pair = (u64, u32);
 
@@ -28,21 +30,13 @@ impl Packer {
         }
         let (key, place) = (pair.0 - self.last.0, pair.1);
         if key == 0 {
-            self.put(u64::from(place - self.last.1) << 1);
+            varint::write(&mut self.block, u64::from(place - self.last.1) << 1);
         } else {
-            self.put(key << 1 | 1);
-            self.put(place.into());
+            varint::write(&mut self.block, key << 1 | 1);
+            varint::write(&mut self.block, place.into());
         }
         self.last = pair;
         None
-    }
-
-    fn put(&mut self, mut number: u64) {
-        while number > 0x7f {
-            self.block.push(number as u8 | 0x80);
-            number >>= 7;
-        }
-        self.block.push(number as u8);
     }
 
     /// Ends a block. No pair begins with 0, so that zeros can fill it.
@@ -61,18 +55,9 @@ impl Packer {
 pub(super) fn unpack(block: &[u8], first: Pair) -> Vec<Pair> {
     let mut pairs = Vec::with_capacity(block.len() / 4);
     pairs.push(first);
-    let (mut last, mut bytes) = (first, block.iter());
-    let mut take = || {
-        let (mut number, mut shift) = (0, 0);
-        for byte in bytes.by_ref() {
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 || shift == 63 {
-                break;
-            }
-            shift += 7;
-        }
-        number
-    };
+    let mut last = first;
+    let mut bytes = block;
+    let mut take = || varint::read(&mut bytes).unwrap_or(0);
     loop {
         let step = take();
         match (step, step & 1) {

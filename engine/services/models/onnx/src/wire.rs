@@ -1,6 +1,7 @@
 //! Reads the wire format of Protocol Buffers in place.
 
 use holdfast_tensor::Unfit;
+use holdfast_varint as varint;
 
 /// The refusal of bytes that are no whole message.
 pub fn broken() -> Unfit {
@@ -15,24 +16,12 @@ enum Field<'a> {
     Bytes(&'a [u8]),
 }
 
-fn varint(rest: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *rest.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
-}
-
 fn field<'a>(rest: &mut &'a [u8]) -> Option<(u64, Field<'a>)> {
-    let tag = varint(rest).filter(|tag| tag >> 3 != 0)?;
+    let tag = varint::read(rest).filter(|tag| tag >> 3 != 0)?;
     let length = match tag & 7 {
-        0 => return Some((tag >> 3, Field::Number(varint(rest)?))),
+        0 => return Some((tag >> 3, Field::Number(varint::read(rest)?))),
         1 => 8,
-        2 => usize::try_from(varint(rest)?).ok()?,
+        2 => usize::try_from(varint::read(rest)?).ok()?,
         5 => 4,
         _ => return None,
     };
@@ -103,7 +92,7 @@ impl<'a> Message<'a> {
                 Field::Number(value) => all.push(value as i64),
                 Field::Bytes(mut rest) => {
                     while !rest.is_empty() {
-                        all.push(varint(&mut rest).ok_or_else(broken)? as i64);
+                        all.push(varint::read(&mut rest).ok_or_else(broken)? as i64);
                     }
                 }
             }

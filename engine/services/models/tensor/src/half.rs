@@ -1,4 +1,6 @@
 //! Floats of 16 bits, which tensors hold as their bits.
+//!
+//! The `half` crate gives other bits for NaNs: it keeps their payload when it narrows, and quiets them when it widens.
 
 /// Returns the value of an IEEE 754 half-precision float.
 pub fn f16_to_f32(bits: u16) -> f32 {

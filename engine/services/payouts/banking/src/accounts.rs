@@ -1,7 +1,7 @@
 //! The numbers of accounts and banks.
 
 use crate::countries::is_country;
-use holdfast_money::text::is_invisible;
+use holdfast_money::{mod_97, text::is_invisible};
 
 /// The places of digits (`n`), letters (`a`) and either (`c`) after an IBAN's check digits. The last sign holds for the rest.
 const PATTERNS: [(&str, &str); 12] = [
@@ -54,15 +54,16 @@ pub fn iban(text: &str) -> Result<String, String> {
 /// Applies the check that all banks of a country share. `account` has the country's length and pattern.
 fn fits_national_check(country: &str, account: &[u8]) -> bool {
     match country {
-        "BE" => (mod_97(&account[..10]) + 96) % 97 + 1 == weighted(&account[10..], &[10, 1]),
+        "BE" => mod_97(account[..10].iter().copied())
+            .is_some_and(|rest| (rest + 96) % 97 + 1 == weighted(&account[10..], &[10, 1])),
         "FR" | "MC" => {
             let digit = |c: &u8| match c {
                 b'A'..=b'Z' => b"12345678912345678923456789"[usize::from(c - b'A')],
                 _ => *c,
             };
-            mod_97(&account.iter().map(digit).collect::<Vec<_>>()) == 0
+            mod_97(account.iter().map(digit)) == Some(0)
         }
-        "PT" | "SI" | "ME" | "RS" => mod_97(account) == 1,
+        "PT" | "SI" | "ME" | "RS" => mod_97(account.iter().copied()) == Some(1),
         "ES" => {
             const WEIGHTS: [u32; 10] = [1, 2, 4, 8, 5, 10, 9, 7, 3, 6];
             let digit = |digits: &[u8]| match weighted(digits, &WEIGHTS[10 - digits.len()..]) % 11 {
@@ -96,12 +97,6 @@ fn fits_national_check(country: &str, account: &[u8]) -> bool {
         "NO" => weighted(account, &[5, 4, 3, 2, 7, 6, 5, 4, 3, 2, 1]).is_multiple_of(11),
         _ => true,
     }
-}
-
-fn mod_97(digits: &[u8]) -> u32 {
-    digits
-        .iter()
-        .fold(0, |rest, c| (rest * 10 + u32::from(c - b'0')) % 97)
 }
 
 fn weighted(digits: &[u8], weights: &[u32]) -> u32 {

@@ -193,13 +193,7 @@ fn compact(text: &str) -> String {
 fn creditor_reference(text: &str) -> Option<String> {
     let start = text.trim_start().get(..2)?;
     let reference = start.eq_ignore_ascii_case("RF").then(|| compact(text))?;
-    let (head, body) = reference.split_at_checked(4)?;
-    let remainder = body.chars().chain(head.chars()).try_fold(0, |rest, c| {
-        let value = c.to_digit(36)?;
-        Some((rest * if value < 10 { 10 } else { 100 } + value) % 97)
-    })?;
-    let has_digits = head.bytes().skip(2).all(|byte| byte.is_ascii_digit());
-    (remainder == 1 && has_digits && (1..=21).contains(&body.len())).then_some(reference)
+    holdfast_money::is_creditor_reference(&reference).then_some(reference)
 }
 
 /// Replaces a character of ASCII by the nearest one in the EPC's basic Latin set.

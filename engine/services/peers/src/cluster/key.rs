@@ -1,14 +1,12 @@
 //! The key of a cluster, and the name that its item has in the DHT.
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use holdfast_kademlia::{
     Id,
     item::{SecretKey, mutable_target},
 };
 use serde::{Deserialize, Deserializer, de};
-use std::{
-    fmt::{self, Write as _},
-    str::FromStr,
-};
+use std::{fmt, str::FromStr};
 
 /// Whom to believe about where a cluster's members are: an ed25519 public key (BEP 44). Written as 64 hexadecimal
 /// digits.
@@ -30,7 +28,7 @@ impl FromStr for ClusterKey {
 
 impl fmt::Display for ClusterKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "{}", HEXLOWER_PERMISSIVE.encode_display(&self.0))
     }
 }
 
@@ -84,22 +82,14 @@ impl fmt::Debug for ClusterSecret {
 
 /// Digits of a seed, as its file has them.
 pub fn seed_digits(seed: &[u8; 32]) -> String {
-    seed.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes it");
-        text
-    })
+    HEXLOWER_PERMISSIVE.encode(seed)
 }
 
 fn digits(text: &[u8]) -> Result<[u8; 32], MalformedClusterKey> {
-    let mut bytes = [0; 32];
-    if text.len() != 2 * bytes.len() {
-        return Err(MalformedClusterKey);
-    }
-    let digit = |byte: u8| char::from(byte).to_digit(16).ok_or(MalformedClusterKey);
-    for (byte, pair) in bytes.iter_mut().zip(text.chunks_exact(2)) {
-        *byte = (digit(pair[0])? << 4 | digit(pair[1])?) as u8;
-    }
-    Ok(bytes)
+    let bytes = HEXLOWER_PERMISSIVE.decode(text).ok();
+    bytes
+        .and_then(|bytes| bytes.try_into().ok())
+        .ok_or(MalformedClusterKey)
 }
 
 /// The name of a cluster's item: its key, and a salt made of the cluster's identity. One key may serve many clusters,

@@ -4,11 +4,14 @@ use crate::{
     value::Val,
     version::Range,
 };
+use holdfast_units::rfc3339_nanos;
+use jiff::{SignedDuration, civil::DateTime};
 use semver::Version;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 use std::{borrow::Cow, net::IpAddr, sync::atomic::AtomicU64};
-use time::{OffsetDateTime, format_description::well_known::Rfc3339};
+
+const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
 /// A context in which fields are looked up as Unleash's libraries do.
 #[derive(Clone, Copy)]
@@ -35,19 +38,34 @@ impl<'c> Context<'c> {
         Some(text).filter(|text| !text.is_empty())
     }
 
-    fn now(self) -> Option<OffsetDateTime> {
+    /// The current time in nanoseconds since the epoch.
+    fn now(self) -> Option<i128> {
         match self.get("currentTime") {
             Some(text) => date(&text),
-            None => OffsetDateTime::from_unix_timestamp(i64::try_from(self.time).ok()?).ok(),
+            None => Some(i128::from(self.time) * NANOS_PER_SECOND),
         }
     }
 }
 
-fn date(text: &str) -> Option<OffsetDateTime> {
-    // A date alone is its beginning in UTC, as in JavaScript.
-    let time = OffsetDateTime::parse(text, &Rfc3339);
-    let time = time.or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
-    time.ok()
+/// Parses an RFC 3339 timestamp, with any character in place of the `T`, into nanoseconds since the epoch.
+fn date(text: &str) -> Option<i128> {
+    let (day, time) = match text.split_at_checked(10)? {
+        // A date alone is its beginning in UTC, as in JavaScript.
+        (day, "") => (day, "00:00:00Z"),
+        (day, rest) => (day, rest.get(1..)?),
+    };
+    if time.get(6..8) != Some("60") {
+        return rfc3339_nanos(&format!("{day}T{time}"));
+    }
+
+    // A leap second ends a month in UTC, and counts as its last nanosecond.
+    let before = rfc3339_nanos(&format!("{day}T{}59{}", &time[..6], &time[8..]))?;
+    let second = before.div_euclid(NANOS_PER_SECOND);
+    let utc = DateTime::constant(1970, 1, 1, 0, 0, 0, 0)
+        .checked_add(SignedDuration::from_secs(second as i64))
+        .ok()?;
+    let ends_month = utc == utc.date().last_of_month().at(23, 59, 59, 0);
+    ends_month.then_some((second + 1) * NANOS_PER_SECOND - 1)
 }
 
 /// A text, which people also write as a number, true or false.
@@ -93,7 +111,7 @@ enum Test {
     In(Vec<String>),
     Text(Part, Vec<String>, Case),
     Number(Range, f64),
-    Date(Range, OffsetDateTime),
+    Date(Range, i128),
     Version(Range, Version),
     Regex(Pattern),
     Network(Vec<Network>),
@@ -285,4 +303,29 @@ pub(super) fn is_in(address: &str, networks: &[Network]) -> bool {
             }
             _ => false,
         })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_may_have_any_separator_and_leap_seconds() {
+        let new_year = 1_483_228_800 * NANOS_PER_SECOND;
+        for (text, nanos) in [
+            ("2017-01-01", Some(new_year)),
+            ("2017-01-01 01:00:00+01:00", Some(new_year)),
+            ("2016-12-31T23:59:60.5Z", Some(new_year - 1)),
+            ("2017-01-01T00:59:60+01:00", Some(new_year - 1)),
+            (
+                "9999-12-31T23:59:59Z",
+                Some(253_402_300_799 * NANOS_PER_SECOND),
+            ),
+            ("2016-12-30T23:59:60Z", None),
+            ("2017-01-01T00:00:00", None),
+            ("2017-01-01é00:00:00Z", None),
+        ] {
+            assert_eq!(date(text), nanos, "{text}");
+        }
+    }
 }

@@ -5,6 +5,7 @@ use crate::{
     wrap::one_line,
 };
 use holdfast_invoice::{Currency, Document};
+use holdfast_money::is_creditor_reference;
 use qrcodegen::{QrCode, QrCodeEcc, QrSegment, Version};
 use std::ops::RangeInclusive;
 
@@ -46,19 +47,4 @@ fn payload(document: &Document, cents: i64) -> Option<String> {
     Some(format!(
         "BCD\n002\n1\nSCT\n{bic}\n{name}\n{iban}\nEUR{amount}\n\n{remittance}"
     ))
-}
-
-/// Returns true for a reference of ISO 11649 with correct check digits.
-fn is_creditor_reference(text: &str) -> bool {
-    let Some((head, body)) = text.split_at_checked(4) else {
-        return false;
-    };
-    let remainder = body
-        .chars()
-        .chain(head.chars())
-        .try_fold(0, |remainder, c| {
-            let digit = c.to_digit(36)?;
-            Some((remainder * if digit < 10 { 10 } else { 100 } + digit) % 97)
-        });
-    head.starts_with("RF") && (1..=21).contains(&body.len()) && remainder == Some(1)
 }
