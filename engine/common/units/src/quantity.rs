@@ -50,10 +50,14 @@ pub fn parse_seconds(text: &str) -> Option<f64> {
     }
 }
 
-/// Parses a duration as [`parse_seconds`] does. The error describes the format.
+/// Parses a duration as [`parse_seconds`] does, but rejects `M`, which may mean months. The error describes the format.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let duration =
-        parse_seconds(text).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let is_ambiguous = text
+        .split(|c: char| !c.is_alphabetic())
+        .any(|unit| unit == "M");
+    let duration = parse_seconds(text)
+        .filter(|_| !is_ambiguous)
+        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     duration.ok_or_else(|| {
         format!(
             "`{text}` is not a valid duration: write a number and one of us, ms, s, m, h, d, w, such as \"150ms\" or \"1h30m\""
@@ -166,7 +170,7 @@ mod tests {
         assert_eq!(parse_duration("150ms"), Ok(Duration::from_millis(150)));
         assert_eq!(parse_duration(" 2 m "), Ok(Duration::from_secs(120)));
         assert_eq!(parse_duration("250us"), Ok(Duration::from_micros(250)));
-        for bad in ["", "5", "ms", "5 months", "-1s", "1..5s", "1e400s"] {
+        for bad in ["", "5", "ms", "5 months", "6M", "-1s", "1..5s", "1e400s"] {
             assert!(parse_duration(bad).is_err(), "{bad}");
         }
         assert_eq!(parse_bytes("64MiB"), Ok(64 << 20));
