@@ -51,6 +51,7 @@ class Workspace:
         self.definitions: dict[Name, Item] = {}
         self.references: dict[tuple[str, int], tuple[str, str]] = {}
         self.names: dict[Item, str] = {}  # The one path by which signatures refer to each importable type.
+        self.crates = {file.stem for file in directory.glob("*.json")}
         for file in sorted(directory.glob("*.json")):
             try:
                 self.load(json.loads(file.read_bytes()))
@@ -68,8 +69,14 @@ class Workspace:
             self.references[crate, int(id)] = "::".join(summary["path"]), summary["kind"]
         for raw in document["index"].values():
             kind, body = untag(raw["inner"])
-            if raw["crate_id"] != 0 or (kind == "impl" and body["blanket_impl"]):
+            if raw["crate_id"] != 0:
                 continue
+            if kind == "impl" and body["blanket_impl"]:
+                trait, _ = self.references.get((crate, body["trait"]["id"]), ("", ""))
+                if trait.split("::")[0] not in self.crates:
+                    continue
+                # rustdoc lists it only for the types that satisfy its bounds.
+                body["generics"] = {"params": [], "where_predicates": []}
             path, _ = self.references.get((crate, raw["id"]), ("", ""))
             public, non_exhaustive = raw["visibility"] == "public", "non_exhaustive" in raw["attrs"]
             self.items[crate, raw["id"]] = item = Item(crate, raw["name"], kind, path, body, public, non_exhaustive)

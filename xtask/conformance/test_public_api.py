@@ -36,6 +36,10 @@ COMPATIBLE = [
     ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
     ("pub struct S(u8);", "pub struct S { pub a: u8, b: std::sync::Mutex<u8> }"),
     ("pub trait T {}", "pub trait T { fn f(&self) {} }"),
+    (
+        "pub trait T {} pub struct S; impl T for S {}",
+        "pub trait T {} pub trait U {} impl<X: U> T for X {} pub struct S; impl U for S {}",
+    ),
     ("mod m { pub struct S; impl S { pub fn f() {} } }", ""),
 ]
 INCOMPATIBLE = [

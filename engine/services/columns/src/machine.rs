@@ -3,17 +3,15 @@
 use bytes::Bytes;
 use holdfast_columnar::{DiskFiles, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
-use holdfast_replica::{
-    DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles,
-};
-use holdfast_segments::{SegmentsError, Version, noted_damage};
+use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
+use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
 use std::{path::Path, sync::Arc};
 use tokio::sync::watch;
 
 /// Changes whenever the tables do, so that their upkeep looks at them again.
 pub type Due = watch::Receiver<()>;
 
-/// All tables of a node. The log keeps what came after the last [`persist`](DiskMachine::persist).
+/// All tables of a node. The log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Tables {
     /// The tables themselves.
     pub store: Store,
@@ -72,12 +70,20 @@ impl Tables {
     }
 }
 
-impl DiskMachine for Tables {
-    fn applied(&self) -> u64 {
+impl SegmentMachine for Tables {
+    fn files(&self) -> &SegmentFiles {
+        &self.files
+    }
+
+    fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
+        (self.store.segments(), &mut self.held)
+    }
+
+    fn last_applied(&self) -> u64 {
         self.store.applied()
     }
 
-    fn apply(
+    fn apply_batch(
         &mut self,
         disk: &mut dyn Disk,
         _: UnixTime,
@@ -100,46 +106,12 @@ impl DiskMachine for Tables {
         commands.iter().map(apply).collect()
     }
 
-    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+    fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError> {
         self.changed.send_replace(());
         self.work(disk, Store::save)
     }
 
-    fn hold(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        Ok(self
-            .files
-            .hold(self.held.insert(self.store.segments().current())))
-    }
-
-    fn pin(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        Ok(self.files.pin(self.store.segments().current()))
-    }
-
-    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
-        self.held = None;
-        self.store.segments().let_go(disk);
-        Ok(())
-    }
-
-    fn replace(
-        &mut self,
-        disk: &mut dyn Disk,
-        _: UnixTime,
-        source: &Path,
-    ) -> Result<(), DiskMachineError> {
-        self.held = None;
+    fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError> {
         self.changed.send_replace(());
         let files = self.files.clone();
         self.work(disk, |store, disk| {
@@ -149,15 +121,7 @@ impl DiskMachine for Tables {
         })
     }
 
-    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
-        Some(Arc::new(self.files.clone()))
-    }
-
-    fn damage(&self) -> Option<String> {
-        self.files.damage.get().cloned()
-    }
-
-    fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+    fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, DiskMachineError> {
         let directory = self.files.directory.clone();
         self.work(disk, |store, disk| {
             let mut files = DiskFiles::new(disk, &directory);
@@ -167,13 +131,5 @@ impl DiskMachine for Tables {
                     .unwrap_or_else(|| std::io::Error::other(error).into())
             })
         })
-    }
-
-    fn close(
-        mut self: Box<Self>,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-    ) -> Result<(), DiskMachineError> {
-        self.persist(disk, now)
     }
 }

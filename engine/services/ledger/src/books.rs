@@ -11,10 +11,8 @@ use holdfast_ledger::{
     Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, Transfer, TransferStatus,
 };
 use holdfast_raft::Index;
-use holdfast_replica::{
-    DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles,
-};
-use holdfast_segments::{Options, SegmentsError, Version, noted_damage};
+use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
+use holdfast_segments::{Options, Segments, SegmentsError, Version, noted_damage};
 use std::{
     io::{self, Read, Write},
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
@@ -56,10 +54,10 @@ impl BooksOptions {
     }
 }
 
-/// A ledger and its clients' sessions, as the [`DiskMachine`] of a Raft group.
+/// A ledger and its clients' sessions, as the [`SegmentMachine`] of a Raft group.
 ///
 /// Accounts, open reservations and the newest records are in memory. All others are on the disk, where nothing is ever changed. The
-/// log keeps what came after the last [`persist`](DiskMachine::persist).
+/// log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Books {
     /// `None` only while somebody works with it. Its history is the newest part, the others are in the archive.
     ledger: Option<Ledger<Memory>>,
@@ -320,12 +318,20 @@ fn read(applied: Index, source: &mut dyn Read) -> Result<State, String> {
     })
 }
 
-impl DiskMachine for Books {
-    fn applied(&self) -> Index {
+impl SegmentMachine for Books {
+    fn files(&self) -> &SegmentFiles {
+        &self.files
+    }
+
+    fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
+        (self.archive.segments(), &mut self.held)
+    }
+
+    fn last_applied(&self) -> Index {
         self.applied
     }
 
-    fn apply(
+    fn apply_batch(
         &mut self,
         disk: &mut dyn Disk,
         now: UnixTime,
@@ -343,7 +349,7 @@ impl DiskMachine for Books {
         Ok(answers)
     }
 
-    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+    fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError> {
         if self.persisted == self.applied {
             return Ok(());
         }
@@ -362,40 +368,7 @@ impl DiskMachine for Books {
         Ok(())
     }
 
-    fn hold(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        let version = self.held.insert(self.archive.current());
-        Ok(self.files.hold(version))
-    }
-
-    fn pin(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        Ok(self.files.pin(self.archive.current()))
-    }
-
-    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
-        self.held = None;
-        self.archive.let_go(disk);
-        Ok(())
-    }
-
-    fn replace(
-        &mut self,
-        disk: &mut dyn Disk,
-        _: UnixTime,
-        source: &Path,
-    ) -> Result<(), DiskMachineError> {
-        self.held = None;
+    fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError> {
         let replaced = (|| {
             let state = self.archive.replace(disk, &self.files, source, read)?;
             disk.remove(source)?;
@@ -406,29 +379,14 @@ impl DiskMachine for Books {
         Ok(())
     }
 
-    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
-        Some(Arc::new(self.files.clone()))
-    }
-
-    fn damage(&self) -> Option<String> {
-        self.files.damage.get().cloned()
-    }
-
-    fn content_hash(&mut self, _: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+    fn digest(&mut self, _: &mut dyn Disk) -> Result<u64, DiskMachineError> {
         let sessions = postcard::to_stdvec(&self.sessions).expect("sessions encode");
         let sum = crate::frame::checksum(&sessions);
         Ok(self.in_memory().digest() ^ (sum as u64))
     }
 
-    fn close(
-        mut self: Box<Self>,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-    ) -> Result<(), DiskMachineError> {
-        let persisted = self.persist(disk, now);
-        self.held = None;
+    fn close_files(mut self: Box<Self>, disk: &mut dyn Disk) {
         self.archive.close(disk);
-        persisted
     }
 }
 

@@ -5,10 +5,10 @@ use bytes::Bytes;
 use holdfast_fulltext::{Command, Error, ErrorKind, ExtendedCommand, Store, StoreOptions};
 use holdfast_host::{Disk, UnixTime};
 use holdfast_replica::{
-    Consistency, DiskAccess, DiskCommand, DiskHandle, DiskMachine, DiskMachineError, HeldFile,
-    RequestError, SegmentFiles, SharedFiles,
+    Consistency, DiskAccess, DiskCommand, DiskHandle, DiskMachineError, RequestError, SegmentFiles,
+    SegmentMachine,
 };
-use holdfast_segments::{SegmentsError, Version, noted_damage};
+use holdfast_segments::{Segments, SegmentsError, Version, noted_damage};
 use std::{any::Any, path::Path, sync::Arc};
 use tokio::sync::watch;
 
@@ -21,7 +21,7 @@ pub struct IndexesOptions {
     pub mends: bool,
 }
 
-/// All indexes of a node. The log keeps what came after the last [`persist`](DiskMachine::persist).
+/// All indexes of a node. The log keeps what came after the last [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Indexes {
     store: Store,
     files: SegmentFiles,
@@ -167,12 +167,20 @@ fn apply(store: &mut Store, disk: &mut dyn Disk, command: &DiskCommand) -> Resul
     }
 }
 
-impl DiskMachine for Indexes {
-    fn applied(&self) -> u64 {
+impl SegmentMachine for Indexes {
+    fn files(&self) -> &SegmentFiles {
+        &self.files
+    }
+
+    fn segments(&mut self) -> (&mut Segments, &mut Option<Version>) {
+        (self.store.segments(), &mut self.held)
+    }
+
+    fn last_applied(&self) -> u64 {
         self.store.applied()
     }
 
-    fn apply(
+    fn apply_batch(
         &mut self,
         disk: &mut dyn Disk,
         _: UnixTime,
@@ -187,45 +195,11 @@ impl DiskMachine for Indexes {
         .map_err(fatal)
     }
 
-    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+    fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError> {
         self.work(disk, Store::save).map_err(fatal)
     }
 
-    fn hold(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        Ok(self
-            .files
-            .hold(self.held.insert(self.store.segments().current())))
-    }
-
-    fn pin(
-        &mut self,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-        _: &Path,
-    ) -> Result<HeldFile, DiskMachineError> {
-        self.persist(disk, now)?;
-        Ok(self.files.pin(self.store.segments().current()))
-    }
-
-    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
-        self.held = None;
-        self.store.segments().let_go(disk);
-        Ok(())
-    }
-
-    fn replace(
-        &mut self,
-        disk: &mut dyn Disk,
-        _: UnixTime,
-        source: &Path,
-    ) -> Result<(), DiskMachineError> {
-        self.held = None;
+    fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError> {
         let files = self.files.clone();
         let replaced = self.work(disk, |store, disk| {
             let saved = files.receive(disk, store.segments(), source)?;
@@ -235,25 +209,11 @@ impl DiskMachine for Indexes {
         replaced.map_err(fatal)
     }
 
-    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
-        Some(Arc::new(self.files.clone()))
-    }
-
-    fn damage(&self) -> Option<String> {
-        self.files.damage.get().cloned()
-    }
-
-    fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+    fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, DiskMachineError> {
         self.work(disk, Store::digest).map_err(fatal)
     }
 
-    fn close(
-        mut self: Box<Self>,
-        disk: &mut dyn Disk,
-        now: UnixTime,
-    ) -> Result<(), DiskMachineError> {
-        let persisted = self.persist(disk, now);
+    fn close_files(self: Box<Self>, disk: &mut dyn Disk) {
         self.store.close(disk);
-        persisted
     }
 }

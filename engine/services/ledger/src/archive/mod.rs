@@ -14,7 +14,7 @@ use holdfast_host::Disk;
 use holdfast_ledger::Memory;
 use holdfast_raft::Index;
 use holdfast_replica::SegmentFiles;
-use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Version, Writer};
+use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Writer};
 use merge::{JOINED, Merge};
 use part::{LastPage, Part, PartInfo};
 use run::{Builder, Kind, Run, RunInfo};
@@ -229,14 +229,8 @@ impl Archive {
         Ok(())
     }
 
-    /// The version that was committed last.
-    pub fn current(&self) -> Version {
-        self.segments.current()
-    }
-
-    /// Removes files that were held and are not needed any more.
-    pub fn let_go(&mut self, disk: &mut dyn Disk) {
-        self.segments.let_go(disk);
+    pub fn segments(&mut self) -> &mut Segments {
+        &mut self.segments
     }
 
     /// Gives up everything for what is in the file, which another replica held, and returns the state in it.

@@ -1,0 +1,122 @@
+//! The part that all disk machines on immutable segments share.
+
+use crate::{DiskCommand, DiskMachine, DiskMachineError, HeldFile, SegmentFiles, SharedFiles};
+use bytes::Bytes;
+use holdfast_host::{Disk, UnixTime};
+use holdfast_raft::Index;
+use holdfast_segments::{Segments, Version};
+use std::{any::Any, path::Path, sync::Arc};
+
+/// A [`DiskMachine`] whose state is a set of segments. Snapshots and backups share its files instead of copying them.
+pub trait SegmentMachine: Any + Send {
+    /// Describes the files to the replica.
+    fn files(&self) -> &SegmentFiles;
+
+    /// Returns the segments, and the slot that keeps a version alive while it is sent to another member.
+    fn segments(&mut self) -> (&mut Segments, &mut Option<Version>);
+
+    /// See [`DiskMachine::applied`].
+    fn last_applied(&self) -> Index;
+
+    /// See [`DiskMachine::apply`].
+    fn apply_batch(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        commands: &[DiskCommand],
+    ) -> Result<Vec<Bytes>, DiskMachineError>;
+
+    /// Commits a version with everything that was applied.
+    fn save(&mut self, disk: &mut dyn Disk) -> Result<(), DiskMachineError>;
+
+    /// Replaces the state with a file that another member has held, and removes that file.
+    fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError>;
+
+    /// See [`DiskMachine::content_hash`].
+    fn digest(&mut self, disk: &mut dyn Disk) -> Result<u64, DiskMachineError>;
+
+    /// Closes open files, after the last [`save`](Self::save).
+    fn close_files(self: Box<Self>, _disk: &mut dyn Disk) {}
+}
+
+impl<M: SegmentMachine> DiskMachine for M {
+    fn applied(&self) -> Index {
+        self.last_applied()
+    }
+
+    fn apply(
+        &mut self,
+        disk: &mut dyn Disk,
+        now: UnixTime,
+        commands: &[DiskCommand],
+    ) -> Result<Vec<Bytes>, DiskMachineError> {
+        self.apply_batch(disk, now, commands)
+    }
+
+    fn persist(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        self.save(disk)
+    }
+
+    fn hold(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.save(disk)?;
+        let files = self.files().clone();
+        let (segments, held) = self.segments();
+        Ok(files.hold(held.insert(segments.current())))
+    }
+
+    fn pin(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        _: &Path,
+    ) -> Result<HeldFile, DiskMachineError> {
+        self.save(disk)?;
+        let version = self.segments().0.current();
+        Ok(self.files().pin(version))
+    }
+
+    fn release(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<(), DiskMachineError> {
+        let (segments, held) = self.segments();
+        *held = None;
+        segments.let_go(disk);
+        Ok(())
+    }
+
+    fn replace(
+        &mut self,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+        source: &Path,
+    ) -> Result<(), DiskMachineError> {
+        *self.segments().1 = None;
+        self.install(disk, source)
+    }
+
+    fn shared_files(&self) -> Option<Arc<dyn SharedFiles>> {
+        Some(Arc::new(self.files().clone()))
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.files().damage.get().cloned()
+    }
+
+    fn content_hash(&mut self, disk: &mut dyn Disk, _: UnixTime) -> Result<u64, DiskMachineError> {
+        self.digest(disk)
+    }
+
+    fn close(
+        mut self: Box<Self>,
+        disk: &mut dyn Disk,
+        _: UnixTime,
+    ) -> Result<(), DiskMachineError> {
+        let saved = self.save(disk);
+        *self.segments().1 = None;
+        self.close_files(disk);
+        saved
+    }
+}
