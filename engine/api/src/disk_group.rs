@@ -26,6 +26,12 @@ impl DiskGroup {
         self.0.borrow().clone()?.ok()
     }
 
+    /// Waits until the group has begun. Returns `None` if it cannot be used.
+    pub async fn started(&self) -> Option<DiskHandle> {
+        self.0.clone().wait_for(Option::is_some).await.ok()?;
+        self.begun()
+    }
+
     /// Waits until the group has begun and has a leader.
     ///
     /// # Errors

@@ -1,6 +1,9 @@
 use super::{Connection, Failure, finish, print_json};
 use clap::Args;
-use holdfast_client::{Client, ClientError, wire::StatusReply};
+use holdfast_client::{
+    Client, ClientError,
+    wire::{NodeStatus, StatusReply},
+};
 use holdfast_host::Host;
 use std::{
     io::{self, Write},
@@ -19,6 +22,9 @@ pub struct Status {
     /// Fail if a node has an alarm
     #[arg(long)]
     healthy: bool,
+    /// List all background tasks with their last results, not only those that keep failing
+    #[arg(long)]
+    tasks: bool,
 }
 
 /// Asks every endpoint once; fails when one does not answer.
@@ -37,16 +43,18 @@ pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode
     let mut answers = Vec::new();
     for endpoint in client.endpoints() {
         let answer = if status.digest {
-            client.status_with_digest(endpoint).await
+            client.node_status_with_digest(endpoint).await
         } else {
-            client.status(endpoint).await
+            client.node_status(endpoint).await
         };
         answers.push((endpoint.clone(), answer));
     }
     let printed = if connection.json {
         print_as_json(&answers)
     } else {
-        print_table(&answers).and_then(|()| print_alarms(&answers))
+        print_table(&answers)
+            .and_then(|()| status.print_tasks(&answers))
+            .and_then(|()| print_alarms(&answers))
     };
     if let Err(error) = printed {
         return finish(Err(Failure::Io(error)));
@@ -55,13 +63,46 @@ pub async fn run(host: Host, status: Status, connection: Connection) -> ExitCode
 }
 
 impl Status {
+    fn print_tasks(&self, answers: &Answers) -> io::Result<()> {
+        let header = ["TASK", "NODE", "STATE", "RUNS", "LAST RUN", "RESULT"];
+        let mut rows = vec![header.map(str::to_owned)];
+        for node in nodes(answers) {
+            // One failure is normal during an election.
+            for task in node
+                .tasks
+                .iter()
+                .filter(|task| self.tasks || task.failures > 1)
+            {
+                let ago = |millis| format!("{:.1}s ago", millis as f64 / 1000.0);
+                rows.push([
+                    task.name.clone(),
+                    node.status.node.to_string(),
+                    task.state.clone(),
+                    task.runs.to_string(),
+                    task.last_run_ms.map_or("-".to_owned(), ago),
+                    match &task.error {
+                        Some(error) => format!("failed {} in a row: {error}", task.failures),
+                        None if task.runs == 0 || task.state == "standby" => "-".to_owned(),
+                        None => "ok".to_owned(),
+                    },
+                ]);
+            }
+        }
+
+        if rows.len() == 1 {
+            return Ok(());
+        }
+        writeln!(io::stdout())?;
+        print_rows(&rows)
+    }
+
     fn judge(
         &self,
-        answers: Vec<(String, Result<StatusReply, ClientError>)>,
+        answers: Vec<(String, Result<NodeStatus, ClientError>)>,
     ) -> Result<(), Failure> {
         let all: Vec<StatusReply> = answers
             .into_iter()
-            .map(|(_, answer)| answer)
+            .map(|(_, answer)| answer.map(|node| node.status))
             .collect::<Result<_, _>>()?;
         // A cluster that has always had one member has no mark.
         let is_alone = |status: &StatusReply| status.members.len() == 1 && status.leader.is_some();
@@ -93,7 +134,13 @@ impl Status {
     }
 }
 
-type Answers = [(String, Result<StatusReply, ClientError>)];
+type Answers = [(String, Result<NodeStatus, ClientError>)];
+
+fn nodes(answers: &Answers) -> impl Iterator<Item = &NodeStatus> {
+    answers
+        .iter()
+        .filter_map(|(_, answer)| answer.as_ref().ok())
+}
 
 fn print_as_json(answers: &Answers) -> io::Result<()> {
     for (endpoint, answer) in answers {
@@ -115,7 +162,7 @@ fn print_table(answers: &Answers) -> io::Result<()> {
     let mut rows = vec![header.map(str::to_owned)];
     for (endpoint, answer) in answers {
         let status = match answer {
-            Ok(status) => status,
+            Ok(node) => &node.status,
             Err(error) => {
                 let mut row = [const { String::new() }; 10];
                 row[0].clone_from(endpoint);
@@ -146,9 +193,8 @@ fn print_table(answers: &Answers) -> io::Result<()> {
         ]);
     }
     print_rows(&rows)?;
-    let groups: Vec<_> = answers
-        .iter()
-        .filter_map(|(_, answer)| answer.as_ref().ok())
+    let groups: Vec<_> = nodes(answers)
+        .map(|node| &node.status)
         .flat_map(|status| status.groups.iter().map(|group| (status.node, group)))
         .collect();
     if groups.is_empty() {
@@ -181,10 +227,7 @@ fn print_table(answers: &Answers) -> io::Result<()> {
 }
 
 fn print_alarms(answers: &Answers) -> io::Result<()> {
-    for status in answers
-        .iter()
-        .filter_map(|(_, answer)| answer.as_ref().ok())
-    {
+    for status in nodes(answers).map(|node| &node.status) {
         for alarm in &status.alarms {
             writeln!(
                 io::stdout(),

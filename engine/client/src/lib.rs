@@ -18,8 +18,8 @@ pub use holdfast_api::client::{
 };
 
 use crate::wire::{
-    CompactReply, CompactRequest, Consistency, DeleteReply, GetReply, KeySet, PutReply, RangeReply,
-    StatusReply, TransferRequest, TxnReply, TxnRequest,
+    CompactReply, CompactRequest, Consistency, DeleteReply, GetReply, KeySet, NodeStatus, PutReply,
+    RangeReply, StatusReply, TransferRequest, TxnReply, TxnRequest,
 };
 use bytes::Bytes;
 use holdfast_api::{
@@ -271,6 +271,16 @@ impl Client {
 
     /// The same with a digest of the whole replicated state, which takes time in proportion to it.
     pub async fn status_with_digest(&self, endpoint: &str) -> Result<StatusReply, ClientError> {
+        self.ask_one(endpoint, "/v1/status?digest=true").await
+    }
+
+    /// Like [`status`](Self::status), with the node's background tasks.
+    pub async fn node_status(&self, endpoint: &str) -> Result<NodeStatus, ClientError> {
+        self.ask_one(endpoint, "/v1/status").await
+    }
+
+    /// Like [`status_with_digest`](Self::status_with_digest), with the node's background tasks.
+    pub async fn node_status_with_digest(&self, endpoint: &str) -> Result<NodeStatus, ClientError> {
         self.ask_one(endpoint, "/v1/status?digest=true").await
     }
 

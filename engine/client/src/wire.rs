@@ -18,5 +18,7 @@ pub mod keys {
 
 pub use holdfast_api::{Consistency, Value};
 pub use holdfast_blobs_server::wire as blobs;
-pub use holdfast_cluster::wire::{Alarm, GroupReply, StatusReply, TransferRequest, cluster};
+pub use holdfast_cluster::wire::{
+    Alarm, GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest, cluster,
+};
 pub use holdfast_kv::api::types::*;

@@ -6,7 +6,7 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_replica::{
     Cluster, Consistency, Extras, GroupConfig, MemberRole, ReplicaHandle, RequestError, Settings,
-    StartError, StateMachine, Status,
+    StartError, StateMachine, Status, tasks::TaskStatus,
 };
 use std::{
     collections::BTreeMap,
@@ -63,6 +63,7 @@ trait Group: Send + Sync {
         consistency: Consistency,
         spare: PathBuf,
     ) -> BoxFuture<'_, Result<Taken, Problem>>;
+    fn tasks(&self) -> Vec<TaskStatus>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -77,6 +78,10 @@ impl<S: StateMachine> Group for ReplicaHandle<S> {
         spare: PathBuf,
     ) -> BoxFuture<'_, Result<Taken, Problem>> {
         Box::pin(async move { Ok(Taken::of(self, consistency, spare).await?.0) })
+    }
+
+    fn tasks(&self) -> Vec<TaskStatus> {
+        self.disk().tasks()
     }
 
     fn shutdown(&self) -> BoxFuture<'_, ()> {
@@ -99,6 +104,14 @@ impl Groups {
             }
         }
         known
+    }
+
+    /// Returns the background tasks of all groups.
+    pub(crate) fn tasks(&self) -> Vec<TaskStatus> {
+        self.lock()
+            .values()
+            .flat_map(|group| group.tasks())
+            .collect()
     }
 
     /// Takes the data of a group for a backup. `None`: the node is not to have this group.

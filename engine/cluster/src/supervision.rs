@@ -3,19 +3,18 @@
 use holdfast_host::{BoxFuture, Host};
 use std::convert::Infallible;
 
-/// Runs an endless task of a service until the service stops.
+/// Runs a task of a service until it ends or the service stops. Never completes.
 pub async fn run_task(
     host: &Host,
     service: &str,
     name: &str,
     task: BoxFuture<'_, ()>,
 ) -> Infallible {
-    let Some(supervisor) = host.supervisor() else {
-        task.await;
-        unreachable!("task `{name}` has no end");
-    };
-    // The supervisor has recorded the panic.
-    let _ = supervisor.run(service, name, task).await;
+    match host.supervisor() {
+        // The supervisor records a panic.
+        Some(supervisor) => drop(supervisor.run(service, name, task).await),
+        None => task.await,
+    }
     std::future::pending().await
 }
 

@@ -3,7 +3,7 @@
 pub mod cluster;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use std::collections::BTreeMap;
 
 /// Answers `/v1/status`.
@@ -66,6 +66,51 @@ pub struct StatusReply {
     /// The alarms that are raised now.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
+}
+
+/// The whole response of `/v1/status`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "StatusReply")]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// The node and its replicas.
+    #[serde(flatten)]
+    pub status: StatusReply,
+    /// The background tasks of the services.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tasks: Vec<TaskReply>,
+}
+
+// A derived implementation cannot read the numeric keys of `members` through `flatten`.
+impl<'de> Deserialize<'de> for NodeStatus {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<NodeStatus, D::Error> {
+        let json = serde_json::Value::deserialize(deserializer)?;
+        let tasks = Option::deserialize(&json["tasks"]).map_err(D::Error::custom)?;
+        Ok(NodeStatus {
+            status: StatusReply::deserialize(&json).map_err(D::Error::custom)?,
+            tasks: tasks.unwrap_or_default(),
+        })
+    }
+}
+
+/// The state and last result of a background task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct TaskReply {
+    /// Its name, such as `invoices-scheduler`.
+    pub name: String,
+    /// `running`, `idle`, or `standby` while another member leads.
+    pub state: String,
+    /// The number of completed runs since the node started.
+    pub runs: u64,
+    /// The time since the last run ended, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_run_ms: Option<u64>,
+    /// The number of runs in a row that have failed.
+    pub failures: u32,
+    /// The error of the last run, if it failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// Something that is wrong with a node or its cluster. It ends by itself when its cause does.

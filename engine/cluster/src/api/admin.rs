@@ -1,12 +1,12 @@
 use super::{Call, Problem, ProblemKind, State, json_reply, json_response};
 use crate::{
     groups,
-    wire::{GroupReply, StatusReply, TransferRequest},
+    wire::{GroupReply, NodeStatus, StatusReply, TaskReply, TransferRequest},
 };
 use holdfast_api::{Query, ReplyBody, backend::unread, openapi};
 use holdfast_kv::Kv;
 use holdfast_raft::Role;
-use holdfast_replica::{Consistency, DiskMachine, RequestError};
+use holdfast_replica::{Consistency, DiskMachine, RequestError, tasks::TaskState};
 use http::{HeaderValue, Response, StatusCode, header};
 
 impl State {
@@ -30,7 +30,7 @@ impl State {
             None => None,
         };
         let birth = self.replica.disk().standing().borrow().birth;
-        Ok(json_reply(&StatusReply {
+        let status = StatusReply {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.about.cluster.clone(),
             cluster_id: format!("{:016x}", self.about.cluster_id),
@@ -61,7 +61,30 @@ impl State {
             },
             bytes: store.size().bytes,
             alarms: self.upkeep.read(None).await.alarms(),
-        }))
+        };
+        let tasks = self.task_replies();
+        Ok(json_reply(&NodeStatus { status, tasks }))
+    }
+
+    fn task_replies(&self) -> Vec<TaskReply> {
+        let mut tasks = [self.replica.disk().tasks(), self.groups.tasks()].concat();
+        tasks.sort_by(|one, other| one.name.cmp(&other.name));
+
+        let now = self.host.now();
+        let replies = tasks.into_iter().map(|task| TaskReply {
+            name: task.name,
+            state: match task.state {
+                TaskState::Standby => "standby",
+                TaskState::Running => "running",
+                _ => "idle",
+            }
+            .to_owned(),
+            runs: task.runs,
+            last_run_ms: task.last_run.map(|end| now.since(end).as_millis() as u64),
+            failures: task.failures,
+            error: task.error,
+        });
+        replies.collect()
     }
 
     async fn group_replies(&self) -> Vec<GroupReply> {

@@ -4,7 +4,7 @@ use super::state;
 use crate::{
     api::console,
     wire::{
-        StatusReply, TransferRequest,
+        NodeStatus, TransferRequest,
         cluster::{ClusterReply, MemberRequest},
     },
 };
@@ -117,7 +117,7 @@ const STATUS: Operation = Operation {
         "Include a hash over the replicated state: replicas that applied the same entries have the same.",
     )],
     request: None,
-    reply: Reply::json::<StatusReply>("What the node says of itself."),
+    reply: Reply::json::<NodeStatus>("What the node says of itself."),
     refusals: &[MUTE],
     run: |call| Box::pin(state(&call).status(call)),
 };

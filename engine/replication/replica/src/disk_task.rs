@@ -72,6 +72,7 @@ pub struct DiskHandle {
     pub(crate) standing: watch::Receiver<Standing>,
     /// True if the panic of a call continues in its caller, and not in the machine's task.
     pub(crate) contains_panics: bool,
+    pub(crate) tasks: crate::tasks::Registry,
 }
 
 impl DiskHandle {

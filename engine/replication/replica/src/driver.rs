@@ -448,6 +448,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 contains_panics,
                 requests: disk_requests,
                 standing,
+                tasks: Default::default(),
             },
             applied,
             failed,

@@ -37,6 +37,7 @@ mod state_machine;
 mod status;
 mod storage;
 mod store;
+pub mod tasks;
 mod timings;
 mod transfer;
 mod transport;

@@ -87,6 +87,11 @@ impl TablesHandle {
         self
     }
 
+    /// Returns the replica that holds the tables.
+    pub fn replica(&self) -> &DiskHandle {
+        &self.disk
+    }
+
     /// Checks that the programs of all members have a data version. Once a command has needed it, that is in the tables.
     ///
     /// # Errors

@@ -4,14 +4,17 @@ mod agenda;
 mod lease;
 
 use crate::{
-    Effect, End, Mutant, Reader, TablesHandle,
+    CallError, Effect, End, Mutant, Reader, TablesHandle,
     call::{Call, Reply, Settled},
     outbox,
 };
 pub use agenda::OutboxBounds;
 use agenda::{Agenda, Due};
 use holdfast_host::{BoxFuture, Host, Moment, TaskHandle};
-use holdfast_replica::{Consistency, Standing};
+use holdfast_replica::{
+    Consistency, Standing,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use lease::{Contender, Held};
 use rand_chacha::rand_core::RngCore;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -23,8 +26,9 @@ const RESULTS_AT_ONCE: usize = 128;
 const RESULT_BYTES_AT_ONCE: usize = 512 << 10;
 /// Batches of results proposed before the outcome of the first is known.
 const BATCHES_UNDER_WAY: usize = 4;
-/// Pause after something failed that should not have.
-const PAUSE: Duration = Duration::from_millis(50);
+/// The shortest and the longest delay after an error.
+const MIN_BACKOFF: Duration = Duration::from_millis(50);
+const MAX_BACKOFF: Duration = Duration::from_millis(400);
 
 /// Performs outside effects of one service.
 pub trait Performer: Send + Sync + 'static {
@@ -84,7 +88,14 @@ impl Pool {
         settings: PoolSettings,
     ) -> Pool {
         let mut rng = host.rng("outbox");
+        let replica = tables.replica().clone();
+        let schedule = Schedule::on_leader(performer.service(), settings.lease)
+            .instance("outbox")
+            .woken_by(tables.changed(), Duration::ZERO)
+            .backoff(MIN_BACKOFF, MAX_BACKOFF)
+            .uncancellable();
         let worker = Worker {
+            contender: Contender::default(),
             host: host.clone(),
             // Not zero, which is nobody.
             holder: rng.next_u64() | 1,
@@ -95,7 +106,7 @@ impl Pool {
             settings,
         };
         Pool {
-            task: host.spawn(worker.service, worker.run()),
+            task: schedule.spawn(host, &replica, worker),
         }
     }
 }
@@ -109,6 +120,7 @@ impl Drop for Pool {
 struct Worker {
     host: Host,
     holder: u64,
+    contender: Contender,
     service: &'static str,
     tables: TablesHandle,
     standing: watch::Receiver<Standing>,
@@ -131,42 +143,32 @@ enum Event {
     Renewed { asked: Moment, reply: Option<Reply> },
 }
 
-impl Worker {
-    async fn run(mut self) {
-        let mut contender = Contender::default();
-        let mut changed = self.tables.changed();
-        loop {
-            if self
-                .standing
-                .wait_for(|standing| standing.leads)
-                .await
-                .is_err()
-            {
-                return;
-            }
-            changed.mark_unchanged();
-            match self.contend(&mut contender).await {
-                Some(held) => {
-                    tracing::debug!(service = self.service, epoch = held.epoch, "lease taken");
-                    self.performer.takes_over();
-                    let epoch = held.epoch;
-                    self.hold(held).await;
-                    // So that the next one need not wait; if this is lost, it waits.
-                    let service = self.service.to_owned();
-                    let release = Call::Release { service, epoch };
-                    let released = self.tables.call(&release);
-                    let _ = self.host.timeout(self.settings.lease, released).await;
-                }
-                None => {
-                    let pause = contender.pause(self.host.now(), &self.settings);
-                    let _ = self.host.timeout(pause, changed.changed()).await;
-                }
-            }
-        }
-    }
+impl Task for Worker {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let Some(held) = self.contend().await? else {
+                let pause = self.contender.pause(self.host.now(), &self.settings);
+                return Ok(Next::Within(pause));
+            };
+            let epoch = held.epoch;
+            tracing::debug!(service = self.service, epoch, "lease taken");
+            self.performer.takes_over();
+            let result = self.hold(held).await;
 
+            // If the release is lost, the next holder waits for the lease to expire.
+            let service = self.service.to_owned();
+            let release = Call::Release { service, epoch };
+            let released = self.tables.call(&release);
+            let _ = self.host.timeout(self.settings.lease, released).await;
+            result?;
+            Ok(Next::Now)
+        })
+    }
+}
+
+impl Worker {
     /// Tries to get the lease, if there is anything to do and the holder has been silent for long enough.
-    async fn contend(&self, contender: &mut Contender) -> Option<Held> {
+    async fn contend(&mut self) -> Result<Option<Held>, CallError> {
         let service = self.service;
         let look = self.tables.read(Consistency::Stale, move |reader| {
             Ok((
@@ -174,14 +176,11 @@ impl Worker {
                 outbox::lease(reader, service)?,
             ))
         });
-        let Ok((has_rows, lease)) = look.await else {
-            self.host.sleep(PAUSE).await;
-            return None;
-        };
-        contender.look(self.host.now(), self.host.unix_time(), lease);
+        let (has_rows, lease) = look.await?;
         let now = (self.host.now(), self.host.unix_time());
-        if !has_rows || !contender.may_take(now, &self.settings) {
-            return None;
+        self.contender.look(now.0, now.1, lease);
+        if !has_rows || !self.contender.may_take(now, &self.settings) {
+            return Ok(None);
         }
         let asked = self.host.now();
         let acquire = Call::Acquire {
@@ -189,14 +188,14 @@ impl Worker {
             holder: self.holder,
             seen: lease,
         };
-        match self.tables.call(&acquire).await {
-            Ok((_, Reply::Leased { epoch })) => Some(Held::new(epoch, asked, self.settings.lease)),
+        Ok(match self.tables.call(&acquire).await? {
+            (_, Reply::Leased { epoch }) => Some(Held::new(epoch, asked, self.settings.lease)),
             _ => None,
-        }
+        })
     }
 
     /// Performs while the lease holds and there is something to do.
-    async fn hold(&mut self, held: Held) {
+    async fn hold(&mut self, held: Held) -> Result<(), CallError> {
         let (events, mut queue) = mpsc::unbounded_channel();
         let bounds = self.settings.bounds;
         let watcher = self.host.spawn(self.service, {
@@ -219,11 +218,12 @@ impl Worker {
             revocations: None,
             events,
         };
-        shift.work(&mut queue).await;
+        let result = shift.work(&mut queue).await;
         for task in shift.running.values() {
             task.abort();
         }
         watcher.abort();
+        result
     }
 }
 
@@ -246,20 +246,18 @@ struct Shift<'a> {
 }
 
 impl Shift<'_> {
-    async fn work(&mut self, queue: &mut mpsc::UnboundedReceiver<Event>) {
-        if self.refill().await.is_err() {
-            return;
-        }
+    async fn work(&mut self, queue: &mut mpsc::UnboundedReceiver<Event>) -> Result<(), CallError> {
+        self.refill().await?;
         loop {
             let now = self.worker.host.now();
             if !self.held.holds(now) || !self.worker.standing.borrow().leads {
-                return;
+                return Ok(());
             }
             self.start_due(now);
             self.propose_results(now);
             self.renew_if_due(now);
             if self.has_been_idle(now) {
-                return;
+                return Ok(());
             }
             let deadline = self.next_deadline(now);
             let patience = deadline.since(now);
@@ -271,26 +269,26 @@ impl Shift<'_> {
                     Event::Ended { id, end } => self.ended(id, end),
                     Event::Proposed { settled, reply } => {
                         if !self.proposed(settled, reply) {
-                            return;
+                            return Ok(());
                         }
                     }
                     Event::Renewed { asked, reply } => {
                         if !self.renewed(asked, reply) {
-                            return;
+                            return Ok(());
                         }
                     }
                 }
                 event = queue.try_recv().ok().map(Some);
             }
-            if (changed || self.agenda.wants_more()) && self.refill().await.is_err() {
-                return;
+            if changed || self.agenda.wants_more() {
+                self.refill().await?;
             }
         }
     }
 
     /// Reads rows that are new, as far as there is room for them; and all that have not begun again, if some of them
     /// may have been taken back.
-    async fn refill(&mut self) -> Result<(), ()> {
+    async fn refill(&mut self) -> Result<(), CallError> {
         let service = self.worker.service;
         let at_once = self.worker.settings.bounds.at_once;
         loop {
@@ -315,7 +313,7 @@ impl Shift<'_> {
                         let answers = tables.read(disk, now, read);
                         answers.map(|answers| (tables.revocations(), answers))
                     });
-            let (revocations, answers) = asked.await.map_err(|_| ())?.map_err(|_| ())?;
+            let (revocations, answers) = asked.await??;
             let before = self.revocations.replace(revocations);
             if before.is_some_and(|before| before != revocations)
                 && !Mutant::RevokedPerformed.is_in(self.worker.settings.mutant)
@@ -393,7 +391,7 @@ impl Shift<'_> {
             self.worker.host.spawn(self.worker.service, async move {
                 let reply = tables.call(&call).await.ok().map(|(_, reply)| reply);
                 if reply.is_none() {
-                    host.sleep(PAUSE).await;
+                    host.sleep(MIN_BACKOFF).await;
                 }
                 let _ = events.send(Event::Proposed { settled, reply });
             });
@@ -441,7 +439,7 @@ impl Shift<'_> {
             let asked = host.now();
             let reply = tables.call(&call).await.ok().map(|(_, reply)| reply);
             if reply.is_none() {
-                host.sleep(PAUSE).await;
+                host.sleep(MIN_BACKOFF).await;
             }
             let _ = events.send(Event::Renewed { asked, reply });
         });

@@ -4,14 +4,47 @@ use crate::{Columns, Due, job::Patience, spool::Chore};
 use holdfast_api::Consistency;
 use holdfast_columnar::{Command, Merge, Urge, sql::Result};
 use holdfast_host::{BoxFuture, Disk};
+use holdfast_replica::{
+    DiskHandle,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use std::{path::PathBuf, time::Duration};
 
-/// The pause after a change, so that the tables are not looked at for each of many.
+/// The shortest time between two runs, so that many changes cause only one.
 const CALM: Duration = Duration::from_millis(500);
 /// The pause after a failure, and between two looks while something waits for its time.
 const PAUSE: Duration = Duration::from_secs(10);
 /// The store is saved if that frees so many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
+
+struct Upkeep<'a> {
+    columns: &'a Columns,
+    replica: &'a DiskHandle,
+}
+
+impl Task for Upkeep<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let columns = self.columns;
+            columns.merge(Urge::Usual).await?;
+
+            let state = columns.with_store(Consistency::Stale, |store, _| {
+                Ok((store.next_expiry(), store.has_readers_of_old_files()))
+            });
+            let (expiry, has_readers) = state.await?.unwrap_or_default();
+            let leads = self.replica.standing().borrow().leads;
+            if leads && expiry.is_some_and(|expiry| expiry <= columns.now()) {
+                columns.propose(&Command::Tick).await?;
+            }
+
+            if expiry.is_some() || has_readers {
+                Ok(Next::Idle)
+            } else {
+                Ok(Next::OnWakeup)
+            }
+        })
+    }
+}
 
 impl Columns {
     /// Removes what ended requests have left, as long as the node runs.
@@ -51,41 +84,21 @@ impl Columns {
     }
 
     /// Does the work that is due, until the tables are closed.
-    pub fn keep_up(&self, mut due: Due) -> BoxFuture<'static, ()> {
+    pub fn keep_up(&self, due: Due) -> BoxFuture<'static, ()> {
         let columns = self.clone();
         Box::pin(async move {
-            while due.has_changed().is_ok() {
-                columns.host().sleep(CALM).await;
-                due.mark_unchanged();
-                match columns.tend().await {
-                    Ok(true) => drop(columns.host().timeout(PAUSE, due.changed()).await),
-                    Ok(false) => drop(due.changed().await),
-                    Err(error) => {
-                        tracing::warn!(%error, "the files of a table could not be merged; this is tried again");
-                        columns.host().sleep(PAUSE).await;
-                    }
-                }
-            }
+            let Some(replica) = columns.group.group.started().await else {
+                return;
+            };
+            let mut task = Upkeep {
+                columns: &columns,
+                replica: &replica,
+            };
+            Schedule::on_every_node("columns-upkeep", PAUSE)
+                .woken_by(due, CALM)
+                .run(columns.host(), &replica, &mut task)
+                .await;
         })
-    }
-
-    /// Returns true if there will be more to do although nothing changes.
-    async fn tend(&self) -> Result<bool> {
-        self.merge(Urge::Usual).await?;
-        let look = self.with_store(Consistency::Stale, |store, _| {
-            Ok((store.next_expiry(), store.has_readers_of_old_files()))
-        });
-        let (expiry, has_readers) = look.await?.unwrap_or_default();
-        let leads = self
-            .group
-            .group
-            .begun()
-            .is_some_and(|replica| replica.standing().borrow().leads);
-        if leads && expiry.is_some_and(|expiry| expiry <= self.now()) {
-            // Whoever leads next tries again.
-            let _ = self.propose(&Command::Tick).await;
-        }
-        Ok(expiry.is_some() || has_readers)
     }
 
     /// Merges files until no merge is due, and frees the space of the old ones.

@@ -7,7 +7,8 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem};
 use holdfast_experiment::{Design, Mutant, Report, report::Status};
-use holdfast_host::TaskHandle;
+use holdfast_host::{BoxFuture, Moment, TaskHandle};
+use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use holdfast_tables::Caller;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -32,49 +33,70 @@ impl Guard {
     /// Starts it, unless the configuration says not to.
     pub fn start(lab: &Lab) -> Option<Guard> {
         lab.section.enabled.then(|| {
-            Guard(
-                lab.backend
-                    .host
-                    .spawn("experiments-guard", run(lab.clone())),
-            )
+            let task = Guardrails {
+                lab: lab.clone(),
+                checks: BTreeMap::new(),
+            };
+            let schedule = Schedule::on_leader("experiments-guard", PAUSE).delayed();
+            Guard(schedule.spawn(&lab.backend.host, lab.backend.tables.replica(), task))
         })
     }
 }
 
-async fn run(lab: Lab) {
-    let (backend, host, mut due) = (&lab.backend, &lab.backend.host, BTreeMap::new());
-    loop {
-        host.sleep(PAUSE).await;
-        let leads = backend.tables.standing().borrow().leads;
-        let running = match leads {
-            true => backend
-                .read_tables(Consistency::Stale, Record::running)
-                .await
-                .unwrap_or_default(),
-            false => Vec::new(),
-        };
-        due.retain(|id: &String, _| {
-            let runs = running.iter().any(|record| record.id == *id);
-            if !runs {
-                lab.note(&format!("{WORK}`{id}`"), None);
-            }
-            runs
-        });
-        for record in running {
-            if due.get(&record.id).is_some_and(|at| host.now() < *at) {
-                continue;
-            }
-            let watched = watch(&lab, &record).await;
-            due.insert(
-                record.id.clone(),
-                host.now()
-                    .saturating_add(*watched.as_ref().unwrap_or(&RETRY)),
-            );
-            lab.note(
-                &format!("{WORK}`{}`", record.id),
-                watched.err().map(|problem| problem.detail),
-            );
+struct Guardrails {
+    lab: Lab,
+    /// The last check of each running experiment.
+    checks: BTreeMap<String, Check>,
+}
+
+struct Check {
+    next: Moment,
+    error: Option<String>,
+}
+
+impl Guardrails {
+    /// Drops the checks and alarms of all experiments but these.
+    fn retain(&mut self, running: &[Record]) {
+        let has_ended = |id: &String, _: &mut Check| !running.iter().any(|record| record.id == *id);
+        for (id, _) in self.checks.extract_if(.., has_ended) {
+            self.lab.note(&format!("{WORK}`{id}`"), None);
         }
+    }
+}
+
+impl Task for Guardrails {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let backend = self.lab.backend.clone();
+            let running = backend.read_tables(Consistency::Stale, Record::running);
+            let running = running.await?;
+            self.retain(&running);
+
+            for record in running {
+                let last = self.checks.get(&record.id);
+                if last.is_some_and(|check| backend.host.now() < check.next) {
+                    continue;
+                }
+                let (delay, error) = match watch(&self.lab, &record).await {
+                    Ok(delay) => (delay, None),
+                    Err(problem) => (RETRY, Some(problem.detail)),
+                };
+                self.lab
+                    .note(&format!("{WORK}`{}`", record.id), error.clone());
+                let next = backend.host.now().saturating_add(delay);
+                self.checks.insert(record.id, Check { next, error });
+            }
+
+            let mut checks = self.checks.iter();
+            match checks.find_map(|(id, check)| Some((id, check.error.as_ref()?))) {
+                Some((id, error)) => Err(format!("experiment `{id}`: {error}").into()),
+                None => Ok(Next::Idle),
+            }
+        })
+    }
+
+    fn end_term(&mut self) {
+        self.retain(&[]);
     }
 }
 

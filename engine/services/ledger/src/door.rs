@@ -5,8 +5,11 @@ use crate::{
     operation::{Operation, REGISTER, REGISTER_BYTES},
     sessions::Eviction,
 };
-use holdfast_host::{Host, Listener, Stream};
-use holdfast_replica::{Cluster, DiskHandle, RequestError};
+use holdfast_host::{BoxFuture, Host, Listener, Stream};
+use holdfast_replica::{
+    Cluster, DiskHandle, RequestError,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use std::{
     io,
     sync::{
@@ -201,38 +204,44 @@ impl Door {
     }
 
     /// Releases the amounts of reservations that have run out, while this node leads. [`serve`](Self::serve) does it, too.
-    pub async fn end_reservations(mut self) {
-        let standing = self.books.standing();
-        let mut has_led = false;
-        loop {
-            let leads = standing.borrow().leads;
-            if has_led && !leads && Mutant::ExpiryNotTakenUp.is_in(self.mutant) {
-                return;
+    pub async fn end_reservations(self) {
+        let mut task = Expiry {
+            door: &self,
+            has_led: false,
+        };
+        Schedule::on_leader("ledger-expiry", PAUSE)
+            .woken_by(self.next_expiry.clone(), Duration::ZERO)
+            .run(&self.host, &self.books, &mut task)
+            .await;
+    }
+}
+
+/// Releases reservations that have timed out.
+struct Expiry<'a> {
+    door: &'a Door,
+    has_led: bool,
+}
+
+impl Task for Expiry<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let door = self.door;
+            let next = *door.next_expiry.borrow();
+            if next == 0 || self.has_led && Mutant::ExpiryNotTakenUp.is_in(door.mutant) {
+                return Ok(Next::OnWakeup);
             }
-            has_led |= leads;
-            let next = *self.next_expiry.borrow_and_update();
-            let now = self.host.unix_time().as_nanos();
-            if next != 0 && next <= now && leads {
-                match self.books.propose(Entry::Expire.encode()).await {
-                    Err(RequestError::Stopped) => return,
-                    Err(_) => self.host.sleep(PAUSE).await,
-                    Ok(_) => {}
-                }
-                continue;
+
+            let now = door.host.unix_time().as_nanos();
+            if next > now {
+                return Ok(Next::Within(Duration::from_nanos(next - now).max(PAUSE)));
             }
-            let changed = self.next_expiry.changed();
-            let ended = match next {
-                // Nothing is reserved: only an entry can change that.
-                0 => changed.await.is_err(),
-                _ => {
-                    let wait = Duration::from_nanos(next.saturating_sub(now)).max(PAUSE);
-                    matches!(self.host.timeout(wait, changed).await, Ok(Err(_)))
-                }
-            };
-            if ended {
-                return;
-            }
-        }
+            door.books.propose(Entry::Expire.encode()).await?;
+            Ok(Next::Now)
+        })
+    }
+
+    fn end_term(&mut self) {
+        self.has_led = true;
     }
 }
 

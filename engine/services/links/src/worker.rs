@@ -8,9 +8,12 @@ use crate::{
     service::MAX_RUNNING,
     sweep,
 };
-use holdfast_host::{Host, TaskHandle};
+use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, ConfigError, Origin, tls::Roots};
-use holdfast_replica::Consistency;
+use holdfast_replica::{
+    Consistency,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use holdfast_tables::{OutboxBounds, Pool, PoolSettings, TablesHandle};
 use holdfast_web::robots::ProductToken;
 use http::HeaderMap;
@@ -118,9 +121,15 @@ impl LinksWorker {
             ..PoolSettings::default()
         };
         let performer = Arc::new(Checking(Arc::new(checker)));
+        let scheduler = Scheduler {
+            host: host.clone(),
+            tables: tables.clone(),
+        };
         Ok(LinksWorker {
             _pool: Pool::start(host, tables.clone(), performer, pool),
-            scheduler: host.spawn("links-scheduler", schedule(host.clone(), tables)),
+            scheduler: Schedule::on_leader("links-scheduler", LOOK)
+                .delayed()
+                .spawn(host, tables.replica(), scheduler),
         })
     }
 }
@@ -162,37 +171,36 @@ impl LinksSettings {
     }
 }
 
-/// Begins scheduled jobs and sweeps up after deleted ones while this node leads.
-async fn schedule(host: Host, tables: TablesHandle) {
-    let mut standing = tables.standing();
-    loop {
-        if standing.wait_for(|standing| standing.leads).await.is_err() {
-            return;
-        }
-        host.sleep(LOOK).await;
-        let look = tables.read(Consistency::Stale, |reader| {
-            let due = query::next_due(reader)?;
-            Ok((due, query::running(reader)?, sweep::is_due(reader)?))
-        });
-        let Ok((due, running, has_left)) = look.await else {
-            continue;
-        };
-        if due.is_some_and(|due| due <= host.unix_time().as_nanos()) && running < MAX_RUNNING {
-            let _ = tables.propose::<Links>(None, &Command::Tick).await;
-        }
-        if has_left {
-            sweep_some(&host, &tables).await;
-        }
-    }
+/// Starts scheduled jobs, and removes the rows of deleted ones.
+struct Scheduler {
+    host: Host,
+    tables: TablesHandle,
 }
 
-async fn sweep_some(host: &Host, tables: &TablesHandle) {
-    for _ in 0..SWEEPS_AT_ONCE {
-        let swept = tables.propose::<Links>(None, &Command::Sweep).await;
-        match swept.map(|proposed| proposed.outcome) {
-            Ok(Ok(Outcome::Swept(false))) => host.sleep(SWEEP_PAUSE).await,
-            // All is gone, or somebody else leads.
-            _ => return,
-        }
+impl Task for Scheduler {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let Scheduler { host, tables } = &*self;
+            let state = tables.read(Consistency::Stale, |reader| {
+                let due = query::next_due(reader)?;
+                Ok((due, query::running(reader)?, sweep::is_due(reader)?))
+            });
+            let (due, running, has_garbage) = state.await?;
+            if due.is_some_and(|due| due <= host.unix_time().as_nanos()) && running < MAX_RUNNING {
+                tables.propose::<Links>(None, &Command::Tick).await?;
+            }
+
+            if !has_garbage {
+                return Ok(Next::Idle);
+            }
+            for _ in 0..SWEEPS_AT_ONCE {
+                let swept = tables.propose::<Links>(None, &Command::Sweep).await?;
+                if !matches!(swept.outcome, Ok(Outcome::Swept(false))) {
+                    break;
+                }
+                host.sleep(SWEEP_PAUSE).await;
+            }
+            Ok(Next::Idle)
+        })
     }
 }

@@ -3,7 +3,10 @@
 use crate::machine::{encode, with_store};
 use holdfast_fulltext::{Command, Store};
 use holdfast_host::{BoxFuture, Host};
-use holdfast_replica::{Consistency, DiskHandle};
+use holdfast_replica::{
+    Consistency, DiskHandle,
+    tasks::{Next, Schedule, Task, TaskError, TaskResult},
+};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -38,38 +41,52 @@ pub(crate) fn now(host: &Host) -> i64 {
 pub fn keep_up(
     host: Host,
     replica: DiskHandle,
-    mut due: watch::Receiver<Due>,
+    due: watch::Receiver<Due>,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        while due.has_changed().is_ok() {
-            let work = *due.borrow_and_update();
-            if work.merge {
-                if let Err(error) = merge(&host, &replica).await {
-                    tracing::warn!(
-                        error,
-                        "parts of a search index could not be merged; this is tried again"
-                    );
-                    host.sleep(PAUSE).await;
-                }
-                continue;
-            }
-            let Some(expiry) = work.expiry else {
-                let _ = due.changed().await;
-                continue;
-            };
-            // Any command lets time pass, so this one is needed only when nobody writes.
-            let is_quiet = host.timeout(PAUSE, due.changed()).await.is_err();
-            if is_quiet && expiry <= now(&host) && replica.standing().borrow().leads {
-                let _ = replica.propose(encode(&Command::Tick)).await;
-            }
-        }
+        let schedule =
+            Schedule::on_every_node("search-upkeep", PAUSE).woken_by(due.clone(), Duration::ZERO);
+        let mut task = Upkeep {
+            host: &host,
+            replica: &replica,
+            due,
+            previous: None,
+        };
+        schedule.run(&host, &replica, &mut task).await;
     })
 }
 
-async fn merge(
-    host: &Host,
-    replica: &DiskHandle,
-) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+struct Upkeep<'a> {
+    host: &'a Host,
+    replica: &'a DiskHandle,
+    due: watch::Receiver<Due>,
+    /// What was due at the last run.
+    previous: Option<Due>,
+}
+
+impl Task for Upkeep<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let due = *self.due.borrow();
+            let is_quiet = self.previous.replace(due) == Some(due);
+            if due.merge {
+                merge(self.host, self.replica).await?;
+                return Ok(Next::Now);
+            }
+            let Some(expiry) = due.expiry else {
+                return Ok(Next::OnWakeup);
+            };
+
+            // Any command lets time pass, so this one is needed only when nobody writes.
+            if is_quiet && expiry <= now(self.host) && self.replica.standing().borrow().leads {
+                self.replica.propose(encode(&Command::Tick)).await?;
+            }
+            Ok(Next::Idle)
+        })
+    }
+}
+
+async fn merge(host: &Host, replica: &DiskHandle) -> Result<(), TaskError> {
     let Some(merge) = with_store(replica.clone(), Consistency::Stale, Store::begin_merge).await??
     else {
         return Ok(());

@@ -26,3 +26,4 @@ mod readme;
 mod released;
 mod schemathesis;
 mod service;
+mod tasks;

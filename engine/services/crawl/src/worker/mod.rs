@@ -31,7 +31,10 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_http::{Client, ClientConfig, ConfigError, tls::Roots};
-use holdfast_replica::Consistency;
+use holdfast_replica::{
+    Consistency,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use holdfast_web::robots::ProductToken;
 use pacer::Pacer;
@@ -112,6 +115,35 @@ enum Ended {
     Other(String),
 }
 
+/// Runs one [`Session`] after another. The next one repeats the requests that were in flight.
+struct Crawler<'a> {
+    worker: &'a Worker,
+    tables: &'a TablesHandle,
+}
+
+impl Task for Crawler<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            if !self.tables.read(Consistency::Stale, has_work).await? {
+                return Ok(Next::OnWakeup);
+            }
+
+            let result = self.worker.lead(self.tables).await;
+            self.worker.visits.send_replace(0);
+            result?;
+            Ok(Next::After(AGAIN))
+        })
+    }
+
+    fn end_term(&mut self) {
+        self.worker.visits.send_replace(0);
+    }
+}
+
+fn has_work(reader: Reader<'_>) -> Result<bool, SqlError> {
+    Ok(!Job::running(reader)?.is_empty() || frontier::has_garbage(reader)?)
+}
+
 impl Worker {
     /// Makes a crawler that does nothing until it is [run](Worker::run).
     ///
@@ -134,21 +166,14 @@ impl Worker {
     /// Crawls whenever this replica leads, until it stops.
     pub fn run(&self, tables: TablesHandle) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut standing = tables.standing();
-            while let Ok(term) = standing.wait_for(|now| now.leads).await.map(|now| now.term) {
-                let deposed = async {
-                    drop(
-                        standing
-                            .wait_for(|now| !now.leads || now.term != term)
-                            .await,
-                    )
-                };
-                if let First::Other(Err(ended)) = first(deposed, self.lead(&tables)).await {
-                    tracing::warn!(%ended, "the crawler begins again; requests that were under way are repeated");
-                }
-                self.visits.send_replace(0);
-                self.host.sleep(AGAIN).await;
-            }
+            let mut task = Crawler {
+                worker: self,
+                tables: &tables,
+            };
+            Schedule::on_leader("crawl-worker", AGAIN)
+                .woken_by(tables.changed(), Duration::ZERO)
+                .run(&self.host, tables.replica(), &mut task)
+                .await;
         })
     }
 
@@ -162,13 +187,6 @@ impl Worker {
     }
 
     async fn lead(&self, tables: &TablesHandle) -> Result<(), Ended> {
-        let mut changed = tables.changed();
-        let has_work = |reader: Reader<'_>| {
-            Ok(!Job::running(reader)?.is_empty() || frontier::has_garbage(reader)?)
-        };
-        while !tables.read(Consistency::Stale, has_work).await? {
-            changed.changed().await.map_err(|_| stopped())?;
-        }
         let (node, wall) = (tables.standing().borrow().id, millis(self.host.unix_time()));
         let Done::Begun {
             epoch,

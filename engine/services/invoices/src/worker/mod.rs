@@ -125,20 +125,11 @@ impl Worker {
             check_mutant,
             mutant: outside.mutant,
         };
-        let scheduler = scheduler::Scheduler {
-            mutant: outside.mutant,
-            host: host.clone(),
-            tables: tables.clone(),
-            has_ledger: outside.books.is_some(),
-        };
-        let mut tasks = vec![host.spawn("invoices-scheduler", scheduler.run())];
+        let mut tasks = vec![scheduler::spawn(host, &tables, outside)];
         // The review at each change of leader would repair nearly every entry that this planted bug loses.
         let has_review = !Mutant::SilenceIsBooked.is_in(outside.mutant);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
-            tasks.push(host.spawn(
-                "invoices-review",
-                review::run(host.clone(), tables.clone(), books),
-            ));
+            tasks.push(review::spawn(host, &tables, books));
         }
         Ok(Worker {
             _pool: Pool::start(

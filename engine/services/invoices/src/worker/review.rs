@@ -3,74 +3,82 @@
 //! A backup has the ledger as of a moment before the tables, and a ledger's folder can be lost or set back. Either way the ledger lacks
 //! the entries that were booked last. So each new leader looks backwards, in growing steps, for a run of entries that are all there.
 
-use super::{Books, scheduler::LOOK};
+use super::{Books, NotBooked, scheduler::LOOK};
 use crate::{
     Invoices,
     command::{Command, Order},
     store,
 };
-use holdfast_host::Host;
-use holdfast_replica::Consistency;
-use holdfast_tables::{Reader, TablesHandle};
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_replica::{
+    Consistency,
+    tasks::{Next, Schedule, Task, TaskError, TaskResult},
+};
+use holdfast_tables::{Reader, TablesHandle, refusal::Refusal};
 use std::sync::Arc;
 
 /// The length of such a run. It is more than the entries that can be under way, which the ledger may confirm in another order than it
 /// has booked them.
 const RUN: i64 = 300;
 
-/// Reviews the ledger each time that this node begins to lead.
-pub(super) async fn run(host: Host, tables: TablesHandle, books: Arc<dyn Books>) {
-    let mut standing = tables.standing();
-    while standing.wait_for(|standing| standing.leads).await.is_ok() {
-        while standing.borrow().leads && review(&host, &tables, &*books).await.is_none() {
-            host.sleep(LOOK).await;
-        }
-        if standing.wait_for(|standing| !standing.leads).await.is_err() {
-            return;
-        }
-    }
-}
-
-/// Returns `None` if it must be tried again.
-async fn review(host: &Host, tables: &TablesHandle, books: &dyn Books) -> Option<()> {
-    let last = tables
-        .read(Consistency::Linearizable, store::last_booked)
-        .await
-        .ok()?;
-    let (mut after, mut step) = (last, RUN);
-    while after > 0 && !has_run(tables, books, after).await? {
-        (after, step) = (after - step, 2 * step);
-    }
-    if after < last {
-        let command = Command {
-            now: host.unix_time().as_nanos(),
-            order: Order::BookAgain { after },
-        };
-        let entries = tables
-            .propose::<Invoices>(None, &command)
-            .await
-            .ok()?
-            .outcome
-            .ok()?
-            .done;
-        tracing::warn!(
-            entries,
-            "the ledger lacks entries of invoices, as after a restore: the last ones are booked again"
-        );
-    }
-    Some(())
-}
-
-/// Tells whether the ledger has all entries of the run that ends with this count.
-async fn has_run(tables: &TablesHandle, books: &dyn Books, end: i64) -> Option<bool> {
-    let ids = move |tables: Reader<'_>| {
-        let sql = "SELECT body ->> 'id' FROM invoices_tasks WHERE booked <= ?1 ORDER BY booked DESC LIMIT ?2";
-        tables.all(sql, [end, RUN], |row| row.get::<_, String>(0))
+/// Reviews the ledger once in each term that this node leads.
+pub(super) fn spawn(host: &Host, tables: &TablesHandle, books: Arc<dyn Books>) -> TaskHandle {
+    let review = Review {
+        host: host.clone(),
+        tables: tables.clone(),
+        books,
     };
-    for id in tables.read(Consistency::Stale, ids).await.ok()? {
-        if books.postings(&id).await.ok()?.is_none() {
-            return Some(false);
-        }
+    Schedule::on_leader("invoices-review", LOOK).spawn(host, tables.replica(), review)
+}
+
+struct Review {
+    host: Host,
+    tables: TablesHandle,
+    books: Arc<dyn Books>,
+}
+
+impl Task for Review {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let last = self
+                .tables
+                .read(Consistency::Linearizable, store::last_booked);
+            let last = last.await?;
+            let (mut after, mut step) = (last, RUN);
+            while after > 0 && !self.has_run(after).await? {
+                (after, step) = (after - step, 2 * step);
+            }
+
+            if after < last {
+                let command = Command {
+                    now: self.host.unix_time().as_nanos(),
+                    order: Order::BookAgain { after },
+                };
+                let proposed = self.tables.propose::<Invoices>(None, &command).await?;
+                let entries = proposed.outcome.map_err(Refusal::words)?.done;
+                tracing::warn!(
+                    entries,
+                    "the ledger lacks entries of invoices, as after a restore: the last ones are booked again"
+                );
+            }
+            Ok(Next::OnWakeup)
+        })
     }
-    Some(true)
+}
+
+impl Review {
+    /// Tells whether the ledger has all entries of the run that ends with this count.
+    async fn has_run(&self, end: i64) -> Result<bool, TaskError> {
+        let ids = move |tables: Reader<'_>| {
+            let sql = "SELECT body ->> 'id' FROM invoices_tasks WHERE booked <= ?1 ORDER BY booked DESC LIMIT ?2";
+            tables.all(sql, [end, RUN], |row| row.get::<_, String>(0))
+        };
+        for id in self.tables.read(Consistency::Stale, ids).await? {
+            let postings = self.books.postings(&id).await;
+            if postings.map_err(|NotBooked(reason)| reason)?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
 }

@@ -1,12 +1,16 @@
 //! Proposes what has come due, while the node leads.
 
+use super::Outside;
 use crate::{
     Invoices, Mutant,
     command::{Command, Order},
     query,
 };
-use holdfast_host::Host;
-use holdfast_replica::Consistency;
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_replica::{
+    Consistency,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use holdfast_tables::{CallError, TablesHandle};
 use std::time::Duration;
 
@@ -15,28 +19,47 @@ pub(super) const LOOK: Duration = Duration::from_secs(1);
 /// The pause between two commands, in which those of clients have their turn.
 const BREATH: Duration = Duration::from_millis(10);
 
-pub(super) struct Scheduler {
-    pub host: Host,
-    pub tables: TablesHandle,
-    pub has_ledger: bool,
-    pub mutant: Option<Mutant>,
+pub(super) fn spawn(host: &Host, tables: &TablesHandle, outside: &Outside) -> TaskHandle {
+    let scheduler = Scheduler {
+        host: host.clone(),
+        tables: tables.clone(),
+        has_ledger: outside.books.is_some(),
+        mutant: outside.mutant,
+        last_run: None,
+    };
+    Schedule::on_leader("invoices-scheduler", LOOK)
+        .delayed()
+        .spawn(host, tables.replica(), scheduler)
+}
+
+struct Scheduler {
+    host: Host,
+    tables: TablesHandle,
+    has_ledger: bool,
+    mutant: Option<Mutant>,
+    /// The wall clock at the last successful run of this term.
+    last_run: Option<u64>,
+}
+
+impl Task for Scheduler {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            if self.propose_due().await? {
+                Ok(Next::After(BREATH))
+            } else {
+                Ok(Next::Idle)
+            }
+        })
+    }
+
+    fn end_term(&mut self) {
+        self.last_run = None;
+    }
 }
 
 impl Scheduler {
-    pub async fn run(self) {
-        let mut standing = self.tables.standing();
-        while standing.wait_for(|standing| standing.leads).await.is_ok() {
-            let (mut last, mut pause) = (u64::MAX, LOOK);
-            while standing.borrow().leads {
-                self.host.sleep(pause).await;
-                let has_worked = self.look(&mut last).await.unwrap_or(false);
-                pause = if has_worked { BREATH } else { LOOK };
-            }
-        }
-    }
-
-    /// Proposes one command if there is work. Returns true if it has done any. `last` is the time of the last look.
-    async fn look(&self, last: &mut u64) -> Result<bool, CallError> {
+    /// Proposes one command if there is work. Returns true if it has done any.
+    async fn propose_due(&mut self) -> Result<bool, CallError> {
         let (now, mutant) = (self.host.unix_time().as_nanos(), self.mutant);
         let due = self
             .tables
@@ -46,7 +69,9 @@ impl Scheduler {
             .await?;
         let order = match due {
             // Tasks wait for another leader's configuration and clock, or for a clock that was set back.
-            _ if now < *last && due.has_waiting => Some(Order::Wake),
+            _ if self.last_run.is_none_or(|last| now < last) && due.has_waiting => {
+                Some(Order::Wake)
+            }
             _ if due.is_due => Some(Order::Tick),
             _ if due.has_held && self.has_ledger => Some(Order::Release),
             _ => None,
@@ -59,7 +84,7 @@ impl Scheduler {
                 .await?;
             done = proposed.outcome.map_or(0, |outcome| outcome.done);
         }
-        *last = now;
+        self.last_run = Some(now);
         Ok(done > 0)
     }
 }

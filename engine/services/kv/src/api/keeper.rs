@@ -4,7 +4,10 @@ use crate::{Kv, KvCommand, KvSection, Put, Retention, Step, retention::STEP_CHAN
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind, backend::unread, units::format_bytes};
 use holdfast_host::{BoxFuture, Host};
-use holdfast_replica::{Consistency, ReplicaHandle, RequestError};
+use holdfast_replica::{
+    Consistency, ReplicaHandle, RequestError,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use std::{
     sync::{
         Arc, Mutex,
@@ -29,6 +32,23 @@ pub struct Keeper {
     seen: Arc<AtomicU64>,
     /// The revisions and old versions that a compaction would have had to look at then.
     uncompacted: Arc<AtomicU64>,
+}
+
+struct Compaction<'a> {
+    keeper: &'a Keeper,
+    retention: Retention,
+}
+
+impl Task for Compaction<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            if self.keeper.look(&mut self.retention).await? {
+                Ok(Next::Now)
+            } else {
+                Ok(Next::Idle)
+            }
+        })
+    }
 }
 
 impl Keeper {
@@ -56,16 +76,15 @@ impl Keeper {
     /// Watches the store, and compacts it while this node leads. Ends with the replica.
     pub fn run(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let (mut retention, mut applied) = (Retention::default(), self.replica.applied());
-            loop {
-                applied.mark_unchanged();
-                match self.look(&mut retention).await {
-                    Ok(true) => continue,
-                    Err(RequestError::Stopped) => return,
-                    Ok(false) | Err(_) => self.host.sleep(BUSY_PAUSE).await,
-                }
-                let _ = self.host.timeout(QUIET_PAUSE, applied.changed()).await;
-            }
+            let mut task = Compaction {
+                keeper: self,
+                retention: Retention::default(),
+            };
+            Schedule::on_every_node("kv-compaction", QUIET_PAUSE)
+                .woken_by(self.replica.applied(), BUSY_PAUSE)
+                .backoff(BUSY_PAUSE, QUIET_PAUSE)
+                .run(&self.host, &self.replica.disk(), &mut task)
+                .await;
         })
     }
 

@@ -1,6 +1,6 @@
 //! Books the entries in their order, thousands at a time.
 
-use super::{Books, Hands, Movement, Phase, words};
+use super::{Books, Hands, Movement, Phase, again_if, words};
 use crate::{
     command::Order,
     course::Course,
@@ -8,6 +8,8 @@ use crate::{
     store::{self, Book, Entry, Step},
 };
 use holdfast_api::{Consistency, Problem};
+use holdfast_host::BoxFuture;
+use holdfast_replica::tasks::{Task, TaskResult};
 use std::collections::BTreeSet;
 
 const SUBJECT: &str = "booking in the ledger";
@@ -21,13 +23,9 @@ pub(super) async fn run(hands: Hands) {
         opened: BTreeSet::new(),
         is_reviewed: false,
     };
-    loop {
-        booking.is_reviewed &= hands.leads();
-        hands.lead(SUBJECT).await;
-        let index = hands.index();
-        let outcome = booking.look().await;
-        hands.rest(SUBJECT, index, outcome.map_err(words)).await;
-    }
+    hands
+        .run(hands.on_leader("payouts-booking"), SUBJECT, &mut booking)
+        .await;
 }
 
 struct Booking<'a> {
@@ -35,6 +33,16 @@ struct Booking<'a> {
     books: &'a dyn Books,
     opened: BTreeSet<String>,
     is_reviewed: bool,
+}
+
+impl Task for Booking<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async { Ok(again_if(self.look().await.map_err(words)?)) })
+    }
+
+    fn end_term(&mut self) {
+        self.is_reviewed = false;
+    }
 }
 
 impl Booking<'_> {

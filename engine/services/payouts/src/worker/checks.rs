@@ -8,6 +8,8 @@ use crate::{
     store::{self, Attempt, Step, select_attempts},
 };
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_host::BoxFuture;
+use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use holdfast_tables::CallError;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,6 +17,7 @@ use std::{collections::BTreeSet, time::Duration};
 const SINCE: u32 = 17;
 /// The time between two attempts to enable them.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const NOT_UPGRADED: &str = "payouts leave without the final check until every member has been seen with this version: start or upgrade all";
 
 /// Enables the checks once every member can apply them. Returns true if they are enabled.
 pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
@@ -35,21 +38,26 @@ pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
 
 /// Enables the checks in a cluster that has made payouts with an older version.
 pub(super) async fn run(hands: Hands) {
-    let mut has_warned = false;
-    loop {
-        hands.lead("enabling the checks").await;
-        match enable_checks(&hands.backend).await {
-            Ok(true) => return,
-            Ok(false) if !has_warned => {
-                tracing::warn!(
-                    "payouts leave without the final check until every member has been seen with this version: start or upgrade all"
-                );
-                has_warned = true;
+    let backend = &hands.backend;
+    Schedule::on_leader("payouts-checks", RETRY_INTERVAL)
+        .run(
+            &backend.host,
+            backend.tables.replica(),
+            &mut Enable(backend),
+        )
+        .await;
+}
+
+struct Enable<'a>(&'a Backend);
+
+impl Task for Enable<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            if !enable_checks(self.0).await? {
+                return Err(NOT_UPGRADED.into());
             }
-            // An error means that there is no leader or quorum, which has its own alarm.
-            Ok(false) | Err(_) => {}
-        }
-        hands.backend.host.sleep(RETRY_INTERVAL).await;
+            Ok(Next::OnWakeup)
+        })
     }
 }
 

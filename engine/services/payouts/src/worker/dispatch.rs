@@ -1,6 +1,6 @@
 //! Cuts the files whose time has come, and writes them.
 
-use super::{Books, Hands, checks, words};
+use super::{Books, Hands, again_if, checks, words};
 use crate::{
     Mutant,
     apply::AT_ONCE,
@@ -13,6 +13,8 @@ use crate::{
     types::{FileState, Status},
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_host::BoxFuture;
+use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError, params};
 
 const SUBJECT: &str = "writing files";
@@ -20,16 +22,19 @@ const SUBJECT: &str = "writing files";
 const FILES_AT_ONCE: i64 = 50;
 
 pub(super) async fn run(hands: Hands) {
-    loop {
-        hands.lead(SUBJECT).await;
-        let index = hands.index();
-        let outcome = match start_due(&hands).await {
-            Ok(has_cut) => write_files(&hands)
-                .await
-                .map(|has_written| has_cut || has_written),
-            Err(problem) => Err(words(problem)),
-        };
-        hands.rest(SUBJECT, index, outcome).await;
+    let schedule = hands.on_leader("payouts-dispatch");
+    hands.run(schedule, SUBJECT, &mut Dispatch(&hands)).await;
+}
+
+struct Dispatch<'a>(&'a Hands);
+
+impl Task for Dispatch<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let has_cut = start_due(self.0).await.map_err(words)?;
+            let has_written = write_files(self.0).await?;
+            Ok(again_if(has_cut || has_written))
+        })
     }
 }
 

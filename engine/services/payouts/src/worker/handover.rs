@@ -5,7 +5,7 @@
 //! 3. Any node that sees this copy renames it into the outbox. A rename happens once.
 //! 4. The marker without the copy proves that it has happened. A node that sees neither has another outbox, and decides nothing.
 
-use super::{Hands, drop::Place, unreserved_in_file, words};
+use super::{BREATH, Hands, LOOK, again_if, drop::Place, unreserved_in_file, words};
 use crate::{
     Mutant,
     command::Order,
@@ -17,7 +17,8 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_api::Consistency;
-use holdfast_host::Moment;
+use holdfast_host::{BoxFuture, Moment};
+use holdfast_replica::tasks::{Schedule, Task, TaskResult};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -34,11 +35,12 @@ pub(super) struct Serves {
     pub others: Vec<String>,
 }
 
-pub(super) async fn run(hands: Hands, outbox: Place, serves: Serves) {
+pub(super) async fn run(hands: Hands, instance: String, outbox: Place, serves: Serves) {
     let subject = format!("the outbox {outbox}");
     let random = hands.backend.host.rng(&subject);
     let mut handover = Handover {
         hands: &hands,
+        subject: &subject,
         outbox,
         serves,
         random,
@@ -46,16 +48,15 @@ pub(super) async fn run(hands: Hands, outbox: Place, serves: Serves) {
         retracted: None,
         is_ready: false,
     };
-    loop {
-        let index = hands.index();
-        let outcome = hands.watched(&subject, handover.look()).await;
-        handover.is_ready &= outcome.is_ok();
-        hands.rest(&subject, index, outcome).await;
-    }
+    let schedule = Schedule::on_every_node("payouts-outbox", LOOK)
+        .instance(&instance)
+        .woken_by(hands.backend.tables.changed(), BREATH);
+    hands.run(schedule, &subject, &mut handover).await;
 }
 
 struct Handover<'a> {
     hands: &'a Hands,
+    subject: &'a str,
     outbox: Place,
     serves: Serves,
     random: ChaCha8Rng,
@@ -65,6 +66,16 @@ struct Handover<'a> {
     retracted: Option<String>,
     /// The folder for copies is there.
     is_ready: bool,
+}
+
+impl Task for Handover<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let result = self.hands.watched(self.subject, self.look()).await;
+            self.is_ready &= result.is_ok();
+            Ok(again_if(result?))
+        })
+    }
 }
 
 impl Handover<'_> {

@@ -1,6 +1,6 @@
 //! Posts events to webhooks: at least once, and those of one payout in their order. Each webhook has a place in the list of events.
 
-use super::{Hands, LOOK, Owned, words};
+use super::{Hands, LOOK, Owned, again_if, words};
 use crate::{
     command::Order,
     ids,
@@ -11,8 +11,10 @@ use crate::{
     view,
 };
 use futures_util::future::join_all;
-use holdfast_api::Consistency;
+use holdfast_api::{Consistency, Problem};
+use holdfast_host::BoxFuture;
 use holdfast_http::{Client, webhook};
+use holdfast_replica::tasks::{Task, TaskError, TaskResult};
 use serde_json::json;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,45 +32,60 @@ fn subject(id: &str) -> String {
     format!("the webhook `{id}`")
 }
 
-/// Keeps a task for each webhook, so that a slow one holds up no other.
-pub(super) async fn run(hands: Hands, client: Client) {
-    let (host, mut tasks) = (&hands.backend.host, BTreeMap::<String, Owned>::new());
-    loop {
-        let hooks = read(&hands.backend, Consistency::Stale, |tables| {
-            Ok(store::records::<Webhook>(tables, "", MAX_RECORDS)?)
-        });
-        if let Ok(hooks) = hooks.await {
-            for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id))
-            {
-                hands.troubles.note(&subject(&gone), Ok(()));
-            }
-            for Webhook { id, .. } in hooks {
-                tasks.entry(id.clone()).or_insert_with(|| {
-                    Owned(host.spawn("payouts-webhook", serve(hands.clone(), client.clone(), id)))
-                });
-            }
-        }
-        host.sleep(LOOK).await;
+/// Starts a task for each new webhook, and stops those of deleted ones.
+pub(super) async fn reconcile(
+    hands: &Hands,
+    client: &Client,
+    tasks: &mut BTreeMap<String, Owned>,
+) -> Result<(), Problem> {
+    let hooks = read(&hands.backend, Consistency::Stale, |tables| {
+        Ok(store::records::<Webhook>(tables, "", MAX_RECORDS)?)
+    });
+    let hooks = hooks.await?;
+
+    for (gone, _) in tasks.extract_if(.., |id, _| !hooks.iter().any(|hook| hook.id == *id)) {
+        hands.troubles.note(&subject(&gone), Ok(()));
     }
+    for Webhook { id, .. } in hooks {
+        tasks.entry(id.clone()).or_insert_with(|| {
+            let task = serve(hands.clone(), client.clone(), id);
+            Owned(hands.backend.host.spawn("payouts-webhook", task))
+        });
+    }
+    Ok(())
 }
 
 async fn serve(hands: Hands, client: Client, id: String) {
-    // Events behind a failed one may have arrived. They are not posted again while this node leads.
-    let (subject, mut arrived, mut pause) = (subject(&id), BTreeSet::new(), Duration::ZERO);
-    loop {
-        hands.lead(&subject).await;
-        let (index, before) = (hands.index(), arrived.len());
-        let outcome = deliver(&hands, &client, &id, &mut arrived).await;
-        let is_down = outcome.is_err() && arrived.len() == before;
-        hands.rest(&subject, index, outcome).await;
-        if is_down {
-            hands.backend.host.sleep(pause).await;
-        }
-        pause = if is_down {
-            (pause * 2).clamp(LOOK, MAX_PAUSE)
-        } else {
-            Duration::ZERO
-        };
+    let mut task = Delivery {
+        hands: &hands,
+        client,
+        id: &id,
+        arrived: BTreeSet::new(),
+    };
+    let schedule = hands.on_leader("payouts-webhook").instance(&id);
+    hands
+        .run(schedule.backoff(LOOK, MAX_PAUSE), &subject(&id), &mut task)
+        .await;
+}
+
+struct Delivery<'a> {
+    hands: &'a Hands,
+    client: Client,
+    id: &'a str,
+    /// Events behind a failed one that have arrived. They are not posted again.
+    arrived: BTreeSet<i64>,
+}
+
+impl Task for Delivery<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let before = self.arrived.len();
+            match deliver(self.hands, &self.client, self.id, &mut self.arrived).await {
+                Ok(has_posted) => Ok(again_if(has_posted)),
+                Err(error) if self.arrived.len() == before => Err(error.into()),
+                Err(error) => Err(TaskError::from(error).retry_after(LOOK)),
+            }
+        })
     }
 }
 

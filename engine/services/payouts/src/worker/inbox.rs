@@ -8,7 +8,8 @@ use crate::{
     Mutant,
     formats::{self, Heard},
 };
-use holdfast_host::Moment;
+use holdfast_host::{BoxFuture, Moment};
+use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{collections::BTreeMap, time::Duration};
 
 const TAKEN: &str = ".taken";
@@ -30,29 +31,22 @@ const SELDOM: Duration = Duration::from_secs(5);
 /// The most bytes of a name that are kept.
 const MAX_NAME: usize = 200;
 
-pub(super) async fn run(hands: Hands, inbox: Place) {
+pub(super) async fn run(hands: Hands, instance: String, inbox: Place) {
     let subject = format!("the inbox {inbox}");
     let mut reader = Inbox {
         hands: &hands,
+        subject: &subject,
         inbox,
         unread: BTreeMap::new(),
         is_ready: false,
     };
-    loop {
-        let outcome = hands.watched(&subject, reader.look()).await;
-        reader.is_ready &= outcome.is_ok();
-        hands.troubles.note(&subject, outcome);
-        let is_eager = hands.leads() && matches!(reader.inbox, Place::Folder(..));
-        hands
-            .backend
-            .host
-            .sleep(if is_eager { LOOK } else { SELDOM })
-            .await;
-    }
+    let schedule = Schedule::on_every_node("payouts-inbox", SELDOM).instance(&instance);
+    hands.run(schedule, &subject, &mut reader).await;
 }
 
 struct Inbox<'a> {
     hands: &'a Hands,
+    subject: &'a str,
     inbox: Place,
     /// The files that cannot be read, each with its hash and the time since which it has had that.
     unread: BTreeMap<String, (String, Moment)>,
@@ -62,6 +56,21 @@ struct Inbox<'a> {
 
 /// A file's hash, and its facts or its fault.
 type Opened = (String, Result<Heard, String>);
+
+impl Task for Inbox<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let result = self.hands.watched(self.subject, self.look()).await;
+            self.is_ready &= result.is_ok();
+
+            // One bad file must not delay the others, so there is no backoff.
+            let is_eager = self.hands.leads() && matches!(self.inbox, Place::Folder(..));
+            let delay = if is_eager { LOOK } else { SELDOM };
+            result.map_err(|error| TaskError::from(error).retry_after(delay))?;
+            Ok(Next::After(delay))
+        })
+    }
+}
 
 impl Inbox<'_> {
     /// Deals with all files. One that fails does not hold up the others.

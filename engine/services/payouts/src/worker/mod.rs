@@ -24,6 +24,7 @@ use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::{BoxFuture, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
 use holdfast_money::Currency;
+use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -120,24 +121,10 @@ impl Troubles {
 
     fn note(&self, subject: &str, outcome: Result<(), String>) {
         let mut all = self.0.lock().expect("no holder panics");
-        match outcome {
-            Ok(())
-                if all
-                    .remove(subject)
-                    .is_some_and(|(_, times)| times >= Self::TOLD_AT) =>
-            {
-                tracing::info!(subject, "payouts work again")
-            }
-            Ok(()) => {}
-            Err(why) => {
-                let times = all
-                    .get(subject)
-                    .map_or(1, |(_, times)| times.saturating_add(1));
-                if times == Self::TOLD_AT {
-                    tracing::warn!(subject, why, "payouts are held up");
-                }
-                all.insert(subject.to_owned(), (why, times));
-            }
+        let previous = all.remove(subject);
+        if let Err(why) = outcome {
+            let times = previous.map_or(1, |(_, times)| times.saturating_add(1));
+            all.insert(subject.to_owned(), (why, times));
         }
     }
 
@@ -218,45 +205,82 @@ impl Worker {
             troubles: outside.troubles.clone(),
             mutant: outside.mutant,
         };
-        let section = outside.section.clone();
-        let run = async move {
-            let host = &hands.backend.host;
-            let is_used = || {
-                read(&hands.backend, Consistency::Stale, |tables| {
-                    Ok(!store::records::<Account>(tables, "", 1)?.is_empty())
-                })
-            };
-            while !is_used().await.unwrap_or(false) {
-                host.sleep(LOOK).await;
+        let starter = Starter {
+            hands,
+            section: outside.section.clone(),
+            dav,
+            client: webhooks,
+            tasks: Vec::new(),
+            webhooks: BTreeMap::new(),
+        };
+        let schedule = Schedule::on_every_node("payouts", LOOK);
+        Ok(Some(Worker {
+            _task: Owned(schedule.spawn(&backend.host, backend.tables.replica(), starter)),
+        }))
+    }
+}
+
+/// Starts the other tasks once there is an account, and keeps one for each webhook, so that a slow one delays no other.
+struct Starter {
+    hands: Hands,
+    section: PayoutsSection,
+    dav: Client,
+    client: Client,
+    tasks: Vec<Owned>,
+    webhooks: BTreeMap<String, Owned>,
+}
+
+impl Task for Starter {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let backend = self.hands.backend.clone();
+            if self.tasks.is_empty() {
+                let accounts = read(&backend, Consistency::Stale, |tables| {
+                    Ok(store::records::<Account>(tables, "", 1)?)
+                });
+                if accounts.await?.is_empty() {
+                    return Ok(Next::Idle);
+                }
+                self.start_tasks();
             }
-            let mut tasks = vec![
-                Owned(host.spawn("payouts-booking", booking::run(hands.clone()))),
-                Owned(host.spawn("payouts-checks", checks::run(hands.clone()))),
-                Owned(host.spawn("payouts-dispatch", dispatch::run(hands.clone()))),
-            ];
-            for (account, place) in section.drops() {
-                let open = |location: &Option<String>| {
-                    Some(drop::Place::new(host, &dav, location.as_ref()?, &place))
-                };
+
+            hooks::reconcile(&self.hands, &self.client, &mut self.webhooks).await?;
+            Ok(Next::Idle)
+        })
+    }
+}
+
+impl Starter {
+    fn start_tasks(&mut self) {
+        let (hands, host) = (&self.hands, &self.hands.backend.host);
+        let mut tasks = vec![
+            host.spawn("payouts-booking", booking::run(hands.clone())),
+            host.spawn("payouts-checks", checks::run(hands.clone())),
+            host.spawn("payouts-dispatch", dispatch::run(hands.clone())),
+        ];
+        for (account, place) in self.section.drops() {
+            let open = |location: &Option<String>| {
+                Some(drop::Place::new(
+                    host,
+                    &self.dav,
+                    location.as_ref()?,
+                    &place,
+                ))
+            };
+            let instance = account.as_deref().unwrap_or("default").to_owned();
+            if let Some(outbox) = open(&place.outbox) {
                 let serves = handover::Serves {
                     account,
-                    others: section.accounts.keys().cloned().collect(),
+                    others: self.section.accounts.keys().cloned().collect(),
                 };
-                tasks.extend(open(&place.outbox).map(|outbox| {
-                    Owned(host.spawn(
-                        "payouts-outbox",
-                        handover::run(hands.clone(), outbox, serves),
-                    ))
-                }));
-                tasks.extend(open(&place.inbox).map(|inbox| {
-                    Owned(host.spawn("payouts-inbox", inbox::run(hands.clone(), inbox)))
-                }));
+                let task = handover::run(hands.clone(), instance.clone(), outbox, serves);
+                tasks.push(host.spawn("payouts-outbox", task));
             }
-            hooks::run(hands.clone(), webhooks).await;
-        };
-        Ok(Some(Worker {
-            _task: Owned(backend.host.spawn("payouts", run)),
-        }))
+            if let Some(inbox) = open(&place.inbox) {
+                tasks.push(host.spawn("payouts-inbox", inbox::run(hands.clone(), instance, inbox)));
+            }
+        }
+        self.tasks = tasks.into_iter().map(Owned).collect();
     }
 }
 
@@ -269,21 +293,20 @@ impl Hands {
         self.backend.tables.standing().borrow().leads
     }
 
-    /// Waits until the node leads. The failures of a subject are forgotten meanwhile, since another node deals with it.
-    async fn lead(&self, subject: &str) {
-        if !self.leads() {
-            self.troubles.note(subject, Ok(()));
-            if self
-                .backend
-                .tables
-                .standing()
-                .wait_for(|standing| standing.leads)
-                .await
-                .is_err()
-            {
-                std::future::pending::<()>().await;
-            }
-        }
+    /// The schedule of a task that follows the tables on the leader.
+    fn on_leader(&self, name: &'static str) -> Schedule {
+        Schedule::on_leader(name, LOOK).woken_by(self.backend.tables.changed(), BREATH)
+    }
+
+    /// Drives a task. Its repeated failures raise an alarm about `subject`.
+    async fn run(&self, schedule: Schedule, subject: &str, task: &mut dyn Task) {
+        let mut task = Alarmed {
+            troubles: &self.troubles,
+            subject,
+            task,
+        };
+        let replica = self.backend.tables.replica();
+        schedule.run(&self.backend.host, replica, &mut task).await;
     }
 
     /// Runs a look, and tells of it for as long as it hangs. It cannot be given up, since a disk would go on with it.
@@ -296,30 +319,35 @@ impl Hands {
             }
         }
     }
+}
 
-    /// Returns the index that the tables have reached.
-    fn index(&self) -> u64 {
-        *self.backend.tables.changed().borrow()
+/// A task whose results are noted in the [`Troubles`].
+struct Alarmed<'a> {
+    troubles: &'a Troubles,
+    subject: &'a str,
+    task: &'a mut dyn Task,
+}
+
+impl Task for Alarmed<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let result = self.task.run().await;
+            let message = |error: &TaskError| error.message().to_owned();
+            let outcome = result.as_ref().map(drop).map_err(message);
+            self.troubles.note(self.subject, outcome);
+            result
+        })
     }
 
-    /// Notes the outcome of a look that began at an index, and waits until another is worth it. `Ok(true)` says that more is to be done.
-    async fn rest(&self, subject: &str, index: u64, outcome: Result<bool, String>) {
-        let host = &self.backend.host;
-        self.troubles.note(subject, outcome.clone().map(|_| ()));
-        match outcome {
-            Ok(true) => {}
-            Ok(false) => {
-                host.sleep(BREATH).await;
-                let mut changed = self.backend.tables.changed();
-                let _ = host
-                    .timeout(LOOK, async {
-                        changed.wait_for(|now| *now > index).await.is_ok()
-                    })
-                    .await;
-            }
-            Err(_) => host.sleep(LOOK).await,
-        }
+    fn end_term(&mut self) {
+        self.troubles.note(self.subject, Ok(()));
+        self.task.end_term();
     }
+}
+
+/// Runs a task again at once while it finds work.
+fn again_if(has_worked: bool) -> Next {
+    if has_worked { Next::Now } else { Next::Idle }
 }
 
 /// Returns the words of a problem.

@@ -7,7 +7,10 @@ use crate::{
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
-use holdfast_replica::StateFiles;
+use holdfast_replica::{
+    StateFiles,
+    tasks::{Next, Schedule, Task, TaskResult},
+};
 use std::time::Duration;
 
 /// The pause between two looks at the leases while they change, and while they do not.
@@ -34,7 +37,7 @@ pub(super) fn least_step(store: &Kv) -> u64 {
 }
 
 impl Etcd {
-    /// Does the work in the background, and never completes. It rests until etcd's interface or a lease is first used.
+    /// Does the work in the background, until the replica stops. It rests until etcd's interface or a lease is first used.
     pub fn tend(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let publishing = async {
@@ -45,7 +48,19 @@ impl Etcd {
             };
             let working = async {
                 self.until_used().await;
-                both(self.keep_expiring(), self.keep_sweeping()).await;
+                let mut expiry = LeaseExpiry {
+                    etcd: self,
+                    leading_since: None,
+                    checkpointed: self.host.now(),
+                };
+                let mut sweep = Sweep {
+                    etcd: self,
+                    floor: None,
+                    revision: self.parts.pulse.revision(),
+                    is_done: false,
+                };
+                let expiry = self.run_task("etcd-leases", &mut expiry);
+                both(expiry, self.run_task("etcd-sweep", &mut sweep)).await;
             };
             both(publishing, working).await;
         })
@@ -86,86 +101,10 @@ impl Etcd {
         standing.leads.then_some(standing.term)
     }
 
-    /// The node's store, as soon as it can be read.
-    async fn look(&self) -> Kv {
-        loop {
-            match self.local().await {
-                Ok(store) => return store,
-                Err(_) => self.host.sleep(QUIET_PAUSE).await,
-            }
-        }
-    }
-
-    async fn keep_expiring(&self) {
-        let mut chores = self.parts.pulse.chores();
-        let (mut office, mut checkpointed): (Option<(u64, Moment)>, _) = (None, self.host.now());
-        loop {
-            chores.mark_unchanged();
-            let store = self.look().await;
-            let (now, leases) = (self.note_leases(&store), store.annex.leases.clone());
-            drop(store);
-            office = match (self.leads(), office) {
-                (Some(term), Some((known, _))) if term == known => office,
-                (Some(term), _) => Some((term, self.host.now())),
-                (None, _) => office.filter(|_| self.plants(EtcdMutant::ExpiryIgnoresRenewal)),
-            };
-            // Nobody could renew without a leader, so clients get some time to find the new one.
-            let grace = 2 * self.parts.election_timeout;
-            let may_expire = office.is_some_and(|(_, since)| self.host.now().since(since) >= grace);
-            let due = locked(&self.lessor).due(&leases, now, EXPIRIES);
-            if may_expire && !due.is_empty() {
-                if self
-                    .order(&Who::Node, Action::Expire(due), &[])
-                    .await
-                    .is_ok()
-                {
-                    continue;
-                }
-            } else if may_expire && self.host.now().since(checkpointed) >= CHECKPOINT {
-                checkpointed = self.host.now();
-                let all = locked(&self.lessor).long_lived(now, CHECKPOINT);
-                for some in all.chunks(CHECKPOINTS) {
-                    // One that is lost only makes a lease longer after a restart.
-                    let _ = self
-                        .order(&Who::Node, Action::Checkpoint(some.to_vec()), &[])
-                        .await;
-                }
-            }
-            self.host.sleep(BUSY_PAUSE).await;
-            let pause = if leases.len() == 0 {
-                CHECKPOINT
-            } else {
-                QUIET_PAUSE
-            };
-            let _ = self.host.timeout(pause, chores.changed()).await;
-        }
-    }
-
-    async fn keep_sweeping(&self) {
-        let mut chores = self.parts.pulse.chores();
-        loop {
-            let floor = chores.borrow_and_update().2;
-            // Watchers that are current get the compacted revisions meanwhile.
-            self.host.sleep(BUSY_PAUSE).await;
-            let mut revision = self.parts.pulse.revision();
-            while let Some(changes) = self.next_step(&mut revision).await {
-                if self.leads().is_none() || self.sweep(changes).await.is_err() {
-                    self.host.sleep(QUIET_PAUSE).await;
-                }
-            }
-            let _ = chores.wait_for(|chores| chores.2 != floor).await.map(drop);
-        }
-    }
-
-    /// The size of the sweep's next step, which outruns the changes after `revision`. Moves that to the present. `None` if there is
-    /// nothing to sweep.
-    async fn next_step(&self, revision: &mut u64) -> Option<u64> {
-        let store = self.look().await;
-        let since = std::mem::replace(revision, store.revision());
-        let written = store.changes_after(since, MOST_SWEEP_CHANGES);
-        store
-            .is_sweeping()
-            .then(|| least_step(&store) + 2 * written)
+    fn run_task<'a>(&'a self, name: &'static str, task: &'a mut dyn Task) -> BoxFuture<'a, ()> {
+        Schedule::on_every_node(name, QUIET_PAUSE)
+            .woken_by(self.parts.pulse.chores(), BUSY_PAUSE)
+            .run(&self.host, &self.parts.replica.disk(), task)
     }
 
     /// Takes one step of a sweep, and rests as long as that took.
@@ -177,5 +116,99 @@ impl Etcd {
         let took = self.host.now().since(began);
         self.host.sleep(took.clamp(SWEEP_PAUSE, QUIET_PAUSE)).await;
         Ok(())
+    }
+}
+
+/// Tracks leases on every node, and expires them on the leader.
+struct LeaseExpiry<'a> {
+    etcd: &'a Etcd,
+    /// The term that this node leads, and when it first noticed that.
+    leading_since: Option<(u64, Moment)>,
+    checkpointed: Moment,
+}
+
+impl Task for LeaseExpiry<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let (etcd, host) = (self.etcd, &self.etcd.host);
+            let store = etcd.local().await?;
+            let (now, leases) = (etcd.note_leases(&store), store.annex.leases.clone());
+            drop(store);
+
+            self.leading_since = match (etcd.leads(), self.leading_since) {
+                (Some(term), Some((known, since))) if term == known => Some((term, since)),
+                (Some(term), _) => Some((term, host.now())),
+                (None, known) => known.filter(|_| etcd.plants(EtcdMutant::ExpiryIgnoresRenewal)),
+            };
+            // Nobody could renew without a leader, so clients get some time to find the new one.
+            let grace = 2 * etcd.parts.election_timeout;
+            let may_expire = self
+                .leading_since
+                .is_some_and(|(_, since)| host.now().since(since) >= grace);
+
+            let due = locked(&etcd.lessor).due(&leases, now, EXPIRIES);
+            if may_expire && !due.is_empty() {
+                etcd.order(&Who::Node, Action::Expire(due), &[]).await?;
+                return Ok(Next::Now);
+            }
+            if may_expire && host.now().since(self.checkpointed) >= CHECKPOINT {
+                let all = locked(&etcd.lessor).long_lived(now, CHECKPOINT);
+                for some in all.chunks(CHECKPOINTS) {
+                    etcd.order(&Who::Node, Action::Checkpoint(some.to_vec()), &[])
+                        .await?;
+                }
+                self.checkpointed = host.now();
+            }
+
+            if leases.len() == 0 {
+                Ok(Next::Within(CHECKPOINT))
+            } else {
+                Ok(Next::Idle)
+            }
+        })
+    }
+}
+
+/// Removes compacted versions in steps that outrun new writes. Only the leader proposes them.
+struct Sweep<'a> {
+    etcd: &'a Etcd,
+    /// The compaction that started the last sweep.
+    floor: Option<u64>,
+    /// The store's revision at the previous step.
+    revision: u64,
+    is_done: bool,
+}
+
+impl Task for Sweep<'_> {
+    fn run(&mut self) -> BoxFuture<'_, TaskResult> {
+        Box::pin(async {
+            let etcd = self.etcd;
+            let floor = etcd.parts.pulse.chores().borrow().2;
+            if self.is_done && self.floor != floor {
+                self.floor = floor;
+                self.is_done = false;
+                self.revision = etcd.parts.pulse.revision();
+                // Watchers that are current get the compacted revisions meanwhile.
+                etcd.host.sleep(BUSY_PAUSE).await;
+            }
+            if self.is_done {
+                return Ok(Next::OnWakeup);
+            }
+
+            let store = etcd.local().await?;
+            let since = std::mem::replace(&mut self.revision, store.revision());
+            let changes = least_step(&store) + 2 * store.changes_after(since, MOST_SWEEP_CHANGES);
+            self.is_done = !store.is_sweeping();
+            drop(store);
+
+            if self.is_done {
+                Ok(Next::OnWakeup)
+            } else if etcd.leads().is_some() {
+                etcd.sweep(changes).await?;
+                Ok(Next::Now)
+            } else {
+                Ok(Next::After(QUIET_PAUSE))
+            }
+        })
     }
 }
