@@ -3,7 +3,7 @@
 use crate::data::{DAY, Data, HOUR, Line, assert_close, design};
 use holdfast_experiment::{
     Horizon, Report,
-    report::{Decision, Status},
+    report::{Decision, Point, Status},
 };
 use serde_json::{Value, json};
 
@@ -187,6 +187,26 @@ fn a_broken_split_comes_before_any_result() {
 }
 
 #[test]
+fn the_page_plots_the_looks() {
+    let mut report = two(12.0).report(&design(&json!({})), Horizon::Whole);
+    let look = |time: &str, effect: f64| Point {
+        time: time.to_owned(),
+        units: 400,
+        effect,
+        ci: [effect - 1.0, effect + 1.0],
+    };
+    report.metrics[0].comparisons[0].looks = vec![
+        look("2027-01-01T00:00:00Z", 1.0),
+        look("2027-01-08T00:00:00Z", 3.0),
+    ];
+
+    // The vertical axis runs from 0 at y = 140 to 4 at y = 8.
+    let html = report.html();
+    assert!(html.contains("class=\"effect\" points=\"64.0,107.0 554.0,41.0\""));
+    assert!(html.contains(">2027-01-08</text>"));
+}
+
+#[test]
 fn the_page_escapes_names() {
     let odd = |name: &str| format!("<{name}x>`\"'&");
     let (variant, event) = (odd("v"), odd("e"));
@@ -206,7 +226,7 @@ fn the_page_escapes_names() {
         let html = data.report(&design, Horizon::Whole).html();
         for name in ["v", "e", "m", "h", "c", "o"] {
             assert!(
-                !html.contains(&format!("<{name}x")) && html.contains(&format!("&lt;{name}x")),
+                !html.contains(&format!("<{name}x")) && html.contains(&format!("&#60;{name}x")),
                 "{name}"
             );
         }

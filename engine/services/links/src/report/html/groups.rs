@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub const MAX_TARGETS: usize = 1_000;
 /// Places of one target that are shown.
 pub const MAX_PLACES: usize = 25;
+/// Places of a target that are shown before somebody asks for more.
+const OPEN_PLACES: usize = 3;
 /// Redirects of one target that are shown.
 const MAX_REDIRECTS: usize = 10;
 /// Characters of a URL that are shown.
@@ -79,8 +81,8 @@ impl Groups {
     }
 
     /// The groups, those with most links first, then those found first.
-    pub fn sorted(self) -> Vec<Group> {
-        let mut groups: Vec<Group> = self.by_target.into_values().collect();
+    pub fn sorted(&self) -> Vec<&Group> {
+        let mut groups: Vec<&Group> = self.by_target.values().collect();
         groups.sort_by_key(|group| (std::cmp::Reverse(group.links), group.first));
         groups
     }
@@ -107,6 +109,36 @@ impl Group {
             is_new: false,
             first: result.id,
         }
+    }
+
+    /// The new address of a target that has moved.
+    pub fn moved_to(&self) -> Option<&str> {
+        self.final_url
+            .as_deref()
+            .filter(|_| self.verdict == Verdict::Moved)
+    }
+
+    /// One redirect of a moved page says nothing that its new address does not.
+    pub fn shows_redirects(&self) -> bool {
+        self.redirects.len() > usize::from(self.verdict == Verdict::Moved)
+    }
+
+    pub fn open_places(&self) -> &[Place] {
+        &self.places[..self.places.len().min(OPEN_PLACES)]
+    }
+
+    pub fn folded_places(&self) -> &[Place] {
+        &self.places[self.open_places().len()..]
+    }
+
+    /// The number of places that were not kept.
+    pub fn omitted_places(&self) -> u64 {
+        self.links - self.places.len() as u64
+    }
+
+    /// The number of places that are folded or omitted.
+    pub fn hidden_places(&self) -> u64 {
+        self.links - self.open_places().len() as u64
     }
 
     fn bytes(&self) -> usize {

@@ -152,7 +152,7 @@ fn a_job_that_failed() {
         "nothing was checked; no links on 4 pages; the job is failed: no start page could be read: <timeout>\\u{7}\n"
     );
     let html = Report::whole(Format::Html, &job, &options, []);
-    assert!(html.contains("no start page could be read: &lt;timeout&gt;\u{fffd}"));
+    assert!(html.contains("no start page could be read: &#60;timeout&#62;\u{fffd}"));
     let sarif = Report::whole(Format::Sarif, &job, &options, []);
     let sarif: serde_json::Value = serde_json::from_str(&sarif).expect("JSON");
     let invocation = &sarif["runs"][0]["invocations"][0];
