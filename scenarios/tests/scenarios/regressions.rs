@@ -1,7 +1,7 @@
 //! Every plan in `regressions/` that is named after a planted bug finds it, and finds nothing where nothing is planted. All other plans
 //! there pass.
 //!
-//! Plans are kept as they were drawn, but for `applied-index-apart`: its moment is rare, so it has more power cuts. Each can also
+//! Plans are kept as they were drawn. `applied-index-apart` and `folders-from-hearsay` need a rare moment, so they repeat their faults. Each can also
 //! be given to `cargo xtask simulate --replay`. No plan says what befalls an overlay, or what comes after the last fault: such
 //! bugs are kept by seeds, in `regressions/seeds.json`. Those that a scenario declares itself are found by seed 0, unless that
 //! file names another.
