@@ -3,7 +3,6 @@
 
 #[doc(hidden)]
 pub mod file;
-#[doc(hidden)]
 pub mod flags;
 mod help;
 #[doc(hidden)]
