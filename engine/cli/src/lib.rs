@@ -1,4 +1,4 @@
-//! What all commands of `engine` share: the connection to a node, errors and exit codes, files, and commands derived from
+//! Shared code of all `engine` commands: the connection to a node, errors and exit codes, files, and commands derived from
 //! operations. Also the commands for the cluster itself. It serves the binary, and is not a stable interface.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
@@ -47,7 +47,7 @@ const API_KEY_VARIABLE: &str = "HOLDFAST_API_KEY";
 /// Largest file with a key or certificates that is read.
 const MAX_CREDENTIAL_BYTES: u64 = 1 << 20;
 
-/// Whom to ask, and how to answer. Said before the command or behind it.
+/// Connection and output options. They may precede or follow the command.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Talking to nodes")]
 pub struct Connection {
@@ -200,7 +200,7 @@ pub enum Failure {
     Client(ClientError),
     /// The command failed, or did only a part of its work.
     Incomplete(String),
-    /// What is asked for cannot be.
+    /// The request is invalid.
     Invalid(String),
     /// The API key or the certificates cannot be used.
     Credential(String),

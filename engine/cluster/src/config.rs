@@ -276,14 +276,14 @@ impl Default for LimitsSection {
     }
 }
 
-/// What is wrong with a configuration, and where.
+/// A configuration error and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     /// The file, when it came from one.
     pub file: Option<PathBuf>,
     /// The line in it, from 1.
     pub line: Option<usize>,
-    /// What is wrong, naming the key.
+    /// The error message, which names the key.
     pub message: String,
 }
 

@@ -1,4 +1,4 @@
-//! What every node has, whichever services it runs: the data directory, bootstrap, Raft groups, backup, recovery, alarms, and the
+//! The service-independent parts of a node: the data directory, bootstrap, Raft groups, backup, recovery, alarms, and the
 //! routes for operators.
 //!
 //! It knows the services through a [`Catalog`] and through [`Lifecycle`](holdfast_api::lifecycle::Lifecycle). Only the key-value store,

@@ -1,4 +1,4 @@
-//! What all replicas of a node have in common.
+//! Settings and helpers that all replicas of a node share.
 
 use crate::config::RaftSection;
 use holdfast_host::Host;

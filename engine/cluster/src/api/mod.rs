@@ -57,7 +57,7 @@ struct State {
     etcd: Etcd,
 }
 
-/// What a node tells of itself that never changes.
+/// The immutable identity of a node, as its status reports it.
 struct About {
     node: u64,
     cluster: String,

@@ -18,7 +18,7 @@ pub enum Source {
     Header,
     /// A `<meta charset>` among the first [`PRESCAN_BYTES`], or an XML declaration.
     Document,
-    /// Nobody: UTF-16 or UTF-8 if it can be, or else windows-1252.
+    /// Undeclared: UTF-16 or UTF-8 if valid, or else windows-1252.
     Guess,
 }
 
