@@ -17,12 +17,12 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// The store is saved if that frees so many bytes.
 const WORTH_SAVING: u64 = 1 << 20;
 
-struct Upkeep<'a> {
+struct Maintenance<'a> {
     columns: &'a Columns,
     replica: &'a DiskHandle,
 }
 
-impl Task for Upkeep<'_> {
+impl Task for Maintenance<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let columns = self.columns;
@@ -90,11 +90,11 @@ impl Columns {
             let Some(replica) = columns.group.group.started().await else {
                 return;
             };
-            let mut task = Upkeep {
+            let mut task = Maintenance {
                 columns: &columns,
                 replica: &replica,
             };
-            Schedule::on_every_node("columns-upkeep", PAUSE)
+            Schedule::on_every_node("columns-maintenance", PAUSE)
                 .woken_by(due, CALM)
                 .run(columns.host(), &replica, &mut task)
                 .await;

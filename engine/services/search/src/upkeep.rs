@@ -44,9 +44,9 @@ pub fn keep_up(
     due: watch::Receiver<Due>,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let schedule =
-            Schedule::on_every_node("search-upkeep", PAUSE).woken_by(due.clone(), Duration::ZERO);
-        let mut task = Upkeep {
+        let schedule = Schedule::on_every_node("search-maintenance", PAUSE)
+            .woken_by(due.clone(), Duration::ZERO);
+        let mut task = Maintenance {
             host: &host,
             replica: &replica,
             due,
@@ -56,7 +56,7 @@ pub fn keep_up(
     })
 }
 
-struct Upkeep<'a> {
+struct Maintenance<'a> {
     host: &'a Host,
     replica: &'a DiskHandle,
     due: watch::Receiver<Due>,
@@ -64,7 +64,7 @@ struct Upkeep<'a> {
     previous: Option<Due>,
 }
 
-impl Task for Upkeep<'_> {
+impl Task for Maintenance<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let due = *self.due.borrow();
