@@ -32,6 +32,18 @@ pub(crate) fn endpoints(nodes: u32) -> Vec<String> {
     (0..nodes).map(endpoint).collect()
 }
 
+/// Makes a seed the same run in builds with and without search and the column store.
+pub(crate) fn disable_heavy_services(_config: &mut NodeConfig) {
+    #[cfg(feature = "search")]
+    {
+        _config.search.enabled = false;
+    }
+    #[cfg(feature = "columns")]
+    {
+        _config.columns.enabled = false;
+    }
+}
+
 /// The configuration of one of `nodes` nodes, with the replica's settings from `chosen`.
 pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     let mut config = NodeConfig::default();
@@ -40,8 +52,7 @@ pub(crate) fn config(node: u32, nodes: u32, chosen: &Chosen) -> NodeConfig {
     config.node.listen = SocketAddr::new(World::ip(node), CLIENT_PORT);
     config.node.peer_listen = SocketAddr::new(World::ip(node), PEER_PORT);
     config.node.insecure = true;
-    // So that a seed is the same run in builds with and without the heavy services.
-    (config.search.enabled, config.columns.enabled) = (false, false);
+    disable_heavy_services(&mut config);
     // Only their own scenarios need them.
     (config.crawl.enabled, config.invoices.enabled) = (false, false);
     config.payouts.enabled = false;

@@ -191,6 +191,12 @@ impl Parts {
         self.0.get(&TypeId::of::<T>())?.downcast_ref()
     }
 
+    /// Removes and returns the state of this type.
+    pub fn remove<T: Any>(&mut self) -> Option<T> {
+        let part = self.0.remove(&TypeId::of::<T>())?;
+        part.downcast().ok().map(|part| *part)
+    }
+
     /// The state of this type, mutable.
     pub fn get_mut<T: Any>(&mut self) -> Option<&mut T> {
         self.0.get_mut(&TypeId::of::<T>())?.downcast_mut()

@@ -23,6 +23,8 @@ pub mod grpc;
 pub mod idempotency;
 mod key;
 mod late_group;
+#[doc(hidden)]
+pub mod launch;
 pub mod lifecycle;
 mod listeners;
 mod members;

@@ -1,15 +1,19 @@
 //! A client of the REST interface, over a [`Host`].
 
 mod backup;
+#[cfg(feature = "dht")]
 mod blobs;
 mod cluster;
+#[cfg(feature = "dht")]
 mod dht;
 mod keys;
+#[cfg(feature = "links")]
 mod links;
 mod watch;
 pub mod wire;
 
 pub use backup::{BackupQuery, BackupSink};
+#[cfg(feature = "links")]
 pub use links::{JobEvents, LinksReport};
 pub use watch::{Watch, WatchItem};
 

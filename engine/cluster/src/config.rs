@@ -1,16 +1,18 @@
 //! The sections of a node's configuration that do not belong to a service.
 
 mod check;
+mod explain;
 mod http;
 mod peer_tls;
 mod tls;
 
+pub use explain::explain;
 pub use http::HttpSection;
 pub use peer_tls::PeerTlsSection;
 pub use tls::TlsSection;
 
 use fnv::FnvHasher;
-use holdfast_api::{HttpLimits, units};
+use holdfast_api::{HttpLimits, launch::NodeSettings, units};
 use holdfast_kv::{EtcdSection, KvSection};
 use serde::{Deserialize, Deserializer, de};
 use std::{
@@ -51,6 +53,24 @@ impl Config {
     /// Returns the id of the first Raft group, given its initial members in ascending order.
     pub fn group_of(&self, founders: &[u64]) -> u64 {
         group_of(self.cluster.identity(), founders)
+    }
+
+    /// Returns the settings that services depend on.
+    pub fn settings(&self) -> NodeSettings {
+        NodeSettings {
+            data: self.node.data.clone(),
+            cluster_id: self.cluster.identity(),
+            listen: self.node.listen,
+            peer_listen: self.node.peer_listen,
+            is_insecure: self.node.insecure,
+            has_auth: self.has_auth,
+            has_tls: self.tls.is_on(),
+            command_bytes: self.limits.command_bytes as usize,
+            http: self.http_limits(),
+            origins: self.http.origins.clone(),
+            requests_per_second: self.limits.requests_per_second,
+            burst: self.limits.burst,
+        }
     }
 
     /// Returns the limits of an HTTP listener.

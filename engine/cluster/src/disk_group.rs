@@ -1,66 +1,110 @@
-//! Groups whose state is in files of their own, such as the ledger's.
+//! Starts the Raft groups of services, whose state is in files.
 
-use crate::groups::Starter;
-use holdfast_api::DiskGroup;
-use holdfast_host::Disk;
-use holdfast_replica::{DiskHandle, DiskMachine, Extras, Fetched, ReplicaHandle};
+use crate::{
+    founding::Founding,
+    groups::{Starter, Want},
+    replica::VERSION_TIMEOUT,
+};
+use holdfast_api::{
+    DiskGroup, LateGroup,
+    launch::{ClusterHandle, GroupSpec, OpenMachine, StateKind},
+};
+use holdfast_host::BoxFuture;
+use holdfast_replica::{
+    Cluster, DiskHandle, DiskMachine, Extras, Fetched, Settings, lowest_version,
+};
 use holdfast_segments::{SegmentsError, restore};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
 /// Entries that stay in the log behind a snapshot. Each can have a megabyte, and all of them are in memory.
 const KEPT_ENTRIES: u64 = 64;
+/// The same for a group of tables.
+const TABLES_KEPT_ENTRIES: u64 = 16;
+/// The most bytes of log between two snapshots of tables, which cost nothing.
+const TABLES_SNAPSHOT_BYTES: u64 = 16 << 20;
 /// The name under which another member's copy of a file arrives.
 const FETCHED: &str = "fetched.tmp";
 /// The time between two questions for a file.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
-/// Opens the files of a machine. Unless it is told to mend, damaged files that it can do without are no error.
-type Open<M> = Arc<dyn Fn(&mut dyn Disk, bool) -> Result<M, SegmentsError> + Send + Sync>;
+/// Shortens the in-memory log of a group of tables.
+pub fn shorten_log(settings: &mut Settings) {
+    settings.snapshot_bytes = settings.snapshot_bytes.min(TABLES_SNAPSHOT_BYTES);
+    settings.keep_entries = settings.keep_entries.min(TABLES_KEPT_ENTRIES);
+    settings.hold_bytes = settings.hold_bytes.min(4 * TABLES_SNAPSHOT_BYTES);
+}
+
+impl ClusterHandle for Starter {
+    fn members(&self) -> watch::Receiver<Arc<Cluster>> {
+        self.first.cluster()
+    }
+
+    fn supports(&self, version: u32) -> BoxFuture<'static, bool> {
+        let host = self.first.host().clone();
+        let own = self.settings.raft.id;
+        let members = self.first.cluster().borrow().members.clone();
+        Box::pin(async move {
+            members.len() == 1
+                || lowest_version(&host, own, &members, VERSION_TIMEOUT).await >= version
+        })
+    }
+
+    fn directory(&self, spec: &GroupSpec) -> PathBuf {
+        self.folder.join(spec.name)
+    }
+
+    fn add_group(
+        &self,
+        spec: &'static GroupSpec,
+        open: OpenMachine,
+    ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>) {
+        let want = spec.lazy_since.map_or(Want::Always, |_| Want::OnceFounded);
+        self.groups.want(spec.name, want);
+
+        let founding = Founding {
+            starter: self.clone(),
+            name: spec.name,
+            since: spec.lazy_since.unwrap_or_default(),
+        };
+        let (begun, group) = watch::channel(None);
+        let group = LateGroup {
+            group: DiskGroup::new(group),
+            founder: Arc::new(founding.clone()),
+        };
+        let start = DiskStart {
+            spec,
+            directory: self.directory(spec).join(spec.files),
+            open,
+            begun,
+        };
+        let started = async move {
+            if want == Want::OnceFounded && !founding.is_founded_later().await {
+                return None;
+            }
+            start.run(founding.starter).await
+        };
+        (group, Box::pin(started))
+    }
+}
 
 /// A group that is about to start.
-pub struct DiskStart<M> {
-    /// The name of the group.
-    pub name: &'static str,
-    /// The group's name in messages, such as "the ledger".
-    pub title: &'static str,
-    /// The folder of its files.
-    pub directory: PathBuf,
-    /// Opens them.
-    pub open: Open<M>,
-    /// Advice for a cluster of one that has a damaged file.
-    pub remedy_alone: &'static str,
+struct DiskStart {
+    spec: &'static GroupSpec,
+    /// The directory of its files.
+    directory: PathBuf,
+    open: OpenMachine,
     begun: watch::Sender<Option<Result<DiskHandle, String>>>,
 }
 
-impl<M: DiskMachine> DiskStart<M> {
-    /// A group whose state `open` reads. Requests wait for it at the handle that comes with it.
-    pub fn new(
-        [name, title, remedy_alone]: [&'static str; 3],
-        directory: PathBuf,
-        open: Open<M>,
-    ) -> (DiskStart<M>, DiskGroup) {
-        let (begun, group) = watch::channel(None);
-        let start = DiskStart {
-            name,
-            title,
-            directory,
-            open,
-            remedy_alone,
-            begun,
-        };
-        (start, DiskGroup::new(group))
-    }
-
-    /// Opens the files and starts the group. Returns its replica, and what `look` says of the machine. `None`: it cannot be used, and
-    /// the node says why.
-    pub async fn run<T>(
-        self,
-        mut starter: Starter,
-        look: impl FnOnce(&M) -> T,
-    ) -> Option<(ReplicaHandle<()>, T)> {
+impl DiskStart {
+    /// Opens the files and starts the replica. Returns `None`, and reports why, if the group cannot be used.
+    async fn run(self, mut starter: Starter) -> Option<DiskHandle> {
+        if self.spec.kind == StateKind::Tables {
+            shorten_log(&mut starter.settings);
+        }
         starter.settings.keep_entries = starter.settings.keep_entries.min(KEPT_ENTRIES);
-        let (name, title) = (self.name, self.title);
+        let GroupSpec { name, title, .. } = *self.spec;
         let machine = match self.open(&starter).await {
             Ok((machine, damage)) => {
                 if let Some(damage) = damage {
@@ -83,9 +127,8 @@ impl<M: DiskMachine> DiskStart<M> {
                 return None;
             }
         };
-        let known = look(&machine);
         let extras = Extras {
-            disk_machine: Some(Box::new(machine)),
+            disk_machine: Some(machine),
             ..Extras::default()
         };
         let replica = match starter.start(name, (), extras).await {
@@ -109,20 +152,20 @@ impl<M: DiskMachine> DiskStart<M> {
                 begun.send_replace(Some(Err(fault)));
             }
         });
-        Some((replica, known))
+        Some(replica.disk())
     }
 
     /// Tells what to do about a damaged file that no other member has.
     fn remedy(&self, starter: &Starter) -> &'static str {
         match starter.first.cluster().borrow().members.len() {
-            0 | 1 => self.remedy_alone,
+            0 | 1 => self.spec.remedy,
             _ => "Start this node with an empty data folder: the other members fill it",
         }
     }
 
     /// Opens the files. Those that are damaged are fetched from other members first, for as long as not all of them could be asked.
     /// Returns the machine, and the damage if it is left.
-    async fn open(&self, starter: &Starter) -> Result<(M, Option<String>), SegmentsError> {
+    async fn open(&self, starter: &Starter) -> Result<(Box<dyn DiskMachine>, Option<String>), SegmentsError> {
         let (host, mut damage) = (&starter.host, None);
         loop {
             let (open, mends) = (self.open.clone(), damage.is_none());
@@ -130,12 +173,12 @@ impl<M: DiskMachine> DiskStart<M> {
             let (file, why) = match opened {
                 Err(SegmentsError::Damaged { file, why }) if mends => (file, why),
                 opened => {
-                    starter.groups.mended(self.name);
+                    starter.groups.mended(self.spec.name);
                     return opened.map(|machine| (machine, damage));
                 }
             };
             let copy = self.directory.join(FETCHED);
-            match starter.first.fetch_file(self.name, &file, &copy).await {
+            match starter.first.fetch_file(self.spec.name, &file, &copy).await {
                 Fetched::There => {
                     let (directory, name) = (self.directory.clone(), file.clone());
                     let restored =
@@ -158,13 +201,13 @@ impl<M: DiskMachine> DiskStart<M> {
                     damage = Some(known);
                 }
                 Fetched::Unknown => {
-                    if !starter.groups.faults().contains_key(self.name) {
+                    if !starter.groups.faults().contains_key(self.spec.name) {
                         let fault = format!(
                             "the file {file} of {} is damaged ({why}). This node asks the other members for it until all have answered. \
                              If it is damaged on all, put a good copy in its place on one",
-                            self.title
+                            self.spec.title
                         );
-                        starter.groups.note(self.name, &fault);
+                        starter.groups.note(self.spec.name, &fault);
                     }
                     host.sleep(ASK_AGAIN).await;
                 }

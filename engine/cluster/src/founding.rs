@@ -7,7 +7,7 @@ use holdfast_replica::{GroupCommand, meet};
 
 /// Founds a group when its service is first written to.
 #[derive(Clone)]
-pub struct Founding {
+pub(crate) struct Founding {
     pub starter: Starter,
     /// The name of the group, and of its service in messages.
     pub name: &'static str,

@@ -15,8 +15,7 @@ pub mod credentials;
 #[doc(hidden)]
 pub mod disk_group;
 pub mod folder;
-#[doc(hidden)]
-pub mod founding;
+mod founding;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
@@ -29,14 +28,12 @@ pub mod replica;
 #[doc(hidden)]
 pub mod supervision;
 #[doc(hidden)]
-pub mod table_group;
-#[doc(hidden)]
 pub mod upkeep;
 pub mod wire;
 
 pub use mutant::Mutant;
 
-use holdfast_api::{Planted, table::Service};
+use holdfast_api::{Planted, launch::{Manifest, StateKind}, table::Service};
 use holdfast_tables::Services;
 
 /// The services that a program was built with, running or not.
@@ -44,10 +41,23 @@ use holdfast_tables::Services;
 pub struct Catalog {
     /// Their routes and console pages.
     pub services: &'static [&'static Service],
+    /// Their groups, alarms and tasks.
+    pub manifests: &'static [Manifest],
     /// Returns those that keep tables in the first group.
     pub tables: fn(&Planted) -> Services,
-    /// The names of the groups whose state is SQL tables. All others hold segments.
-    pub table_groups: &'static [&'static str],
-    /// The names of the alarms that services raise.
-    pub alarms: &'static [&'static str],
+}
+
+impl Catalog {
+    /// Returns the names of the groups whose state is SQL tables. All others hold segments.
+    fn table_groups(&self) -> Vec<&'static str> {
+        let groups = self.manifests.iter().filter_map(|manifest| manifest.group);
+        let groups = groups.filter(|group| group.kind == StateKind::Tables);
+        groups.map(|group| group.name).collect()
+    }
+
+    /// Returns the names of the alarms that services can raise.
+    fn alarms(&self) -> impl Iterator<Item = String> {
+        let manifests = self.manifests.iter().filter(|manifest| manifest.has_alarm);
+        manifests.map(|manifest| format!("{}-stuck", manifest.service.name))
+    }
 }

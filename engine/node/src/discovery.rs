@@ -6,8 +6,9 @@ pub use holdfast_discovery::{
     SignError, SignedRoster, Unusable, api, is_address, seed_digits,
 };
 
-use crate::{Mutant, config::NodeConfig};
-use holdfast_discovery::{DiscoveryConfig, find_members};
+use crate::config::NodeConfig;
+use holdfast_cluster::Mutant;
+use holdfast_discovery::find_members;
 use holdfast_host::Host;
 
 /// The configuration with the members in it. Where they were told, or there is no discovery, it is left as it is. A
@@ -25,18 +26,10 @@ pub(crate) async fn completed_rigged(
     mut config: NodeConfig,
     mutant: Option<Mutant>,
 ) -> Result<NodeConfig, DiscoveryError> {
-    let found = find_members(host, &sections(&config), mutant).await?;
+    let found = find_members(host, &config.discovery_config(), mutant).await?;
     if let Some(peers) = found {
         config.cluster.peers = peers;
         config.validate().map_err(DiscoveryError::Config)?;
     }
     Ok(config)
-}
-
-pub(crate) fn sections(config: &NodeConfig) -> DiscoveryConfig<'_> {
-    DiscoveryConfig {
-        base: config.base(),
-        discovery: &config.discovery,
-        dht: &config.dht,
-    }
 }

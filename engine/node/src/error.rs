@@ -1,8 +1,7 @@
-use crate::config::ConfigError;
-use holdfast_cluster::{bootstrap::JoinError, credentials::CredentialError, folder::FolderError};
-use holdfast_discovery::DiscoveryError;
+use holdfast_api::launch::LaunchError;
+use holdfast_cluster::{bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError};
 use holdfast_replica::{StartError, StoreError, left_behind};
-use std::{io, net::SocketAddr, path::PathBuf};
+use std::{error::Error, io, net::SocketAddr, path::PathBuf};
 
 /// Why a node does not start. The folder is as it was, and nothing listens.
 #[derive(Debug, thiserror::Error)]
@@ -120,22 +119,26 @@ pub enum NodeError {
     /// The replica did not start.
     #[error(transparent)]
     Replica(#[from] StartError),
-    /// The link checker cannot start.
+    /// The link checker, or a service without a variant of its own, cannot start.
     #[error("{0}")]
     Links(String),
     /// ONNX Runtime cannot be used.
     #[error("models.onnxruntime: {0}")]
     Models(String),
     /// The node of the DHT did not start.
+    #[cfg(feature = "dht")]
     #[error(transparent)]
     Dht(#[from] holdfast_peers::StartError),
     /// The members were not found, or cannot be told.
+    #[cfg(feature = "dht")]
     #[error(transparent)]
-    Discovery(#[from] Box<DiscoveryError>),
+    Discovery(#[from] Box<holdfast_discovery::DiscoveryError>),
     /// The blobs cannot be used.
+    #[cfg(feature = "blobs")]
     #[error(transparent)]
     Blobs(#[from] holdfast_blobs::StoreError),
     /// The Gnutella service did not start.
+    #[cfg(feature = "gnutella")]
     #[error(transparent)]
     Gnutella(#[from] holdfast_gnutella_service::StartError),
     /// The tables of the services cannot be used.
@@ -152,6 +155,35 @@ impl From<CredentialError> for NodeError {
     fn from(CredentialError { file, detail }: CredentialError) -> Self {
         NodeError::Tls { file, detail }
     }
+}
+
+impl From<LaunchError> for NodeError {
+    fn from(error: LaunchError) -> Self {
+        match error {
+            LaunchError::Listen { key: "ledger.listen", address, error } => NodeError::Ledger { address, error },
+            LaunchError::Listen { key, address, error } => NodeError::Door { key, address, error },
+            LaunchError::Service(error) => {
+                let known = convert(error, |error: NodeError| error);
+                let known = known.or_else(|error| convert(error, NodeError::Folder));
+                #[cfg(feature = "dht")]
+                let known = known
+                    .or_else(|error| convert(error, NodeError::Dht))
+                    .or_else(|error| error.downcast().map(NodeError::Discovery));
+                #[cfg(feature = "blobs")]
+                let known = known.or_else(|error| convert(error, NodeError::Blobs));
+                #[cfg(feature = "gnutella")]
+                let known = known.or_else(|error| convert(error, NodeError::Gnutella));
+                known.unwrap_or_else(|error| NodeError::Links(error.to_string()))
+            }
+        }
+    }
+}
+
+type AnyError = Box<dyn Error + Send + Sync>;
+
+/// Wraps `error` in `variant` if it has that variant's type.
+fn convert<E: Error + 'static>(error: AnyError, variant: fn(E) -> NodeError) -> Result<NodeError, AnyError> {
+    error.downcast().map(|error| variant(*error))
 }
 
 impl From<JoinError> for NodeError {
@@ -193,6 +225,7 @@ impl NodeError {
             NodeError::Listen { error, .. } => Some(listen("--listen, node.listen", error)),
             NodeError::Ledger { error, .. } => Some(listen("ledger.listen", error)),
             NodeError::Door { key, error, .. } => Some(listen(key, error)),
+            #[cfg(feature = "gnutella")]
             NodeError::Gnutella(holdfast_gnutella_service::StartError::Listen {
                 error, ..
             }) => Some(listen("gnutella.listen", error)),
@@ -226,6 +259,7 @@ impl NodeError {
                 error: StoreError::Refused(_),
                 ..
             }) => None,
+            NodeError::Tables { error: holdfast_tables::DatabaseError::Disk(error), .. } if error.kind() == io::ErrorKind::Unsupported => None,
             NodeError::Folder(FolderError::PartLost { .. }) => Some(LOST.to_owned()),
             NodeError::Folder(FolderError::Disk { .. }) => advice_on_storage(&self.to_string()),
             NodeError::Folder(FolderError::Damaged { .. } | FolderError::Replica { .. })

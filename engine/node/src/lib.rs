@@ -68,35 +68,30 @@ pub mod auth {
 }
 pub mod backup;
 /// The node's blobs.
+#[cfg(feature = "blobs")]
 pub mod blobs {
     pub use holdfast_blobs_server::NodeBlobs;
 }
-#[cfg(feature = "columns")]
-mod columns;
+mod bridges;
+mod compat;
 pub mod config;
-mod crawl;
+#[cfg(feature = "dht")]
 pub mod discovery;
+#[cfg(feature = "links")]
 mod embedded;
 mod error;
 pub mod etcd_flags;
-mod experiment_flags;
-mod experiments;
-mod gnutella;
-mod invoices;
 pub mod joining;
-mod ledger;
-mod models;
 mod node;
-mod payouts;
 mod rig;
-#[cfg(feature = "search")]
-mod search;
 mod services;
 mod setup;
 mod supervision;
 
-pub use crawl::LoneCrawler;
+#[cfg(feature = "links")]
 pub use embedded::Embedded;
+#[cfg(feature = "crawl")]
+pub use embedded::LoneCrawler;
 pub use error::{NodeError, advice_on_storage};
 pub use holdfast_api as http;
 pub use holdfast_api::{audit, metrics};
@@ -106,7 +101,8 @@ pub use holdfast_cluster::{
     recover::{Alone, RecoverError, data_of, groups_of, recover_alone},
 };
 pub use holdfast_host::race;
-pub use ledger::LedgerRig;
+#[cfg(feature = "ledger")]
+pub use holdfast_ledger_service::LedgerRig;
 pub use node::Node;
 pub use rig::Rig;
 pub use services::{CATALOG, OFFERED};

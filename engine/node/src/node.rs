@@ -1,48 +1,26 @@
-mod doors;
+mod listeners;
+mod start;
 
-use crate::{
-    api::Api,
-    blobs::NodeBlobs,
-    config::NodeConfig,
-    discovery::{self, DiscoveryHandle},
-    error::NodeError,
-    ledger,
-    rig::Rig,
-    services,
-    setup::{links_settings, open_tables, replica_config},
-};
-use doors::{Doors, Taken};
-use holdfast_api::{Server, ServerStats};
-use holdfast_blobs_server::BlobsParts;
+use crate::{config::NodeConfig, error::NodeError, rig::Rig};
 use holdfast_cluster::{
-    bootstrap::{self, keep_birth, kin},
+    bootstrap,
     credentials::Credentials,
     folder::{DataFolder, Identity},
-    groups::{Groups, Starter},
-    known_peers,
-    recover::pause_money,
-    replica::ask_version,
-    supervision,
-    upkeep::Upkeep,
+    known_peers, supervision,
 };
-use holdfast_discovery::{Keeper, KeeperParts, dht_mutant, secret_of};
-use holdfast_gnutella_service::Gnutella;
 use holdfast_host::{
-    BoxFuture, Host, Listener, TaskHandle,
+    BoxFuture, Host, TaskHandle,
     race::{First, both, first},
 };
-use holdfast_kv::{
-    Kv,
-    etcd::{Etcd, Pulse},
-};
-use holdfast_links::LinksWorker;
-use holdfast_peers::{Dht, DhtHandle};
+use holdfast_kv::{Kv, etcd::Etcd};
 use holdfast_replica::{Extras, ReplicaHandle, StateMachine};
 use holdfast_tables::TablesHandle;
-use std::{convert::Infallible, io, net::SocketAddr, num::NonZeroU16, sync::Arc, time::Duration};
+use start::{Meeting, Parts, load, serve};
+use std::{any::Any, convert::Infallible, io, net::SocketAddr, time::Duration};
 
 /// The time between two looks at whether the data folder is still there.
 const FOLDER_CHECK: Duration = Duration::from_secs(2);
+
 /// A running node: its data folder, its replica, and its clients' interface.
 ///
 /// Everything it does goes through its [`Host`]: the same node runs in production and in simulation.
@@ -85,14 +63,17 @@ impl Node {
         let credentials = Credentials::load(&host, &config.base(), rig.node_mutant).await?;
         let among_peers = credentials.among_peers();
         let told = config.cluster.peers.keys().copied().collect();
-        let config = discovery::completed_rigged(&host, config, rig.node_mutant).await;
-        let mut config = config.map_err(Box::new)?;
-        if config.cluster.peers.is_empty() && !config.discovery.is_on() {
+        #[cfg(feature = "dht")]
+        let config = crate::discovery::completed_rigged(&host, config, rig.node_mutant)
+            .await
+            .map_err(Box::new)?;
+        let mut config = config;
+        if config.cluster.peers.is_empty() && !config.discovers_members() {
             config.cluster.peers = known_peers::recall(&host, &config.node).await;
         }
         let (folder, start) =
             bootstrap::open(&host, &among_peers, &config.base(), rig.mutant).await?;
-        if !config.discovery.is_on() {
+        if !config.discovers_members() {
             known_peers::keep(&host, &config.base()).await;
         }
         let met = Meeting {
@@ -118,7 +99,7 @@ impl Node {
     /// the disk hangs. The future never completes. Whoever runs a node
     /// for long runs it beside the node, and drops it before the shutdown.
     pub fn tend(&self) -> BoxFuture<'static, Infallible> {
-        let (upkeep, etcd) = (self.parts.upkeep.clone(), self.etcd());
+        let (upkeep, etcd) = (self.parts.api.upkeep.clone(), self.etcd());
         Box::pin(async move {
             let host = upkeep.host.clone();
             let leases = supervision::run_task(&host, "kv", "etcd-leases", etcd.tend());
@@ -135,18 +116,19 @@ impl Node {
     }
 
     fn etcd(&self) -> Etcd {
-        self.parts
-            .api
-            .part::<Etcd>()
-            .expect("every node has it")
-            .clone()
+        self.part().cloned().expect("every node has it")
+    }
+
+    /// Returns the state that a service has added.
+    pub(crate) fn part<T: Any>(&self) -> Option<&T> {
+        self.parts.api.dispatcher.parts.get()
     }
 
     /// Takes over what a running node can change of a configuration: `[kv]`, and the files of `[tls]` and `[peer_tls]`, which are
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
-        self.parts.upkeep.keeper.set_bounds(config.kv);
-        Box::pin(async { self.parts.upkeep.credentials.reload(&config.base()).await })
+        self.parts.api.upkeep.keeper.set_bounds(config.kv);
+        Box::pin(async { self.parts.api.upkeep.credentials.reload(&config.base()).await })
     }
 
     /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,
@@ -167,41 +149,18 @@ impl Node {
                 let error = io::Error::other("peers are to connect there, too");
                 return Err(NodeError::Listen { address, error });
             }
-            links_settings(host, config).await?;
-            crate::models::runtimes(&config.models)?;
-            secret_of(host, &discovery::sections(config))
-                .await
-                .map_err(Box::new)?;
+            let launchers = config.launchers();
+            load(host, config, &launchers, &Rig::default()).await?;
             let (cluster, path) = (&config.cluster, config.node.data.clone());
             let own = Identity::new(&cluster.name, cluster.identity(), config.node.id, []);
             host.blocking(move |disk| DataFolder::check(disk, &path, &own))
                 .await?;
-            Ok([
-                credentials.warnings(),
-                crate::gnutella::check(host, config).await,
-            ]
-            .concat())
+            let mut warnings = credentials.warnings();
+            for launcher in &launchers {
+                warnings.extend(launcher.warnings(host).await);
+            }
+            Ok(warnings)
         })
-    }
-
-    /// What talks to its node of the DHT, if it has one.
-    pub fn dht(&self) -> Option<&DhtHandle> {
-        self.parts.dht.as_ref()
-    }
-
-    /// What knows where the members are, if that is looked for.
-    pub fn discovery(&self) -> Option<&DiscoveryHandle> {
-        self.parts.discovery.as_ref()
-    }
-
-    /// Its blobs, if it has any.
-    pub fn blobs(&self) -> Option<&NodeBlobs> {
-        self.parts.blobs.as_ref()
-    }
-
-    /// Its Gnutella service, if `gnutella.listen` is set.
-    pub fn gnutella(&self) -> Option<&Gnutella> {
-        self.parts.api.part()
     }
 
     /// Starts this node's replica of another group: `machine` is replicated with a log and snapshots of its own, so that it
@@ -298,14 +257,13 @@ impl Node {
             self.parts.server.shutdown(drain),
             self.parts.further.shutdown(drain),
         );
-        both(servers, self.parts.upkeep.drain(drain)).await;
-        self.parts.upkeep.shutdown(drain).await;
-        self.parts.group_tasks.iter().for_each(TaskHandle::abort);
+        both(servers, self.parts.api.upkeep.drain(drain)).await;
+        self.parts.api.upkeep.shutdown(drain).await;
+        self.parts.tasks.iter().for_each(TaskHandle::abort);
         self.parts.starter.groups.shutdown().await;
         self.parts.replica.shutdown().await;
         self.parts.birth.await;
-        // Only now, so that it could give its lease back to whoever leads next.
-        drop(self.parts.links);
+        drop(self.parts.guards);
         let folder = self.folder;
         let closed = self.host.blocking(move |disk| {
             if etcd.is_used() {
@@ -315,248 +273,4 @@ impl Node {
         });
         closed.await;
     }
-}
-
-/// The others, as a node knows them before it serves.
-struct Meeting {
-    /// The numbers of the members that it was told at this start.
-    told: Vec<u64>,
-    is_settled: bool,
-    has_begun: bool,
-}
-
-/// Everything of a node beside its folder. The clients' address is taken first: a node whose clients cannot reach it
-/// must not join.
-async fn serve(
-    host: &Host,
-    config: &NodeConfig,
-    folder: &DataFolder,
-    met: Meeting,
-    credentials: Credentials,
-    rig: Rig,
-) -> Result<Parts, NodeError> {
-    let base = config.base();
-    let mut links_settings = links_settings(host, config).await?;
-    links_settings.tables_mutant = rig.tables_mutant;
-    links_settings.mutant = rig.planted.get();
-    links_settings.bounds = rig.outbox;
-    let runtimes = crate::models::runtimes(&config.models)?;
-    let (acceptor, among_peers) = (credentials.acceptor(), credentials.among_peers());
-    let secret = secret_of(host, &discovery::sections(config)).await;
-    let secret = secret.map_err(Box::new)?;
-    let listener = listen(host, config.node.listen).await?;
-    let address = listener.local_addr();
-    let further = Taken::new(host, config).await?;
-    #[cfg(feature = "columns")]
-    let doors = crate::columns::Doors::open(host, config, acceptor.clone()).await?;
-    let replica = replica_config(config, folder, &rig);
-    let groups = Groups::default();
-    let (segment_bytes, settings) = (replica.segment_bytes, replica.settings.clone());
-    let dht = match config.dht.enabled {
-        true => {
-            let mut settings = config.dht.settings(folder.dht());
-            settings.config.mutant = dht_mutant(rig.node_mutant);
-            Some(Dht::start(host, settings).await?)
-        }
-        false => None,
-    };
-    let tables = open_tables(host, folder, &rig).await?;
-    let changed = tables.changed();
-    let pulse = Pulse::new(rig.observer);
-    let extras = Extras {
-        disk_machine: Some(Box::new(tables)),
-        observer: Some(pulse.clone()),
-        recovery: folder.recovery(),
-        birth: folder.identity().birth(),
-        folder: folder.identity().folder_id(),
-        is_settled: met.is_settled,
-        has_begun: met.has_begun,
-        kin: Some(kin(&base)),
-    };
-    let store = Kv::new().with_mutant(rig.kv_mutant);
-    let store = store.with_etcd_mutant(rig.planted.get());
-    let store = store.with_memory(config.kv.memory_bytes);
-    let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
-    if let Ok(status) = replica.status().await {
-        let is_member = |node: &&u64| status.members.iter().any(|member| member.id == **node);
-        let strangers: Vec<u64> = met.told.into_iter().filter(|n| !is_member(&n)).collect();
-        // `engine etcd` tells the members of its first start, of which some may have left.
-        if status.last_index > 0 && !strangers.is_empty() && !config.etcd.publish {
-            tracing::warn!(nodes = ?strangers, "--peer names nodes that are no members yet: `engine cluster add` adds them");
-        }
-    }
-    let starter = Starter {
-        host: host.clone(),
-        first: replica.clone(),
-        groups: groups.clone(),
-        folder: folder.groups(),
-        segment_bytes,
-        snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
-        settings,
-        is_spare: false,
-    };
-    let ledger = ledger::start(
-        &config.ledger,
-        &starter,
-        config.cluster.identity(),
-        rig.ledger,
-    )
-    .await?;
-    let birth = keep_birth(host, folder, replica.disk().standing());
-    let tables =
-        TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
-    if config.invoices.enabled || config.payouts.enabled {
-        let pause = || services::pause_money(host, &tables);
-        Box::pin(pause_money(host, folder.path(), pause)).await?;
-    }
-    let links = match config.links.enabled {
-        true => {
-            let worker = LinksWorker::start(host, tables.clone(), &links_settings);
-            Some(worker.map_err(|error| NodeError::Links(error.to_string()))?)
-        }
-        false => None,
-    };
-    if let Some(dht) = &dht {
-        for node in 0..dht.nodes() {
-            let [v4, v6] = dht.addresses(node);
-            tracing::info!(id = %dht.id(node), ?v4, ?v6, "a node of the DHT");
-        }
-        if let Some([one, other]) = config.dht.crowded() {
-            tracing::warn!(%one, %other, "two nodes in one network of 64 bits, which others may take for one");
-        }
-    }
-    let discovery = match &dht {
-        Some(dht) => {
-            let parts = KeeperParts {
-                host,
-                config: discovery::sections(config),
-                secret,
-                dht: dht.clone(),
-                replica: replica.clone(),
-                client: address,
-                founders: folder.members().iter().copied().collect(),
-                file: folder.roster(),
-                mutant: rig.node_mutant,
-            };
-            Keeper::start(parts).await.map_err(Box::new)?
-        }
-        None => None,
-    };
-    let blobs = match config.blobs.enabled {
-        true => {
-            let port = config.blobs.announce_port;
-            let parts = BlobsParts {
-                directory: folder.blobs(),
-                limits: config.blobs.limits(),
-                dht: dht.clone(),
-                port: port.map_or(address.port(), NonZeroU16::get),
-                store_mutant: rig.blobs_mutant,
-                mutant: rig.node_mutant,
-            };
-            Some(NodeBlobs::start(host, parts).await?)
-        }
-        false => None,
-    };
-    let gnutella =
-        crate::gnutella::start(host, config, folder, blobs.clone(), &rig.planted).await?;
-    let stats = Arc::new(ServerStats::default());
-    let upkeep = Upkeep::new(
-        &starter,
-        &base,
-        &services::CATALOG,
-        credentials,
-        rig.node_mutant,
-    );
-    let dispatcher = holdfast_cluster::api::start(
-        &base,
-        &upkeep,
-        tables.clone(),
-        config.auth.authenticator(host, &tables),
-        stats.clone(),
-        &rig.planted,
-        (pulse, address),
-    );
-    let api = Api::new(dispatcher, &upkeep)
-        .with_audit(rig.audit)
-        .with_dht(dht.clone())
-        .with_discovery(discovery.clone())
-        .with_ledger(ledger.as_ref().map(|ledger| ledger.handle.clone()))
-        .with_blobs(blobs.clone())
-        .with_gnutella(gnutella)
-        .with_grpc(rig.grpc);
-    #[cfg(feature = "search")]
-    let (api, search) = crate::search::start(api, config, &starter, &rig.planted);
-    #[cfg(not(feature = "search"))]
-    let search = None;
-    let (api, crawl) = crate::crawl::start(api, config, &starter, &links_settings, &rig.planted);
-    let api = crate::invoices::start(api, config, &links_settings, &rig.planted)?;
-    let api = crate::payouts::start(api, config, &links_settings, &rig.planted)?;
-    #[cfg(feature = "columns")]
-    let (api, columns) = crate::columns::start(api, config, &starter, doors, &rig.planted).await;
-    #[cfg(not(feature = "columns"))]
-    let columns = None;
-    let api = crate::experiments::start(api, config, &rig.planted);
-    let (api, models) = crate::models::start(api, config, &starter, runtimes, &rig.planted);
-    let group_tasks = ledger
-        .map(|ledger| ledger.task)
-        .into_iter()
-        .chain(search)
-        .chain(crawl)
-        .chain(columns)
-        .chain(models)
-        .collect();
-    let api = Arc::new(api);
-    let limits = base.http_limits();
-    let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
-    let server = Server::start(host, listener, acceptor, limits, stats, api.clone());
-    if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
-        tracing::warn!("API keys travel in the clear, unless something before this node ends TLS");
-    }
-    tracing::info!(
-        node = config.node.id,
-        cluster = config.cluster.name,
-        clients = %address,
-        peers = %replica.address(),
-        data = %config.node.data.display(),
-        "serving"
-    );
-    Ok(Parts {
-        replica,
-        birth,
-        tables,
-        links,
-        dht,
-        discovery,
-        blobs,
-        api,
-        server,
-        further,
-        starter,
-        group_tasks,
-        upkeep,
-    })
-}
-
-/// The running parts of a node.
-struct Parts {
-    replica: ReplicaHandle<Kv>,
-    /// Keeps the birth mark of the data in the folder.
-    birth: TaskHandle,
-    tables: TablesHandle,
-    links: Option<LinksWorker>,
-    dht: Option<DhtHandle>,
-    discovery: Option<DiscoveryHandle>,
-    blobs: Option<NodeBlobs>,
-    api: Arc<Api>,
-    server: Server,
-    further: Doors,
-    starter: Starter,
-    /// The tasks that start and tend other groups.
-    group_tasks: Vec<TaskHandle>,
-    upkeep: Upkeep,
-}
-
-async fn listen(host: &Host, address: SocketAddr) -> Result<Listener, NodeError> {
-    let listener = host.network.listen(address).await;
-    listener.map_err(|error| NodeError::Listen { address, error })
 }

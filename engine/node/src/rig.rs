@@ -1,9 +1,5 @@
-use crate::{
-    Mutant as NodeMutant,
-    audit::Audit,
-    http::{Planted, grpc::GrpcServices},
-    ledger::LedgerRig,
-};
+use holdfast_api::{Planted, audit::Audit, grpc::GrpcServices};
+use holdfast_cluster::Mutant as NodeMutant;
 use holdfast_kv::Kv;
 use holdfast_replica::{Mutant, Observer, SNAPSHOT_CHUNK_BYTES};
 use holdfast_tables::OutboxBounds;
@@ -27,8 +23,10 @@ pub struct Rig {
     /// Other bugs, in the services.
     pub planted: Planted,
     /// The choices for the ledger.
-    pub ledger: LedgerRig,
+    #[cfg(feature = "ledger")]
+    pub ledger: holdfast_ledger_service::LedgerRig,
     /// Another, in the store of blobs.
+    #[cfg(feature = "blobs")]
     pub blobs_mutant: Option<holdfast_blobs::Mutant>,
     /// Another, in the node itself.
     pub node_mutant: Option<NodeMutant>,
@@ -46,6 +44,20 @@ pub struct Rig {
     pub snapshot_window: u64,
 }
 
+impl Rig {
+    /// Returns the bugs and overrides for services, which find them by their types.
+    pub(crate) fn for_services(&self) -> Planted {
+        let planted = self.planted.clone().with(Some(self.outbox));
+        #[cfg(feature = "ledger")]
+        let planted = planted.with(Some(self.ledger));
+        #[cfg(feature = "dht")]
+        let planted = planted.with(holdfast_discovery::dht_mutant(self.node_mutant));
+        #[cfg(feature = "blobs")]
+        let planted = planted.with(self.blobs_mutant);
+        planted.with(self.tables_mutant).with(self.node_mutant)
+    }
+}
+
 impl Default for Rig {
     fn default() -> Self {
         Rig {
@@ -54,7 +66,9 @@ impl Default for Rig {
             tables_mutant: None,
             outbox: OutboxBounds::default(),
             planted: Planted::default(),
-            ledger: LedgerRig::default(),
+            #[cfg(feature = "ledger")]
+            ledger: Default::default(),
+            #[cfg(feature = "blobs")]
             blobs_mutant: None,
             node_mutant: None,
             observer: None,

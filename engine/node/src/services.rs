@@ -1,72 +1,57 @@
-//! The list of the node's services.
+//! The list of the node's services. [`NodeConfig`](crate::config::NodeConfig) lists their configuration and start order.
 
-use crate::http::{Planted, records, table::Service};
+use crate::http::{Planted, launch::Manifest, records, table::Service};
 use holdfast_cluster::Catalog;
-use holdfast_host::{BoxFuture, Host};
-use holdfast_tables::{CallError, OUTBOX, Services, TablesHandle};
+use holdfast_tables::{OUTBOX, Services};
 
-/// The services that have operations for clients.
-pub static OFFERED: &[&Service] = &[
-    &holdfast_kv::api::SERVICE,
-    &holdfast_links::api::SERVICE,
-    &holdfast_peers::api::SERVICE,
-    &holdfast_discovery::SERVICE,
-    &holdfast_blobs_server::SERVICE,
-    &holdfast_gnutella_service::api::SERVICE,
-    &holdfast_keys::api::SERVICE,
-    &holdfast_clocks::api::SERVICE,
-    &holdfast_documents::api::SERVICE,
-    &holdfast_ledger_service::api::SERVICE,
-    &holdfast_invoices::api::SERVICE,
-    &holdfast_payouts::api::SERVICE,
-    &holdfast_flags_service::api::SERVICE,
-    &holdfast_experiments::api::SERVICE,
-    &holdfast_models::api::SERVICE,
-    #[cfg(feature = "columns")]
-    &holdfast_columns::api::SERVICE,
-    #[cfg(feature = "search")]
-    &holdfast_search::api::SERVICE,
-    &holdfast_crawl::api::SERVICE,
-    &records::SERVICE,
-    &holdfast_cluster::api::SERVICE,
-];
+macro_rules! services {
+    ($($(#[$feature:meta])? $manifest:expr,)+) => {
+        pub(crate) static MANIFESTS: &[Manifest] = &[$($(#[$feature])? $manifest),+];
 
-pub(crate) const CRAWL_GROUP: &str = "crawl";
-pub(crate) const MODELS_GROUP: &str = "models";
+        /// The services that have operations for clients.
+        pub static OFFERED: &[&Service] = &[$($(#[$feature])? { $manifest.service }),+];
+    };
+}
+
+services! {
+    holdfast_kv::api::MANIFEST,
+    #[cfg(feature = "links")] holdfast_links::MANIFEST,
+    #[cfg(feature = "dht")] holdfast_peers::MANIFEST,
+    #[cfg(feature = "dht")] holdfast_discovery::MANIFEST,
+    #[cfg(feature = "blobs")] holdfast_blobs_server::MANIFEST,
+    #[cfg(feature = "gnutella")] holdfast_gnutella_service::MANIFEST,
+    Manifest::new(&holdfast_keys::api::SERVICE),
+    #[cfg(feature = "clocks")] Manifest::new(&holdfast_clocks::api::SERVICE),
+    #[cfg(feature = "documents")] holdfast_documents::api::MANIFEST,
+    #[cfg(feature = "ledger")] holdfast_ledger_service::MANIFEST,
+    #[cfg(feature = "invoices")] holdfast_invoices::MANIFEST,
+    #[cfg(feature = "payouts")] holdfast_payouts::MANIFEST,
+    #[cfg(feature = "flags")] holdfast_flags_service::api::MANIFEST,
+    #[cfg(feature = "experiments")] holdfast_experiments::MANIFEST,
+    #[cfg(feature = "models")] holdfast_models::MANIFEST,
+    #[cfg(feature = "columns")] holdfast_columns::MANIFEST,
+    #[cfg(feature = "search")] holdfast_search::MANIFEST,
+    #[cfg(feature = "crawl")] holdfast_crawl::MANIFEST,
+    Manifest::new(&records::SERVICE),
+    holdfast_cluster::api::MANIFEST,
+}
 
 #[doc(hidden)]
 pub static CATALOG: Catalog = Catalog {
     services: OFFERED,
+    manifests: MANIFESTS,
     tables: in_tables,
-    table_groups: &[CRAWL_GROUP, MODELS_GROUP],
-    alarms: &[
-        "crawl-stuck",
-        "invoices-stuck",
-        "payouts-stuck",
-        "experiments-stuck",
-        "models-stuck",
-        "gnutella-stuck",
-    ],
 };
 
-/// Pauses the services that move money, after a recovery.
-pub(crate) fn pause_money<'a>(
-    host: &'a Host,
-    tables: &'a TablesHandle,
-) -> BoxFuture<'a, Result<(), CallError>> {
-    Box::pin(async move {
-        holdfast_invoices::pause_after_recovery(host, tables).await?;
-        holdfast_payouts::pause_after_recovery(host, tables).await
-    })
-}
-
-/// The services that keep their state in tables.
+/// The services that keep their state in the tables of the first group.
 pub(crate) fn in_tables(planted: &Planted) -> Services {
     let services = OFFERED.iter().filter_map(|service| service.tables);
     let services = services.fold(Services::new(), |all, add| add(all, planted));
-    // Their commands change flags, which only the node can give them.
+    #[cfg(feature = "experiments")]
+    let services = services.with(crate::bridges::experiments_flags::tables(planted));
+    #[cfg(not(feature = "standard"))]
+    let services = services.partial();
     services
-        .with(crate::experiment_flags::tables(planted))
         .coupled(&["flags", "flag-drafts", "flag-holds", "experiments"])
         .coupled(&[OUTBOX, "links", "invoices"])
 }

@@ -1,39 +1,19 @@
-//! Turns the configuration into the settings of the first group, its tables, and the web client.
+//! Turns the configuration into the settings of the first group and its tables.
 
 use crate::{config::NodeConfig, error::NodeError, rig::Rig};
 use holdfast_cluster::{folder::DataFolder, replica::MAX_COMMAND_BYTES};
-use holdfast_host::{Host, read_file};
-use holdfast_links::LinksSettings;
+use holdfast_host::Host;
 use holdfast_raft::{Config, Membership};
 use holdfast_replica::{Mutant, ReplicaConfig, Settings};
 use holdfast_tables::{Tables, TablesOptions};
-use std::{io, time::Duration};
+use std::time::Duration;
 
 /// Largest page cache of the tables, KiB.
 const TABLES_CACHE_KIB: u32 = 16 << 10;
-/// Largest file of trusted certificates.
-const MAX_ROOTS_BYTES: u64 = 16 << 20;
 /// How long an unanswered piece of a snapshot is waited for before it is sent again.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(2);
 /// For a follower that it hears from, a leader keeps log of as many bytes as it takes so many snapshots after.
 const SNAPSHOTS_HELD: u64 = 4;
-
-/// The service's settings, with the certificates that it is to trust.
-pub(crate) async fn links_settings(
-    host: &Host,
-    config: &NodeConfig,
-) -> Result<LinksSettings, NodeError> {
-    let Some(path) = config.links.roots.clone() else {
-        return Ok(config.links.settings(None));
-    };
-    let shown = path.display().to_string();
-    let read = host
-        .blocking(move |disk| read_file(disk, &path, MAX_ROOTS_BYTES))
-        .await;
-    let text = read.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
-    let text = text.map_err(|error| NodeError::Links(format!("links.roots, {shown}: {error}")))?;
-    Ok(config.links.settings(Some(text)))
-}
 
 pub(crate) async fn open_tables(
     host: &Host,

@@ -2,66 +2,9 @@
 
 use crate::{
     http::{Problem, ProblemKind, Router},
-    services::OFFERED,
+    services::{MANIFESTS, OFFERED},
 };
 use holdfast_host::{Host, Owner, Supervisor};
-
-/// Tasks that serve one request, stream or connection.
-const REQUEST_TASKS: &[&str] = &[
-    "backup",
-    "blob-announce",
-    "blob-close",
-    "blob-send",
-    "columns-answer",
-    "document",
-    "etcd-gateway",
-    "etcd-keep-alive",
-    "etcd-observe",
-    "etcd-snapshot",
-    "etcd-unlock",
-    "etcd-watch",
-    "flagd-stream",
-    "gnutella-caller",
-    "gnutella-fetch",
-    "gnutella-file",
-    "gnutella-give",
-    "gnutella-upload",
-    "grpc-connection",
-    "grpc-health",
-    "http-client",
-    "http-connection",
-    "http1-connection",
-    "http2-connection",
-    "http2-stream",
-    "ledger-client",
-    "links-events",
-    "links-report",
-    "model-shadow",
-    "model-stream",
-    "model-stream-request",
-    "postgres-connection",
-    "watch",
-    "websocket",
-];
-
-/// First words of task names, table schemas and gRPC packages that differ from the name of their service.
-const ALIASES: &[(&str, &str)] = &[
-    ("document", "documents"),
-    ("etcd", "kv"),
-    ("etcdserverpb", "kv"),
-    ("flag", "flags"),
-    ("flagd", "flags"),
-    ("inference", "models"),
-    ("journal", "ledger"),
-    ("model", "models"),
-    ("postgres", "columns"),
-    ("urlfrontier", "crawl"),
-    ("v3electionpb", "kv"),
-    ("v3lockpb", "kv"),
-    ("watch", "kv"),
-    (holdfast_replica::FIRST_MACHINE, "kv"),
-    (holdfast_tables::OUTBOX, "links"),
-];
 
 /// Returns a host on which a node survives panics outside consensus. Give each start of a node its own.
 ///
@@ -73,7 +16,7 @@ pub fn supervised(host: &Host) -> Host {
 
 /// A task belongs to the service that its first word names. The remaining tasks are those of consensus and of the node itself.
 fn owner(task: &str) -> Owner {
-    if REQUEST_TASKS.contains(&task) {
+    if MANIFESTS.iter().any(|manifest| manifest.request_tasks.contains(&task)) {
         return Owner::Request;
     }
     service_named(task).map_or(Owner::Process, Owner::Service)
@@ -81,9 +24,10 @@ fn owner(task: &str) -> Owner {
 
 fn service_named(name: &str) -> Option<&'static str> {
     let word = name.split(['-', '.']).next()?;
-    let own = OFFERED.iter().map(|service| (service.name, service.name));
-    let mut names = own.chain(ALIASES.iter().copied());
-    names.find_map(|(alias, service)| (alias == word).then_some(service))
+    let manifest = MANIFESTS
+        .iter()
+        .find(|manifest| manifest.service.name == word || manifest.aliases.contains(&word))?;
+    Some(manifest.service.name)
 }
 
 /// Returns the error for a request to a stopped service. Clients that have no key see it too, so it does not give the reason.

@@ -270,7 +270,8 @@ impl Chosen {
     pub(super) fn config(&self, member: u32, start: u32) -> NodeConfig {
         let kind = self.members[member as usize];
         let mut config = NodeConfig::default();
-        (config.search.enabled, config.crawl.enabled) = (false, false);
+        crate::cluster::disable_heavy_services(&mut config);
+        config.crawl.enabled = false;
         config.node.id = u64::from(member) + 1;
         config.node.data = DATA.into();
         config.node.listen = Chosen::client_address(member);

@@ -152,7 +152,7 @@ pub(super) async fn judge(
         config.node.peer_listen =
             SocketAddr::new(World::ip(machine), PEER_PORT + 2 * number as u16);
         (config.node.insecure, config.node.id) = (true, 7);
-        (config.search.enabled, config.columns.enabled) = (false, false);
+        crate::cluster::disable_heavy_services(&mut config);
         (config.crawl.enabled, config.invoices.enabled) = (false, false);
         config.payouts.enabled = false;
         config.experiments.enabled = false;

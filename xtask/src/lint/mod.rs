@@ -19,7 +19,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 /// Cargo's subcommands with their options. `--quick` runs only the first.
-const CARGO_CHECKS: [(&str, &str); 3] = [
+const CARGO_CHECKS: [(&str, &str); 4] = [
     ("fmt", "--all --check"),
     (
         "clippy",
@@ -27,6 +27,8 @@ const CARGO_CHECKS: [(&str, &str); 3] = [
     ),
     // Nothing else in CI compiles the node without its heavy services, as the first `simulate` does.
     ("check", "--workspace --no-default-features --bin seeds"),
+    // The smallest build of the engine.
+    ("check", "--package holdfast-node --no-default-features --features kv"),
 ];
 
 /// Check formatting, clippy, layering, source conventions, licences, workflows and scripts

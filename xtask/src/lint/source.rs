@@ -65,7 +65,7 @@ const LIFTED: &[(&str, &str)] = &[
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
     ("engine/cli/src/os.rs", "*"),
     ("engine/cli/src/os/", "*"),
-    ("engine/node/src/cli/demo/cluster.rs", "*"),
+    ("engine/node/demo/cli/src/cluster.rs", "*"),
     ("engine/node/src/cli/process.rs", "*"),
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.

@@ -96,10 +96,10 @@ impl State {
             Kind::Gauge,
             "1 while an alarm is raised; `engine status` says more.",
         );
-        let own = ALARMS.iter().map(|(name, _)| name);
-        for &name in own.chain(self.upkeep.catalog.alarms) {
+        let own = ALARMS.iter().map(|(name, _)| (*name).to_owned());
+        for name in own.chain(self.upkeep.catalog.alarms()) {
             let is_raised = alarms.iter().any(|alarm| alarm.name == name);
-            page.sample(&[("name", name)], f64::from(u8::from(is_raised)));
+            page.sample(&[("name", &name)], f64::from(u8::from(is_raised)));
         }
         if let Some(free) = reading.free_bytes {
             page.gauge(

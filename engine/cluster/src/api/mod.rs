@@ -10,22 +10,20 @@ mod metrics;
 mod table;
 
 pub use backup::blobs_disabled;
-pub use table::SERVICE;
+pub use table::{MANIFEST, SERVICE};
 
 use crate::{config::Config, groups::Groups, upkeep::Upkeep};
 use backup::Backups;
 use bytes::Bytes;
 use health::Readiness;
 use holdfast_api::{
-    Backend, Begin, Dispatcher, Limits, Listeners, Origins, Parts, Planted, Problem, ProblemKind,
-    RequestIds, Router, ServerStats,
+    Backend, Begin, Dispatcher, Limits, Listeners, Parts, Planted, Problem, ProblemKind,
+    ServerStats,
     audit::LogAudit,
     auth::Authenticator,
     backend::refusal,
     call::{json_reply, json_response},
-    grpc::GrpcServices,
-    rate::RateLimiter,
-    table::{Call, Service, scopes},
+    table::{Call, scopes},
 };
 use holdfast_host::Host;
 use holdfast_kv::{
@@ -67,32 +65,6 @@ struct About {
 /// The node's state, for its own operations.
 fn state<'a>(call: &Call<'a>) -> &'a State {
     call.parts.get().expect("the node brings its state")
-}
-
-/// Makes the dispatcher of a port, with the node's keys, origins and rate limit.
-pub fn dispatcher(
-    config: &Config,
-    backend: Arc<Backend>,
-    services: &[&'static Service],
-    parts: Parts,
-) -> Dispatcher {
-    let (host, limits) = (&backend.host, &config.limits);
-    Dispatcher {
-        parts,
-        router: Router::new(services),
-        grpc: GrpcServices::default(),
-        origins: Origins {
-            scheme: match config.tls.is_on() {
-                true => "https://",
-                false => "http://",
-            },
-            allowed: config.http.origins.clone(),
-        },
-        rate: RateLimiter::new(host, limits.requests_per_second, limits.burst),
-        audit: None,
-        request_ids: RequestIds::new(host),
-        backend,
-    }
 }
 
 /// Makes the dispatcher of the main port, and runs each service's `begin`. `pulse` observes the replica; clients connect at `address`.
@@ -172,7 +144,7 @@ pub fn start(
     });
     Dispatcher {
         grpc,
-        ..dispatcher(config, backend, services, parts)
+        ..config.settings().dispatcher(backend, services, parts)
     }
 }
 

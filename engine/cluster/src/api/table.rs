@@ -10,6 +10,7 @@ use crate::{
 };
 use holdfast_api::{
     ProblemKind as P, Scope,
+    launch::Manifest,
     openapi::OpenApi,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
@@ -17,6 +18,12 @@ use holdfast_api::{
     },
 };
 use http::Method;
+
+/// The node's own routes, and the tasks of its HTTP server.
+pub const MANIFEST: Manifest = Manifest {
+    request_tasks: &["backup", "grpc-connection", "grpc-health", "http-client", "http-connection", "http1-connection", "http2-connection", "http2-stream", "websocket"],
+    ..Manifest::new(&SERVICE)
+};
 
 /// The routes.
 pub static SERVICE: Service = Service {

@@ -258,7 +258,7 @@ fn copy_parts(
                 write_all_at(reader.disk, file, at, &bytes)?;
                 at += bytes.len() as u64;
             }
-            if group.is_some_and(|group| !catalog.table_groups.contains(&group)) {
+            if group.is_some_and(|group| !catalog.table_groups().contains(&group)) {
                 SegmentFiles::reassign(reader.disk, file, from, to)?;
             }
             if !Mutant::RestoreUnsynced.is_in(target.mutant) {

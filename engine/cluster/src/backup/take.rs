@@ -150,7 +150,7 @@ impl Backup {
 
     /// Removes the copies of tables.
     pub async fn clear_up(node: &Upkeep) {
-        for part in [TABLES].iter().chain(node.catalog.table_groups) {
+        for part in [TABLES].into_iter().chain(node.catalog.table_groups()) {
             let spare = spare(node, part);
             // If it stays, the next backup says so.
             let _ = node.host.blocking(move |disk| disk.remove(&spare)).await;

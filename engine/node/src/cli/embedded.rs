@@ -1,11 +1,9 @@
 //! Gives the commands that work without a server a node of their own.
 
-use holdfast_crawl::Worker;
-use holdfast_crawl_cli::{LocalCrawler, StartCrawler};
 use holdfast_host::BoxFuture;
 use holdfast_links_cli::{LocalChecker, StartChecker};
 use holdfast_node::{
-    Embedded, LoneCrawler,
+    Embedded,
     config::{LinksSection, NodeConfig},
 };
 use holdfast_tables::TablesHandle;
@@ -15,16 +13,6 @@ pub const START_CHECKER: StartChecker = |host, data, links| {
     Box::pin(async move {
         let node = Embedded::start(host, config(data, links)).await?;
         Ok(Box::new(Checker(node)) as Box<dyn LocalChecker>)
-    })
-};
-
-pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
-    let mut config = config(data, links);
-    // The cluster's name keeps a crawl from opening the data directory of a node.
-    config.cluster.name = "crawl".to_owned();
-    Box::pin(async move {
-        let crawler = LoneCrawler::start(host, config, archives).await?;
-        Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
     })
 };
 
@@ -56,6 +44,23 @@ impl LocalChecker for Checker {
     }
 }
 
+#[cfg(feature = "crawl")]
+pub mod crawl {
+use super::{BoxFuture, TablesHandle, config};
+use holdfast_crawl::Worker;
+use holdfast_crawl_cli::{LocalCrawler, StartCrawler};
+use holdfast_node::LoneCrawler;
+
+pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
+    let mut config = config(data, links);
+    // The cluster's name keeps a crawl from opening the data directory of a node.
+    config.cluster.name = "crawl".to_owned();
+    Box::pin(async move {
+        let crawler = LoneCrawler::start(host, config, archives).await?;
+        Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
+    })
+};
+
 struct Crawler(LoneCrawler);
 
 impl LocalCrawler for Crawler {
@@ -70,4 +75,5 @@ impl LocalCrawler for Crawler {
     fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()> {
         self.0.shutdown()
     }
+}
 }

@@ -1,17 +1,16 @@
 //! The list of commands, and those that need the node itself.
 
-#[cfg(all(feature = "columns", feature = "search"))]
-pub mod demo;
-pub mod embedded;
+#[cfg(feature = "links")]
+mod embedded;
 pub mod etcd;
 pub mod keys;
 pub mod process;
 pub mod serve;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-use holdfast_cli::{Connection, operations};
-use holdfast_node::OFFERED;
-use std::ffi::OsString;
+use holdfast_cli::{Connection, operations, os};
+use holdfast_node::{CATALOG, OFFERED};
+use std::{ffi::OsString, process::ExitCode};
 
 /// Holdfast: replicated services for back ends, in one program.
 ///
@@ -33,8 +32,8 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Serve(serve::Serve),
-    #[cfg(all(feature = "columns", feature = "search"))]
-    Demo(demo::Demo),
+    #[cfg(feature = "demo")]
+    Demo(holdfast_demo_cli::Demo),
     Etcd(etcd::Etcd),
     Status(holdfast_cli::status::Status),
     Backup(holdfast_cli::backup::Backup),
@@ -46,27 +45,37 @@ pub enum Command {
     #[command(subcommand)]
     Kv(holdfast_kv_cli::Kv),
     /// Check sites for broken links
+    #[cfg(feature = "links")]
     #[command(subcommand)]
     Links(holdfast_links_cli::Links),
+    #[cfg(feature = "crawl")]
     Crawl(holdfast_crawl_cli::Crawl),
+    #[cfg(feature = "crawl")]
     Sitemap(holdfast_crawl_cli::sitemap::Sitemap),
+    #[cfg(feature = "crawl")]
     Warc(holdfast_crawl_cli::warc::Warc),
     /// Ask and store in the BitTorrent DHT
+    #[cfg(feature = "dht")]
     #[command(subcommand)]
     Dht(holdfast_peers_cli::Dht),
     /// Share, find and download files in a Gnutella network
+    #[cfg(feature = "gnutella")]
     #[command(subcommand)]
     Gnutella(holdfast_gnutella_cli::Gnutella),
     /// Make, send and check invoices, and record their payments
+    #[cfg(feature = "invoices")]
     #[command(subcommand)]
     Invoices(holdfast_invoices_cli::Invoices),
     /// Pay people and companies over ACH, SEPA and wire, and reconcile the bank's statements
+    #[cfg(feature = "payouts")]
     #[command(subcommand)]
     Payouts(holdfast_payouts_cli::Payouts),
     /// Plan A/B tests, take their events, and report what changed
+    #[cfg(feature = "experiments")]
     #[command(subcommand)]
     Experiments(holdfast_experiments_cli::Experiments),
     /// Serve machine-learning models, and watch their predictions
+    #[cfg(feature = "models")]
     #[command(subcommand)]
     Models(holdfast_models_cli::Models),
     /// Make and revoke API keys
@@ -83,6 +92,109 @@ pub enum Command {
     #[cfg(feature = "columns")]
     #[command(subcommand)]
     Columns(holdfast_columns_cli::Columns),
+}
+
+impl Command {
+/// Runs the command.
+pub fn run(self, connection: Connection) -> ExitCode {
+    match self {
+        Command::Serve(_) if connection.is_given() => conflict(
+            "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
+        ),
+        Command::Serve(serve) => {
+            os::start_logs(&serve.log, serve.log_format);
+            process::run_node(serve.log_format, |host| serve::run(host, serve))
+        }
+        #[cfg(feature = "demo")]
+        Command::Demo(_) if connection.is_given() => conflict(
+            "`demo` starts its own nodes and tells its story in words: it takes only --port, --no-open and --once",
+        ),
+        #[cfg(feature = "demo")]
+        Command::Demo(demo) => os::run(|host| demo.run(host)),
+        Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
+        Command::Status(status) => {
+            os::run(|host| holdfast_cli::status::run(host, status, connection))
+        }
+        Command::Backup(backup) => {
+            os::run(|host| holdfast_cli::backup::run(host, backup, connection))
+        }
+        Command::Restore(_) if connection.is_for_nodes() => {
+            conflict("`restore` fills a folder of this machine and asks no node")
+        }
+        Command::Restore(restore) => {
+            os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
+        }
+        Command::Cluster(cluster) => match cluster.conflict(&connection) {
+            Some(message) => conflict(message),
+            None => os::run(|host| holdfast_cli::cluster::run(host, cluster, connection)),
+        },
+        Command::Keys(keys) => match keys.conflict(&connection) {
+            Some(message) => conflict(message),
+            None => os::run(async |host| keys::run(&host, keys, &connection)),
+        },
+        #[cfg(feature = "links")]
+        Command::Links(links) => match links.conflict(&connection) {
+            Some(message) => conflict(message),
+            None if links.is_scratch() => os::run_scratch(|host| {
+                holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)
+            }),
+            None => os::run(|host| holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)),
+        },
+        #[cfg(feature = "crawl")]
+        Command::Crawl(_) if connection.names_nodes() => conflict(
+            "`crawl URL` runs here and asks no node; `crawl start URL` starts a job on a server",
+        ),
+        #[cfg(feature = "crawl")]
+        Command::Crawl(crawl) if crawl.local.state.is_some() => {
+            os::run(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
+        }
+        #[cfg(feature = "crawl")]
+        Command::Crawl(crawl) => {
+            os::run_scratch(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
+        }
+        #[cfg(feature = "crawl")]
+        Command::Sitemap(sitemap) if sitemap.local.state.is_some() => {
+            os::run(|host| sitemap.run(host, connection, embedded::crawl::START_CRAWLER))
+        }
+        #[cfg(feature = "crawl")]
+        Command::Sitemap(sitemap) => {
+            os::run_scratch(|host| sitemap.run(host, connection, embedded::crawl::START_CRAWLER))
+        }
+        #[cfg(feature = "invoices")]
+        Command::Invoices(invoices) => os::run(|host| invoices.run(host, connection)),
+        #[cfg(feature = "payouts")]
+        Command::Payouts(payouts) => os::run(|host| payouts.run(host, connection)),
+        #[cfg(feature = "experiments")]
+        Command::Experiments(command) => os::run(|host| command.run(host, connection)),
+        #[cfg(feature = "models")]
+        Command::Models(command) => os::run(|host| command.run(host, connection)),
+        #[cfg(feature = "gnutella")]
+        Command::Gnutella(command) => os::run(|host| command.run(host, connection)),
+        #[cfg(feature = "crawl")]
+        Command::Warc(warc) => warc.run(&connection),
+        #[cfg(feature = "dht")]
+        Command::Dht(dht) => os::run(|host| holdfast_peers_cli::run(host, dht, connection)),
+        #[cfg(feature = "search")]
+        Command::Search(search) => {
+            os::run(|host| holdfast_search_cli::run(host, search, connection))
+        }
+        #[cfg(feature = "columns")]
+        Command::Sql(sql) => {
+            os::run(|host| holdfast_columns_cli::sql::run(host, sql, connection))
+        }
+        #[cfg(feature = "columns")]
+        Command::Columns(columns) => {
+            os::run(|host| holdfast_columns_cli::run(host, columns, connection))
+        }
+        Command::Kv(kv) => os::run(|host| holdfast_kv_cli::run(host, kv, connection)),
+    }
+}
+}
+
+/// Ends the process as bad usage does.
+fn conflict(message: &str) -> ! {
+    let kind = ErrorKind::ArgumentConflict;
+    Arguments::command().error(kind, message).exit()
 }
 
 /// A command line that was read.

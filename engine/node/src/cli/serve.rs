@@ -9,10 +9,7 @@ use holdfast_cli::{
     os::{environment, exists, parse_log_filter, without_parents},
 };
 use holdfast_host::{Host, read_file};
-use holdfast_node::{
-    config::{ConfigError, NodeConfig, Setting},
-    discovery::ClusterKey,
-};
+use holdfast_node::config::{ConfigError, NodeConfig, Setting};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -58,9 +55,11 @@ pub struct Serve {
     pub cluster_name: Option<String>,
     /// Find the members through the DHT, by this public key of the cluster, instead of being told them; see
     /// `engine dht cluster`
+    #[cfg(feature = "dht")]
     #[arg(long, value_name = "KEY")]
-    pub discover: Option<ClusterKey>,
+    pub discover: Option<holdfast_node::discovery::ClusterKey>,
     /// A node of the DHT to begin with; repeat for several. The node becomes one of the DHT
+    #[cfg(feature = "dht")]
     #[arg(long = "dht-bootstrap", value_name = "HOST:PORT")]
     pub dht_bootstrap: Vec<String>,
     /// Listen beyond loopback although nobody is authenticated; for clients, API keys (auth.mode in the configuration)
@@ -129,9 +128,11 @@ impl Serve {
         if self.cluster_key.is_some() {
             config.peer_tls.cluster_key.clone_from(&self.cluster_key);
         }
+        #[cfg(feature = "dht")]
         if self.discover.is_some() {
             config.discovery.key = self.discover;
         }
+        #[cfg(feature = "dht")]
         if !self.dht_bootstrap.is_empty() {
             config.dht.enabled = true;
             config.dht.bootstrap.clone_from(&self.dht_bootstrap);
@@ -168,17 +169,7 @@ impl Launch for Serve {
 /// Brings the paths of a configuration into a form that the host's disk takes.
 pub fn resolve_paths(config: &mut NodeConfig) -> Result<(), ConfigError> {
     config.node.data = resolved(&config.node.data)?;
-    let files = [
-        &mut config.tls.cert,
-        &mut config.tls.key,
-        &mut config.discovery.key_file,
-        &mut config.links.roots,
-        &mut config.peer_tls.cluster_key,
-        &mut config.peer_tls.cert,
-        &mut config.peer_tls.key,
-        &mut config.peer_tls.ca,
-    ];
-    for file in files {
+    for file in config.credential_paths() {
         *file = file.as_deref().map(resolved).transpose()?;
     }
     Ok(())

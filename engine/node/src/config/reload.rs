@@ -24,39 +24,6 @@ impl NodeConfig {
     pub fn needs_restart(&self, newer: &NodeConfig) -> Vec<&'static str> {
         let mut own = self.clone();
         own.take_over(newer.clone());
-        macro_rules! differing {
-            ($($section:ident),+) => {{
-                // Without `..`, so that a new section cannot be forgotten.
-                let NodeConfig { $($section),+ } = own;
-                [$(($section != newer.$section).then_some(stringify!($section))),+]
-            }};
-        }
-        let sections = differing!(
-            node,
-            cluster,
-            raft,
-            limits,
-            http,
-            auth,
-            audit,
-            kv,
-            etcd,
-            links,
-            dht,
-            blobs,
-            discovery,
-            gnutella,
-            ledger,
-            invoices,
-            payouts,
-            experiments,
-            models,
-            search,
-            columns,
-            crawl,
-            tls,
-            peer_tls
-        );
-        sections.into_iter().flatten().collect()
+        own.differing_sections(newer)
     }
 }

@@ -1,6 +1,7 @@
 //! Single keys of the configuration, from the command line or the environment.
 
-use super::{ConfigError, NodeConfig, explain::explain};
+use super::{ConfigError, NodeConfig};
+use holdfast_cluster::config::explain;
 use std::path::Path;
 use toml::{Table, Value};
 

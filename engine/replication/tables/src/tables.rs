@@ -17,6 +17,7 @@ use rand_chacha::ChaCha8Rng;
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -49,6 +50,7 @@ pub struct Services {
     /// The services whose commands are [deferred].
     stopped: BTreeSet<String>,
     is_replaying: bool,
+    is_partial: bool,
 }
 
 impl Services {
@@ -84,6 +86,25 @@ impl Services {
     pub fn supervised_by(mut self, supervisor: Option<&Supervisor>) -> Self {
         self.supervisor = supervisor.cloned();
         self
+    }
+
+    /// Declares that the program was built without some services. Their tables or commands are then an error, because a replica
+    /// that skipped them would diverge.
+    #[must_use]
+    pub fn partial(mut self) -> Self {
+        self.is_partial = true;
+        self
+    }
+
+    /// Fails if this is a partial build that lacks the service.
+    fn require(&self, service: &str) -> Result<(), Error> {
+        if !self.is_partial || service == BASE.name || self.by_name.contains_key(service) {
+            return Ok(());
+        }
+        let message = format!(
+            "the cluster has data of the service `{service}`, which this build lacks: run a build with that Cargo feature"
+        );
+        Err(io::Error::new(io::ErrorKind::Unsupported, message).into())
     }
 
     fn stop(&mut self, service: &str, reason: &str) {
@@ -169,6 +190,16 @@ impl Tables {
                 Ok(row.get::<_, i64>(0)?.cast_unsigned())
             })
         })?;
+        if self.services.is_partial {
+            let owners = database.read(disk, now, |connection| {
+                let sql = "SELECT DISTINCT owner FROM migrations ORDER BY owner";
+                Reader::new(connection).all(sql, [], |row| row.get::<_, String>(0))
+            })?;
+            if let Err(error) = owners.iter().try_for_each(|owner| self.services.require(owner)) {
+                database.close(disk, now)?;
+                return Err(error);
+            }
+        }
         self.services.stopped.clear();
         if database.read(disk, now, |connection| {
             deferred::exists(Reader::new(connection))
@@ -284,6 +315,11 @@ impl DiskMachine for Tables {
                 }
                 let reader = Reader::new(transaction);
                 let reply = apply_one(services, reader, command, unfenced, &revoked)?;
+                if reply == Reply::Unknown
+                    && let Ok(call) = postcard::from_bytes(&command.payload)
+                {
+                    services.require(deferred::service_of(&call))?;
+                }
                 if reply == Reply::Deferred {
                     deferred::push(reader, command)?;
                 }
@@ -353,9 +389,9 @@ impl DiskMachine for Tables {
         database.close(disk, now).map_err(fatal)?;
         let path = &self.options.path;
         let wal = PathBuf::from(format!("{}-wal", path.display()));
-        let io = |error: std::io::Error| DiskMachineError(format!("tables: {error}"));
+        let io = |error: io::Error| DiskMachineError(format!("tables: {error}"));
         match disk.remove(&wal) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(io(error)),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io(error)),
             _ => {}
         }
         let directory = path.parent().unwrap_or(Path::new(""));

@@ -16,6 +16,7 @@ mod frontier;
 mod grpc;
 mod handle;
 mod job;
+mod launch;
 mod lifecycle;
 mod mutant;
 mod options;
@@ -26,6 +27,7 @@ mod service;
 pub mod sitemap;
 mod worker;
 
+pub use launch::{GROUP, MANIFEST};
 pub use command::{Command, Done, Refusal};
 pub use config::CrawlSection;
 pub use grpc::with_frontier;

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 /// The sections that discovery reads.
+#[derive(Clone)]
 #[doc(hidden)]
 pub struct DiscoveryConfig<'a> {
     pub base: Config,

@@ -35,10 +35,12 @@ pub mod api;
 mod config;
 mod handlers;
 mod keeper;
+mod launch;
 mod lifecycle;
 mod resolve;
 mod table;
 
+pub use launch::MANIFEST;
 pub use config::DiscoverySection;
 pub use holdfast_peers::cluster::{
     Addresses, ClusterKey, ClusterSecret, ItemName, LookError, MAX_MEMBERS, MalformedClusterKey,

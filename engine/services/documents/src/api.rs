@@ -12,7 +12,7 @@ use crate::{
     service::{self, Listed},
     versions::read_version,
 };
-use holdfast_api::{
+use holdfast_api::{launch::Manifest, 
     Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
     backend::{COMMAND, READ},
     operations,
@@ -27,6 +27,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 holdfast_api::export_service!(DEFINITION);
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    aliases: &["document"],
+    request_tasks: &["document"],
+    ..Manifest::new(&SERVICE)
+};
 
 const DEFINITION: Service = Service {
     name: "documents",

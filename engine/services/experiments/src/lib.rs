@@ -13,10 +13,12 @@ mod apply;
 mod guard;
 mod intake;
 mod lab;
+mod launch;
 mod lifecycle;
 mod record;
 mod witness;
 
+pub use launch::MANIFEST;
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
 pub use guard::Guard;
 pub use lab::{ExperimentsSection, Lab, Reading, Refresh, Store, Table};

@@ -26,9 +26,16 @@ pub use read::{
 use crate::{
     DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
 };
-use holdfast_api::{Parts, Scope, table::Service, typed_paths};
+use holdfast_api::{launch::Manifest, Parts, Scope, table::Service, typed_paths};
 
 holdfast_api::export_service!(DEFINITION);
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    aliases: &["flag", "flagd"],
+    request_tasks: &["flagd-stream"],
+    ..Manifest::new(&SERVICE)
+};
 
 const DEFINITION: Service = Service {
     name: "flags",

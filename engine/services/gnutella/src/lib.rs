@@ -14,6 +14,7 @@ mod config;
 mod door;
 mod download;
 mod error;
+mod launch;
 mod lifecycle;
 mod metrics;
 mod mutant;
@@ -29,6 +30,7 @@ mod tasks;
 mod types;
 mod upload;
 
+pub use launch::MANIFEST;
 pub use config::{GnutellaSection, Role, Settings};
 pub use error::{Error, StartError};
 pub use holdfast_api::ByteRange;

@@ -10,7 +10,7 @@ use holdfast_host::BoxFuture;
 use std::sync::Arc;
 
 /// Returns the hooks that report the backlog of a node that works on invoices.
-pub fn lifecycle(backend: Arc<Backend>) -> Arc<dyn Lifecycle> {
+pub(crate) fn lifecycle(backend: Arc<Backend>) -> Arc<dyn Lifecycle> {
     Arc::new(Monitor(backend))
 }
 

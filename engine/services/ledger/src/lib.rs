@@ -19,11 +19,13 @@ mod door;
 mod frame;
 mod handle;
 mod journal;
+mod launch;
 mod mutant;
 mod operation;
 mod section;
 mod sessions;
 
+pub use launch::{LedgerRig, MANIFEST};
 pub use answer::{Change, results};
 pub use archive::Whole;
 pub use books::{Books, BooksOptions};

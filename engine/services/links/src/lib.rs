@@ -18,6 +18,7 @@ mod identity;
 mod intake;
 mod job;
 mod judge;
+mod launch;
 mod mutant;
 mod perform;
 mod probe;
@@ -32,6 +33,7 @@ mod userinfo;
 mod verdict;
 mod worker;
 
+pub use launch::MANIFEST;
 pub use choice::{Choice, InvalidChoice};
 pub use command::{
     Checked, Command, Found, FoundTarget, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward,

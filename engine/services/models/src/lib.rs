@@ -13,6 +13,7 @@ mod apply;
 mod config;
 mod entry;
 mod journal;
+mod launch;
 mod lifecycle;
 mod mutant;
 mod oip;
@@ -26,6 +27,7 @@ mod tally;
 mod trial;
 mod watch;
 
+pub use launch::MANIFEST;
 pub use apply::Models;
 pub use config::ModelsSection;
 pub use mutant::Mutant;

@@ -10,7 +10,7 @@ use holdfast_host::BoxFuture;
 use std::sync::Arc;
 
 /// Returns the hooks that report the backlog of a node that works on payouts, and the errors of its worker.
-pub fn lifecycle(backend: Arc<Backend>, errors: Troubles) -> Arc<dyn Lifecycle> {
+pub(crate) fn lifecycle(backend: Arc<Backend>, errors: Troubles) -> Arc<dyn Lifecycle> {
     Arc::new(Monitor { backend, errors })
 }
 

@@ -28,6 +28,7 @@ mod direct;
 mod driver;
 mod handle;
 mod kept;
+mod launch;
 mod lifecycle;
 mod local;
 mod mutant;
@@ -40,6 +41,7 @@ mod status;
 mod time;
 mod via;
 
+pub use launch::MANIFEST;
 pub use config::DhtSection;
 pub use crawl::{Crawl, CrawlLimits};
 pub use handle::{DhtError, DhtHandle, Lookup, NewItem};

@@ -7,13 +7,17 @@
 //! The index is in the crate `holdfast-fulltext`, and the query syntax in `holdfast-lucene`.
 
 pub mod api;
+mod config;
 mod define;
 mod elastic;
 mod handle;
 pub mod import;
+mod launch;
 mod machine;
 mod upkeep;
 
+pub use launch::MANIFEST;
+pub use config::SearchSection;
 pub use handle::{SearchHandle, SearchLimits};
 pub use holdfast_api::Founder;
 pub use holdfast_fulltext as fulltext;

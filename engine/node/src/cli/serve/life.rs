@@ -69,17 +69,8 @@ pub trait Launch {
 /// and its peers.
 fn keep_files(config: &mut NodeConfig, open_files: u64) {
     let room = open_files.saturating_sub(OWN_FILES).max(open_files / 2) as usize;
-    // Strangers must not take the room of clients.
-    let needed = config.gnutella.sockets_needed();
-    config.gnutella.sockets = needed.min(room / 2);
-    if config.gnutella.sockets < needed {
-        tracing::warn!(
-            open_files,
-            "the system allows this process few open files, so Gnutella gets only {} sockets, not {needed}",
-            room / 2
-        );
-    }
-    let room = room - config.gnutella.sockets;
+    #[cfg(feature = "gnutella")]
+    let room = room - config.gnutella.limit_sockets(room / 2);
     if config.limits.connections > room {
         tracing::warn!(
             open_files,

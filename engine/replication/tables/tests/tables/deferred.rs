@@ -144,3 +144,32 @@ fn coupled_services_stop_together() {
         assert_eq!(words(&mut tables, disk), []);
     });
 }
+
+#[test]
+fn a_partial_build_rejects_the_commands_and_tables_of_a_missing_service() {
+    on_disk(|disk, host| {
+        let (mut partial, _) = open(disk, host, "a.db", Services::new().partial());
+        apply(&mut partial, disk, &[command(1, &add("word"), None)]);
+        let error = partial.apply(disk, NOW, &[append(2, 1, "a")]);
+        let error = error.expect_err("it must not skip the command").to_string();
+        assert!(error.contains("service `list`, which this build lacks"), "{error}");
+        Box::new(partial).close(disk, NOW).expect("it closes");
+
+        // A complete build continues with the rejected command.
+        let (mut complete, _) = open(disk, host, "a.db", fixed());
+        assert_eq!(complete.applied(), 1);
+        assert_eq!(apply(&mut complete, disk, &[append(2, 1, "a")]), [done(1)]);
+        Box::new(complete).close(disk, NOW).expect("it closes");
+
+        let options = TablesOptions {
+            path: "a.db".into(),
+            cache_kib: 1024,
+            mutant: None,
+            witness: None,
+        };
+        let services = Services::new().with(Tally).partial();
+        let opened = Tables::open(disk, NOW, services, options, host.rng("tables"));
+        let error = opened.err().expect("the tables of `list` are there").to_string();
+        assert!(error.contains("service `list`, which this build lacks"), "{error}");
+    });
+}

@@ -2,9 +2,11 @@
 
 mod announce;
 mod handlers;
+mod launch;
 mod lifecycle;
 mod table;
 pub mod wire;
 
+pub use launch::{BlobsLauncher, MANIFEST};
 pub use announce::{BlobsParts, NodeBlobs};
 pub use table::SERVICE;

@@ -13,7 +13,7 @@ mod watch;
 
 pub use holdfast_api::session::SESSION_HEADER;
 pub use keeper::{Keeper, full};
-pub use table::SERVICE;
+pub use table::{MANIFEST, SERVICE};
 
 use crate::{KeyRange, Kv};
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use super::types::{
     TxnRequest, WatchLine,
 };
 use super::{kv, leases};
-use holdfast_api::{
+use holdfast_api::{launch::Manifest, 
     ProblemKind as P, Scope,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
@@ -15,6 +15,13 @@ use holdfast_api::{
 use http::Method;
 
 holdfast_api::export_service!(DEFINITION);
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    aliases: &["etcd", "etcdserverpb", "v3electionpb", "v3lockpb", "watch", holdfast_replica::FIRST_MACHINE],
+    request_tasks: &["etcd-gateway", "etcd-keep-alive", "etcd-observe", "etcd-snapshot", "etcd-unlock", "etcd-watch", "watch"],
+    ..Manifest::new(&SERVICE)
+};
 
 const DEFINITION: Service = Service {
     name: "kv",

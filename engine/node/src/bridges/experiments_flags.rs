@@ -1,8 +1,8 @@
-//! Lets the commands of experiments change flags.
+//! Lets experiments change flags, and records flag evaluations as exposures.
 
-use holdfast_api::Planted;
-use holdfast_experiments::{Experiments, FlagChange, FlagTables};
-use holdfast_flags_service::holds::{Edit, Overlay, is_off};
+use holdfast_api::{Planted, launch::StartContext};
+use holdfast_experiments::{Experiments, FlagChange, FlagTables, Lab, Refresh};
+use holdfast_flags_service::{LiveFlags, holds::{Edit, Overlay, is_off}};
 use holdfast_tables::{Change, Fault, Reader, SqlError};
 use serde_json::Value;
 
@@ -12,6 +12,23 @@ pub(crate) fn tables(planted: &Planted) -> Experiments {
         flags: &Flags,
         mutant: planted.get(),
     }
+}
+
+pub(crate) fn connect(context: &mut StartContext) {
+    let setup = &mut context.setup;
+    setup.resources.insert(tables(&setup.planted));
+}
+
+/// Runs after experiments have started.
+pub(crate) fn record_exposures(context: &mut StartContext) {
+    let flags: LiveFlags = context.part().cloned().expect("`experiments` enables `flags`");
+    let lab: Lab = context.part().cloned().expect("experiments have started");
+    flags.tell(Box::new(move |id, terms, context| lab.witness(id, terms, context)));
+    context.add_part(Refresh(Box::new(move || {
+        let flags = flags.clone();
+        // If the cluster is unreachable, the next evaluation reports it.
+        Box::pin(async move { drop(flags.ask().await) })
+    })));
 }
 
 struct Flags;

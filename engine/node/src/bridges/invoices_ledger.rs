@@ -1,13 +1,8 @@
-//! The node's invoices: their worker, and the ledger as they see it.
+//! Books the entries of invoices in the ledger.
 
-use crate::{
-    api::Api,
-    config::NodeConfig,
-    error::NodeError,
-    http::{Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed},
-};
+use holdfast_api::{Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext};
 use holdfast_host::BoxFuture;
-use holdfast_invoices::{Books, NotBooked, Outside, Worker, types::Entry};
+use holdfast_invoices::{Books, NotBooked, types::Entry};
 use holdfast_ledger_service::{
     LedgerHandle,
     api::{
@@ -15,7 +10,6 @@ use holdfast_ledger_service::{
         PostingReply, TransactionRequest,
     },
 };
-use holdfast_links::LinksSettings;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -25,45 +19,17 @@ use tokio::sync::Mutex;
 /// The code of the service's accounts and transfers in the ledger: that of a commercial invoice in UNTDID 1001.
 const CODE: u16 = 380;
 
-/// Gives the operations what they need, and starts the worker if it is enabled. It stops with the interface.
-pub(crate) fn start(
-    api: Api,
-    config: &NodeConfig,
-    web: &LinksSettings,
-    planted: &Planted,
-) -> Result<Api, NodeError> {
-    let backend = api.backend();
-    let books = api.part::<LedgerHandle>().map(|ledger| {
+pub(crate) fn connect(context: &mut StartContext) {
+    if let Some(handle) = context.part::<LedgerHandle>() {
         let mut parts = Parts::default();
-        parts.insert(ledger.clone());
-        Arc::new(Ledger {
-            backend: backend.clone(),
+        parts.insert(handle.clone());
+        let books: Arc<dyn Books> = Arc::new(Ledger {
+            backend: context.backend(),
             parts,
             opened: Mutex::default(),
-        }) as Arc<dyn Books>
-    });
-    let outside = Outside {
-        section: config.invoices.clone(),
-        books,
-        addresses: web.addresses,
-        roots: web.roots.clone(),
-        printer: Default::default(),
-        warned_in: Default::default(),
-        mutant: planted.get(),
-    };
-    let worker = config.invoices.enabled.then(|| {
-        Worker::start_with(
-            &backend.host,
-            backend.tables.clone(),
-            &outside,
-            planted.get(),
-        )
-    });
-    let worker = worker.transpose().map_err(NodeError::Links)?;
-    if config.invoices.enabled {
-        api.register(holdfast_invoices::lifecycle(backend));
+        });
+        context.setup.resources.insert(books);
     }
-    Ok(api.with_part(outside).with_part(worker))
 }
 
 /// The ledger, reached through its own operations.

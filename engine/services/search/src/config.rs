@@ -1,6 +1,6 @@
-//! The section of full-text search, which is read also by a program that was built without it.
+//! The `[search]` section of the configuration.
 
-use crate::http::units;
+use holdfast_api::units;
 use serde::Deserialize;
 
 /// `[search]`

@@ -4,7 +4,8 @@ use super::ConfigError;
 use std::path::Path;
 
 /// Puts file, line and key to an error of the TOML reader, and the key that was probably meant.
-pub(super) fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError {
+#[doc(hidden)]
+pub fn explain(text: &str, file: &Path, error: &toml::de::Error) -> ConfigError {
     let start = error.span().map(|span| span.start.min(text.len()));
     let before = start.and_then(|start| text.get(..start));
     let line = before.map(|before| before.matches('\n').count() + 1);
@@ -103,6 +104,8 @@ fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::NodeSection;
+    use std::collections::BTreeMap;
 
     #[test]
     fn common_slips_are_named() {
@@ -121,8 +124,8 @@ mod tests {
             ("node:\n  id: 1", "not YAML"),
             ("[node]\ndata = \"“x”\"\nid = \"1\"", "expected u64"),
         ] {
-            let error = crate::config::NodeConfig::parse(text, Path::new("a.toml"));
-            let message = error.expect_err(text).to_string();
+            let error = toml::from_str::<BTreeMap<String, NodeSection>>(text).expect_err(text);
+            let message = explain(text, Path::new("a.toml"), &error).to_string();
             assert!(message.contains(expected), "{message}");
         }
     }

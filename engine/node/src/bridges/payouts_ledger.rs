@@ -1,63 +1,44 @@
-//! The node's payouts: their worker, and the ledger as they see it.
+//! Books the transfers of payouts in the ledger.
 
-use crate::{
-    api::Api,
-    config::NodeConfig,
-    error::NodeError,
-    http::{
-        Asked, Backend, Consistency, Parts, Planted, Problem, ProblemKind, Typed, backend::unread,
-    },
-};
+use holdfast_api::{Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, backend::unread, launch::{Launcher, NodeSettings, StartContext, Step}};
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
 use holdfast_ledger_service::{
-    Change, LedgerHandle,
+    Change, LedgerHandle, LedgerSection,
     api::{
         AccountName, AccountRequest, BalanceRule, GetAccount, Number, Open, OpenRequest,
         account_ids,
     },
 };
-use holdfast_links::LinksSettings;
 use holdfast_money::Currency;
-use holdfast_payouts::{Books, Movement, Outside, Phase, ReservationState, Worker};
+use holdfast_payouts::{Books, Movement, PayoutsSection, Phase, ReservationState};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The code of the service's accounts and transfers in the ledger: that of a payment order in UNTDID 1001.
 const CODE: u16 = 450;
 
-/// Gives the operations what they need, and starts the worker if it can work. It stops with the interface.
-pub(crate) fn start(
-    api: Api,
-    config: &NodeConfig,
-    web: &LinksSettings,
-    planted: &Planted,
-) -> Result<Api, NodeError> {
-    let backend = api.backend();
-    let books = api.part::<LedgerHandle>().map(|handle| {
-        let mut parts = Parts::default();
-        parts.insert(handle.clone());
-        Arc::new(Ledger {
-            backend: backend.clone(),
-            handle: handle.clone(),
-            parts,
-        }) as Arc<dyn Books>
-    });
-    let outside = Outside {
-        section: config.payouts.clone(),
-        books,
-        addresses: web.addresses,
-        roots: web.roots.clone(),
-        troubles: Default::default(),
-        mutant: planted.get(),
-    };
-    let worker = Worker::start(&backend, &outside).map_err(NodeError::Links)?;
-    if config.payouts.enabled {
-        api.register(holdfast_payouts::lifecycle(
-            backend,
-            outside.troubles.clone(),
-        ));
+pub(crate) struct PayoutsLedger<'a>(pub &'a PayoutsSection, pub &'a LedgerSection);
+
+impl Launcher for PayoutsLedger<'_> {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        let lacks_ledger = self.0.has_drop() && !self.1.enabled;
+        let error = "payouts have an outbox or an inbox, and need ledger.enabled = true";
+        self.0.fault().or(lacks_ledger.then(|| error.to_owned()))
     }
-    Ok(api.with_part(outside).with_part(worker))
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        if let Some(handle) = context.part::<LedgerHandle>() {
+            let mut parts = Parts::default();
+            parts.insert(handle.clone());
+            let books: Arc<dyn Books> = Arc::new(Ledger {
+                backend: context.backend(),
+                handle: handle.clone(),
+                parts,
+            });
+            context.setup.resources.insert(books);
+        }
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// The ledger. Accounts go through its operations, and transfers straight into its log, since they come by the thousand.

@@ -46,6 +46,7 @@ pub struct Demo {
 }
 
 impl Demo {
+    /// Runs the command.
     pub async fn run(self, host: Host) -> ExitCode {
         // A terminal that is closed sends SIGHUP.
         let (stop, mut hangups) = (stop_signal(), hangups());

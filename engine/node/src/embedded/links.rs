@@ -1,10 +1,13 @@
+//! The link checker without a server.
+
+use super::open_folder;
 use crate::{
     Rig,
     config::NodeConfig,
     error::NodeError,
-    setup::{links_settings, open_tables, replica_config},
+    setup::{open_tables, replica_config},
 };
-use holdfast_cluster::{bootstrap, folder::DataFolder};
+use holdfast_cluster::folder::DataFolder;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_kv::Kv;
 use holdfast_links::LinksWorker;
@@ -78,18 +81,12 @@ impl Embedded {
     }
 }
 
-/// Checks a configuration, and takes its data folder.
-pub(crate) async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
-    config.validate()?;
-    Ok(bootstrap::open_embedded(host, &config.base()).await?)
-}
-
 async fn serve(
     host: &Host,
     config: &NodeConfig,
     folder: &DataFolder,
 ) -> Result<(ReplicaHandle<Kv>, TablesHandle, LinksWorker), NodeError> {
-    let settings = links_settings(host, config).await?;
+    let settings = config.links.load_settings(host).await?;
     let rig = Rig::default();
     let replica = replica_config(config, folder, &rig);
     let tables = open_tables(host, folder, &rig).await?;

@@ -1,8 +1,7 @@
 //! The data of other services, as tables of the schema `holdfast`.
 
-use crate::api::Api;
 use holdfast_api::{
-    Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, parse_rfc3339,
+    Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext, parse_rfc3339,
 };
 use holdfast_columns::{
     OwnTable,
@@ -267,12 +266,17 @@ async fn transfers(
         .map_err(|error| Problem::new(ProblemKind::Unavailable, error.0))
 }
 
-pub(super) fn tables(api: &Api) -> Vec<OwnTable> {
+pub(crate) fn connect(context: &mut StartContext) {
+    let tables = tables(context);
+    context.setup.resources.insert(tables);
+}
+
+fn tables(context: &StartContext) -> Vec<OwnTable> {
     let ([of_audit, of_links, of_ledger], ledger) = (
-        [(); 3].map(|()| api.backend()),
-        api.part::<LedgerHandle>().cloned(),
+        [(); 3].map(|()| context.backend()),
+        context.part::<LedgerHandle>().cloned(),
     );
-    let crawl = api.part::<CrawlHandle>().cloned();
+    let crawl = context.part::<CrawlHandle>().cloned();
     vec![
         table(
             "crawl_pages",

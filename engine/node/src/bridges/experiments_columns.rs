@@ -1,45 +1,6 @@
-//! The node's experiments, with the flags and the column store as they see them.
+//! Stores the exposures and events of experiments in the column store.
 
-use crate::{api::Api, config::NodeConfig, experiment_flags::tables, http::Planted};
-use holdfast_experiments::{Guard, Lab, Refresh, Store};
-use holdfast_flags_service::LiveFlags;
-
-/// Gives the operations what they need, lets them hear of the flags' evaluations, and starts the watch over guardrails.
-pub(crate) fn start(api: Api, config: &NodeConfig, planted: &Planted) -> Api {
-    #[cfg(feature = "columns")]
-    let store = api
-        .part::<holdfast_columns::Columns>()
-        .map(|columns| Box::new(stored::Tables(columns.clone())) as Box<dyn Store>);
-    #[cfg(not(feature = "columns"))]
-    let store: Option<Box<dyn Store>> = None;
-    let lab = Lab::new(
-        api.backend(),
-        config.experiments.clone(),
-        store,
-        tables(planted),
-    );
-    let (flags, witness) = (
-        api.part::<LiveFlags>()
-            .expect("every node has flags")
-            .clone(),
-        lab.clone(),
-    );
-    flags.tell(Box::new(move |id, terms, context| {
-        witness.witness(id, terms, context)
-    }));
-    let refresh = Refresh(Box::new(move || {
-        let flags = flags.clone();
-        // A node that cannot ask the cluster says so at the next evaluation.
-        Box::pin(async move { drop(flags.ask().await) })
-    }));
-    api.with_part(Guard::start(&lab))
-        .with_service(Some(lab))
-        .with_part(refresh)
-}
-
-#[cfg(feature = "columns")]
-mod stored {
-    use crate::http::{Problem, ProblemKind as P};
+    use holdfast_api::{Problem, ProblemKind as P, launch::StartContext};
     use holdfast_columns::{
         Columns,
         sql::{Array, Batch, ErrorKind, Result as Sql},
@@ -47,7 +8,14 @@ mod stored {
     use holdfast_experiments::{Reading, Store, Table};
     use holdfast_host::BoxFuture;
 
-    pub struct Tables(pub Columns);
+pub(crate) fn connect(context: &mut StartContext) {
+    if let Some(columns) = context.part().cloned() {
+        let store: Box<dyn Store> = Box::new(Tables(columns));
+        context.setup.resources.insert(store);
+    }
+}
+
+struct Tables(Columns);
 
     impl Store for Tables {
         fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>> {
@@ -126,4 +94,3 @@ mod stored {
         }
         Ok(reading.bytes())
     }
-}

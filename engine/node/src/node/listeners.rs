@@ -1,9 +1,9 @@
 //! The further addresses of `[etcd]`: those for clients, and those for metrics and health checks alone.
 
-use super::NodeError;
 use crate::{
     api::Api,
     config::NodeConfig,
+    error::NodeError,
     http::{Acceptor, Handler, Problem, ProblemKind, ReplyBody, Server, ServerStats},
 };
 use holdfast_host::{BoxFuture, Host, Listener, race::both};
@@ -17,21 +17,21 @@ const PROBES: [&str; 5] = ["/metrics", "/health", "/livez", "/healthz", "/readyz
 const PROBE_CONNECTIONS: usize = 64;
 
 /// Addresses that are taken, and not served yet.
-pub(super) struct Taken {
+pub(super) struct Listeners {
     clients: Vec<Listener>,
     probes: Vec<Listener>,
 }
 
 /// The servers at the further addresses.
-pub(super) struct Doors {
+pub(super) struct Servers {
     clients: Vec<Server>,
     probes: Vec<Server>,
 }
 
-impl Taken {
-    pub async fn new(host: &Host, config: &NodeConfig) -> Result<Taken, NodeError> {
+impl Listeners {
+    pub async fn new(host: &Host, config: &NodeConfig) -> Result<Listeners, NodeError> {
         let etcd = &config.etcd;
-        Ok(Taken {
+        Ok(Listeners {
             clients: listen(host, "etcd.listen", &etcd.listen).await?,
             probes: listen(host, "etcd.listen_metrics", &etcd.listen_metrics).await?,
         })
@@ -45,7 +45,7 @@ impl Taken {
         acceptor: Option<&Arc<dyn Acceptor>>,
         stats: &Arc<ServerStats>,
         api: &Arc<Api>,
-    ) -> Doors {
+    ) -> Servers {
         let mut limits = config.base().http_limits();
         let clients = self.clients.into_iter().map(|listener| {
             let (acceptor, stats) = (acceptor.cloned(), stats.clone());
@@ -59,11 +59,11 @@ impl Taken {
             Server::start(host, listener, None, limits, stats.clone(), handler)
         });
         let probes = probes.collect();
-        Doors { clients, probes }
+        Servers { clients, probes }
     }
 }
 
-impl Doors {
+impl Servers {
     /// The further addresses for clients.
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         self.clients.iter().map(Server::address)

@@ -1,6 +1,6 @@
-//! The column store's section, which is read also by a program that was built without it.
+//! The `[columns]` section of the configuration.
 
-use crate::http::units;
+use holdfast_api::units;
 use serde::Deserialize;
 use std::net::SocketAddr;
 
@@ -40,7 +40,7 @@ impl Default for ColumnsSection {
 
 impl ColumnsSection {
     /// The addresses that are set, each with its key.
-    pub(crate) fn addresses(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
+    fn addresses(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
         let all = [
             ("columns.postgres_listen", self.postgres_listen),
             ("columns.clickhouse_listen", self.clickhouse_listen),

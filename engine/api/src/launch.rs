@@ -1,0 +1,245 @@
+//! How a node configures and starts a service without knowing which one it is.
+//!
+//! A service's [`Manifest`] is constant. Its [`Launcher`] is made from its configuration, and the node calls it in this order:
+//! [`validate`](Launcher::validate), [`load`](Launcher::load), [`bind`](Launcher::bind), then, once the node has joined its
+//! cluster, [`start`](Launcher::start). A running service is monitored and stopped through [`Lifecycle`].
+//!
+//! This module is the engine's wiring, not a stable interface.
+
+mod group;
+
+pub use group::{ClusterHandle, GroupSpec, OpenMachine, StateKind, tables_opener};
+
+use crate::{
+    Acceptor, Backend, Dispatcher, HttpLimits, Origins, Parts, Planted, RequestIds, Router,
+    grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
+};
+use holdfast_host::{BoxFuture, Host, Listener, TaskHandle};
+use holdfast_http::{Addresses, Roots};
+use std::{any::Any, error::Error, future::ready, io, net::SocketAddr, path::PathBuf, sync::Arc};
+
+/// What a node knows of a service, whether it runs or not.
+pub struct Manifest {
+    /// Its routes, tables and console page.
+    pub service: &'static Service,
+    /// Its own Raft group, which is a part of every backup.
+    pub group: Option<&'static GroupSpec>,
+    /// Whether its health check can raise the alarm `<name>-stuck`.
+    pub has_alarm: bool,
+    /// First words of its task names, table schemas and gRPC packages that differ from its name.
+    pub aliases: &'static [&'static str],
+    /// Its tasks that serve one request, stream or connection. A panic in any other task stops the service.
+    pub request_tasks: &'static [&'static str],
+}
+
+impl Manifest {
+    /// Describes a service that has only what `service` declares.
+    pub const fn new(service: &'static Service) -> Manifest {
+        Manifest {
+            service,
+            group: None,
+            has_alarm: false,
+            aliases: &[],
+            request_tasks: &[],
+        }
+    }
+}
+
+/// One step of a service's start.
+pub type Step<'a> = BoxFuture<'a, Result<(), LaunchError>>;
+
+/// Starts a service. Usually implemented by its configuration section.
+pub trait Launcher: Send + Sync {
+    /// Returns the first configuration error, naming its key.
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        None
+    }
+
+    /// Reads the files that the configuration names. It changes nothing, because `engine serve --check` calls it too.
+    fn load<'a>(&'a self, _setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// Returns warnings for `engine serve --check`.
+    fn warnings<'a>(&'a self, _host: &'a Host) -> BoxFuture<'a, Vec<String>> {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// Binds the service's own ports, so that a node that cannot listen never joins its cluster.
+    fn bind<'a>(&'a self, _setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// Starts the service if it is enabled. The cluster may have no leader yet.
+    fn start<'a>(&'a self, _context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(ready(Ok(())))
+    }
+}
+
+/// Why a service did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum LaunchError {
+    /// One of its addresses cannot be bound.
+    #[error("{key}: cannot listen on {address}: {error}")]
+    Listen {
+        /// The configuration key.
+        key: &'static str,
+        /// The address.
+        address: SocketAddr,
+        /// The cause.
+        error: io::Error,
+    },
+    /// An error of the service's own type.
+    #[error(transparent)]
+    Service(Box<dyn Error + Send + Sync>),
+}
+
+impl LaunchError {
+    /// Wraps an error of the service.
+    pub fn service(error: impl Into<Box<dyn Error + Send + Sync>>) -> LaunchError {
+        LaunchError::Service(error.into())
+    }
+}
+
+/// The node's configuration, as far as services depend on it.
+#[derive(Clone)]
+pub struct NodeSettings {
+    /// The data directory.
+    pub data: PathBuf,
+    /// The cluster's id.
+    pub cluster_id: u64,
+    /// `node.listen`.
+    pub listen: SocketAddr,
+    /// `node.peer_listen`.
+    pub peer_listen: SocketAddr,
+    /// `node.insecure`.
+    pub is_insecure: bool,
+    /// Whether clients need API keys.
+    pub has_auth: bool,
+    /// Whether clients connect over TLS.
+    pub has_tls: bool,
+    /// `limits.command_bytes`.
+    pub command_bytes: usize,
+    /// The limits of each listener.
+    pub http: HttpLimits,
+    /// `http.origins`.
+    pub origins: Vec<String>,
+    /// `limits.requests_per_second`.
+    pub requests_per_second: u64,
+    /// `limits.burst`.
+    pub burst: Option<u64>,
+}
+
+impl NodeSettings {
+    /// Creates the dispatcher of a port, with the node's API keys, origins and rate limit.
+    pub fn dispatcher(
+        &self,
+        backend: Arc<Backend>,
+        services: &[&'static Service],
+        parts: Parts,
+    ) -> Dispatcher {
+        Dispatcher {
+            parts,
+            router: Router::new(services),
+            grpc: GrpcServices::default(),
+            origins: Origins {
+                scheme: if self.has_tls { "https://" } else { "http://" },
+                allowed: self.origins.clone(),
+            },
+            rate: RateLimiter::new(&backend.host, self.requests_per_second, self.burst),
+            audit: None,
+            request_ids: RequestIds::new(&backend.host),
+            backend,
+        }
+    }
+}
+
+/// Where services may connect to. It is among the [resources](Setup::resources) of a node that has `[links]`.
+#[derive(Clone)]
+pub struct Outbound {
+    /// The permitted addresses.
+    pub addresses: Addresses,
+    /// The trusted certificates.
+    pub roots: Roots,
+}
+
+/// A node that has not joined its cluster yet.
+pub struct Setup {
+    /// The node's host.
+    pub host: Host,
+    /// The node's configuration.
+    pub node: NodeSettings,
+    /// A simulator's planted bugs and overrides.
+    pub planted: Planted,
+    /// Values that one step leaves for a later one, or a bridge for a service.
+    pub resources: Parts,
+}
+
+impl Setup {
+    /// Binds the address that the configuration has under `key`.
+    pub async fn listen(
+        &self,
+        key: &'static str,
+        address: SocketAddr,
+    ) -> Result<Listener, LaunchError> {
+        let listener = self.host.network.listen(address).await;
+        listener.map_err(|error| LaunchError::Listen {
+            key,
+            address,
+            error,
+        })
+    }
+}
+
+/// A node that has joined its cluster, and serves no clients yet.
+pub struct StartContext {
+    /// The state of the earlier steps.
+    pub setup: Setup,
+    /// Adds Raft groups, and lists the members.
+    pub cluster: Arc<dyn ClusterHandle>,
+    /// The bound address of the main port.
+    pub address: SocketAddr,
+    /// Terminates TLS, if clients use it.
+    pub acceptor: Option<Arc<dyn Acceptor>>,
+    /// The dispatcher of the main port.
+    pub dispatcher: Dispatcher,
+    /// The services that have started, in order.
+    pub services: Vec<Arc<dyn Lifecycle>>,
+    /// Tasks that the node aborts before it stops its Raft groups.
+    pub tasks: Vec<TaskHandle>,
+    /// Values that the node drops only after replication has stopped.
+    pub guards: Parts,
+}
+
+impl StartContext {
+    /// Returns the state that all operations use.
+    pub fn backend(&self) -> Arc<Backend> {
+        self.dispatcher.backend.clone()
+    }
+
+    /// Returns the state of a service that has started earlier.
+    pub fn part<T: Any>(&self) -> Option<&T> {
+        self.dispatcher.parts.get()
+    }
+
+    /// Adds state for the service's operations.
+    pub fn add_part(&mut self, part: impl Any + Send + Sync) {
+        self.dispatcher.parts.insert(part);
+    }
+
+    /// Adds state for the service's operations, and includes it in health checks and in the shutdown.
+    pub fn add_service(&mut self, service: impl Lifecycle + Clone + Any) {
+        self.services.push(Arc::new(service.clone()));
+        self.add_part(service);
+    }
+
+    /// Adds gRPC services to the main port.
+    pub fn add_grpc(&mut self, add: impl FnOnce(GrpcServices) -> GrpcServices) {
+        self.dispatcher.grpc = add(std::mem::take(&mut self.dispatcher.grpc));
+    }
+
+    /// Spawns a task that runs until the node stops.
+    pub fn spawn(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.push(self.setup.host.spawn(name, task));
+    }
+}

@@ -1,0 +1,138 @@
+//! A service's own Raft group.
+
+use super::StartContext;
+use crate::LateGroup;
+use holdfast_host::{BoxFuture, Disk, Host};
+use holdfast_replica::{Cluster, DiskHandle, DiskMachine};
+use holdfast_segments::SegmentsError;
+use holdfast_tables::{DatabaseError, Services, Tables, TablesHandle, TablesOptions};
+use std::{
+    io,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+use tokio::sync::watch;
+
+/// Describes a Raft group whose state is in files.
+pub struct GroupSpec {
+    /// The name of the group and of its directory.
+    pub name: &'static str,
+    /// Its name in messages, such as "the ledger".
+    pub title: &'static str,
+    /// The form of its state.
+    pub kind: StateKind,
+    /// The subdirectory that holds the state.
+    pub files: &'static str,
+    /// `Some`: the first write creates the group, once all members run this data version. `None`: the node's start creates it.
+    pub lazy_since: Option<u32>,
+    /// Advice for a single-node cluster with a corrupt file.
+    pub remedy: &'static str,
+}
+
+/// The form of a group's state, which decides how it is backed up and restored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum StateKind {
+    /// A SQL database.
+    Tables,
+    /// Immutable segment files.
+    Segments,
+}
+
+/// Opens a group's state. If the flag is set, any corrupt file is an error, so that the caller can fetch it from another member.
+/// Otherwise the machine opens without the files that it can do without.
+pub type OpenMachine =
+    Arc<dyn Fn(&mut dyn Disk, bool) -> Result<Box<dyn DiskMachine>, SegmentsError> + Send + Sync>;
+
+/// The cluster, as a service sees it.
+pub trait ClusterHandle: Send + Sync {
+    /// Watches the membership.
+    fn members(&self) -> watch::Receiver<Arc<Cluster>>;
+
+    /// Checks whether all members run at least this data version.
+    fn supports(&self, version: u32) -> BoxFuture<'static, bool>;
+
+    /// Returns the directory of a group.
+    fn directory(&self, spec: &GroupSpec) -> PathBuf;
+
+    /// Declares a group. The future starts this node's replica once the group exists. It returns `None` if the node stops first
+    /// or the replica cannot start, which the node reports.
+    fn add_group(
+        &self,
+        spec: &'static GroupSpec,
+        open: OpenMachine,
+    ) -> (LateGroup, BoxFuture<'static, Option<DiskHandle>>);
+}
+
+impl StartContext {
+    /// Returns the directory that holds a group's state.
+    pub fn state_directory(&self, spec: &GroupSpec) -> PathBuf {
+        self.cluster.directory(spec).join(spec.files)
+    }
+
+    /// Like [`ClusterHandle::add_group`]. The future also returns what `subscribe` takes from the machine before the replica
+    /// owns it.
+    pub fn add_group<M: DiskMachine, T: Send + 'static>(
+        &self,
+        spec: &'static GroupSpec,
+        open: impl Fn(&mut dyn Disk, bool) -> Result<M, SegmentsError> + Send + Sync + 'static,
+        subscribe: fn(&M) -> T,
+    ) -> (LateGroup, BoxFuture<'static, Option<(DiskHandle, T)>>) {
+        let subscription = Arc::new(Mutex::new(None));
+        let slot = subscription.clone();
+        let open: OpenMachine = Arc::new(move |disk, repairs| {
+            let machine = open(disk, repairs)?;
+            *slot.lock().expect("no panic under this lock") = Some(subscribe(&machine));
+            Ok(Box::new(machine))
+        });
+
+        let (group, started) = self.cluster.add_group(spec, open);
+        let started = async move {
+            let replica = started.await?;
+            let mut slot = subscription.lock().expect("no panic under this lock");
+            Some((replica, slot.take().expect("the machine was opened")))
+        };
+        (group, Box::pin(started))
+    }
+
+    /// Declares a group whose state is the tables of `services`.
+    pub fn add_table_group(
+        &self,
+        spec: &'static GroupSpec,
+        cache_bytes: u64,
+        services: impl Fn() -> Services + Send + Sync + 'static,
+    ) -> (LateGroup, BoxFuture<'static, Option<TablesHandle>>) {
+        let directory = self.state_directory(spec);
+        let open = tables_opener(&self.setup.host, spec, directory, cache_bytes, services);
+        let open = move |disk: &mut dyn Disk, _| Ok(open(disk).map_err(io::Error::other)?);
+
+        let (group, started) = self.add_group(spec, open, Tables::changed);
+        let started = async move {
+            let (replica, changed) = started.await?;
+            Some(TablesHandle::new(replica, changed))
+        };
+        (group, Box::pin(started))
+    }
+}
+
+/// Returns a function that opens a group's tables in `directory`.
+pub fn tables_opener<F: Fn() -> Services>(
+    host: &Host,
+    spec: &GroupSpec,
+    directory: PathBuf,
+    cache_bytes: u64,
+    services: F,
+) -> impl Fn(&mut dyn Disk) -> Result<Tables, DatabaseError> + use<F> {
+    let host = host.clone();
+    let name = spec.name;
+    move |disk| {
+        disk.create_dir(&directory)?;
+        let options = TablesOptions {
+            path: directory.join(format!("{name}.db")),
+            cache_kib: u32::try_from(cache_bytes >> 10).unwrap_or(u32::MAX),
+            mutant: None,
+            witness: None,
+        };
+        let rng = host.rng(&format!("{name}-tables"));
+        Tables::open(disk, host.unix_time(), services(), options, rng)
+    }
+}

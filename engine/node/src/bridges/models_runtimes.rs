@@ -1,0 +1,39 @@
+//! Gives model serving the runtimes for neural networks.
+
+use crate::error::NodeError;
+use holdfast_api::launch::{LaunchError, Launcher, Setup, Step};
+use holdfast_models::ModelsSection;
+use holdfast_tensor::Runtime;
+use std::sync::Arc;
+
+pub(crate) struct Runtimes<'a>(pub &'a ModelsSection);
+
+impl Launcher for Runtimes<'_> {
+    fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
+        let loaded = runtimes(self.0).map(|runtimes| setup.resources.insert(runtimes));
+        Box::pin(std::future::ready(loaded.map_err(LaunchError::service)))
+    }
+}
+
+#[cfg(feature = "neural")]
+fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+    use holdfast_runtimes::{OnnxRuntime, Rten};
+
+    let mut runtimes: Vec<Arc<dyn Runtime>> = Vec::new();
+    if let Some(library) = section.onnxruntime.as_ref().filter(|_| section.enabled) {
+        let runtime = OnnxRuntime::open(library, section.threads).map_err(NodeError::Models)?;
+        runtimes.push(Arc::new(runtime));
+    }
+    runtimes.push(Arc::new(Rten::new(section.threads)));
+    Ok(runtimes)
+}
+
+#[cfg(not(feature = "neural"))]
+fn runtimes(section: &ModelsSection) -> Result<Vec<Arc<dyn Runtime>>, NodeError> {
+    match section.onnxruntime {
+        Some(_) => Err(NodeError::Models(
+            "this program was built without the feature `neural`".to_owned(),
+        )),
+        None => Ok(Vec::new()),
+    }
+}

@@ -1,0 +1,36 @@
+//! Pauses the services that move money after `engine cluster recover`, before their workers start.
+
+use holdfast_api::launch::{LaunchError, Launcher, StartContext, Step};
+use holdfast_cluster::recover::pause_money;
+use holdfast_host::{BoxFuture, Host};
+use holdfast_tables::{CallError, TablesHandle};
+
+pub(crate) struct RecoveryPause {
+    /// Whether any of those services is enabled.
+    pub is_needed: bool,
+}
+
+impl Launcher for RecoveryPause {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if !self.is_needed {
+                return Ok(());
+            }
+
+            let backend = context.backend();
+            let pause = || pause(&backend.host, &backend.tables);
+            let paused = pause_money(&backend.host, &context.setup.node.data, pause).await;
+            paused.map_err(LaunchError::service)
+        })
+    }
+}
+
+fn pause<'a>(host: &'a Host, tables: &'a TablesHandle) -> BoxFuture<'a, Result<(), CallError>> {
+    Box::pin(async move {
+        #[cfg(feature = "invoices")]
+        holdfast_invoices::pause_after_recovery(host, tables).await?;
+        #[cfg(feature = "payouts")]
+        holdfast_payouts::pause_after_recovery(host, tables).await?;
+        Ok(())
+    })
+}

@@ -1,0 +1,212 @@
+//! The sections of the configuration, and the order in which their services start.
+
+#[cfg(feature = "blobs")]
+pub use holdfast_blobs::BlobsSection;
+#[cfg(feature = "columns")]
+pub use holdfast_columns::ColumnsSection;
+#[cfg(feature = "crawl")]
+pub use holdfast_crawl::CrawlSection;
+#[cfg(feature = "dht")]
+pub use holdfast_discovery::DiscoverySection;
+#[cfg(feature = "experiments")]
+pub use holdfast_experiments::ExperimentsSection;
+#[cfg(feature = "gnutella")]
+pub use holdfast_gnutella_service::GnutellaSection;
+#[cfg(feature = "invoices")]
+pub use holdfast_invoices::InvoicesSection;
+pub use holdfast_kv::{EtcdSection, KvSection};
+#[cfg(feature = "ledger")]
+pub use holdfast_ledger_service::LedgerSection;
+#[cfg(feature = "links")]
+pub use holdfast_links::{LinksSection, SiteSection};
+#[cfg(feature = "models")]
+pub use holdfast_models::ModelsSection;
+#[cfg(feature = "payouts")]
+pub use holdfast_payouts::PayoutsSection;
+#[cfg(feature = "dht")]
+pub use holdfast_peers::DhtSection;
+#[cfg(feature = "search")]
+pub use holdfast_search::SearchSection;
+
+use super::auth::{AuditSection, AuthSection};
+#[allow(unused_imports, reason = "some builds have no bridge")]
+use crate::bridges::*;
+use holdfast_api::launch::Launcher;
+use holdfast_cluster::config::{
+    ClusterSection, HttpSection, LimitsSection, NodeSection, PeerTlsSection, RaftSection,
+    TlsSection,
+};
+use serde::Deserialize;
+use std::path::PathBuf;
+
+macro_rules! sections {
+    ($($(#[doc = $doc:literal])+ $($feature:literal =>)? $name:ident: $section:ty,)+) => {
+        /// A node's configuration. The default is a single-node cluster that listens on loopback.
+        ///
+        /// A build without a service's Cargo feature rejects that service's section.
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+        #[serde(default, deny_unknown_fields)]
+        pub struct NodeConfig {
+            $($(#[doc = $doc])+ $(#[cfg(feature = $feature)])? pub $name: $section,)+
+        }
+
+        impl NodeConfig {
+            /// Returns the names of the sections that differ.
+            pub(super) fn differing_sections(&self, other: &NodeConfig) -> Vec<&'static str> {
+                let names = [$(
+                    $(#[cfg(feature = $feature)])?
+                    { (self.$name != other.$name).then_some(stringify!($name)) }
+                ),+];
+                names.into_iter().flatten().collect()
+            }
+        }
+    };
+}
+
+sections! {
+    /// `[node]`: this node's id, data directory and addresses.
+    node: NodeSection,
+    /// `[cluster]`: the cluster's name and members; the same on all nodes.
+    cluster: ClusterSection,
+    /// `[raft]`: timeouts and sizes of replication; the same on all nodes.
+    raft: RaftSection,
+    /// `[limits]`: limits on client requests.
+    limits: LimitsSection,
+    /// `[http]`: cross-origin requests.
+    http: HttpSection,
+    /// `[auth]`: client authentication.
+    auth: AuthSection,
+    /// `[audit]`: the audit log.
+    audit: AuditSection,
+    /// `[kv]`: quota and history of the key-value store.
+    kv: KvSection,
+    /// `[etcd]`: its etcd interface.
+    etcd: EtcdSection,
+    /// `[links]`: the link checker, and outbound HTTP of all services.
+    "links" => links: LinksSection,
+    /// `[dht]`: the BitTorrent DHT.
+    "dht" => dht: DhtSection,
+    /// `[blobs]`: content-addressed blobs.
+    "blobs" => blobs: BlobsSection,
+    /// `[discovery]`: member discovery through the DHT.
+    "dht" => discovery: DiscoverySection,
+    /// `[gnutella]`: the Gnutella network.
+    "gnutella" => gnutella: GnutellaSection,
+    /// `[ledger]`: the double-entry ledger.
+    "ledger" => ledger: LedgerSection,
+    /// `[invoices]`: the mail server and the payment provider.
+    "invoices" => invoices: InvoicesSection,
+    /// `[payouts]`: where files are exchanged with banks.
+    "payouts" => payouts: PayoutsSection,
+    /// `[experiments]`: guardrail checks, and the size of uploads.
+    "experiments" => experiments: ExperimentsSection,
+    /// `[models]`: model serving.
+    "models" => models: ModelsSection,
+    /// `[search]`: full-text search.
+    "search" => search: SearchSection,
+    /// `[columns]`: the column store.
+    "columns" => columns: ColumnsSection,
+    /// `[crawl]`: the crawler and its frontier.
+    "crawl" => crawl: CrawlSection,
+    /// `[tls]`: TLS for clients.
+    tls: TlsSection,
+    /// `[peer_tls]`: authentication and encryption between members.
+    peer_tls: PeerTlsSection,
+}
+
+impl NodeConfig {
+    /// Returns the services and bridges in start order: each one after those that it uses.
+    pub(crate) fn launchers(&self) -> Vec<Box<dyn Launcher + '_>> {
+        vec![
+            #[cfg(feature = "ledger")]
+            Box::new(self.ledger.clone()),
+            #[cfg(any(feature = "invoices", feature = "payouts"))]
+            Box::new(recovery_pause::RecoveryPause {
+                is_needed: [
+                    #[cfg(feature = "invoices")]
+                    self.invoices.enabled,
+                    #[cfg(feature = "payouts")]
+                    self.payouts.enabled,
+                ]
+                .contains(&true),
+            }),
+            #[cfg(feature = "links")]
+            Box::new(self.links.clone()),
+            #[cfg(feature = "dht")]
+            Box::new(self.dht.clone()),
+            #[cfg(feature = "dht")]
+            Box::new(self.discovery_config()),
+            #[cfg(feature = "blobs")]
+            Box::new(holdfast_blobs_server::BlobsLauncher(&self.blobs)),
+            #[cfg(feature = "gnutella")]
+            Box::new(Bridge(gnutella_blobs::connect)),
+            #[cfg(feature = "gnutella")]
+            Box::new(self.gnutella.clone()),
+            #[cfg(feature = "search")]
+            Box::new(self.search.clone()),
+            #[cfg(feature = "crawl")]
+            Box::new(crawl::CrawlWorker(&self.crawl)),
+            #[cfg(feature = "crawl")]
+            Box::new(self.crawl.clone()),
+            #[cfg(feature = "invoices")]
+            Box::new(Bridge(invoices_ledger::connect)),
+            #[cfg(feature = "invoices")]
+            Box::new(self.invoices.clone()),
+            #[cfg(feature = "payouts")]
+            Box::new(payouts_ledger::PayoutsLedger(&self.payouts, &self.ledger)),
+            #[cfg(feature = "payouts")]
+            Box::new(self.payouts.clone()),
+            #[cfg(feature = "columns")]
+            Box::new(Bridge(columns_tables::connect)),
+            #[cfg(feature = "columns")]
+            Box::new(self.columns.clone()),
+            #[cfg(all(feature = "experiments", feature = "columns"))]
+            Box::new(Bridge(experiments_columns::connect)),
+            #[cfg(feature = "experiments")]
+            Box::new(Bridge(experiments_flags::connect)),
+            #[cfg(feature = "experiments")]
+            Box::new(self.experiments.clone()),
+            #[cfg(feature = "experiments")]
+            Box::new(Bridge(experiments_flags::record_exposures)),
+            #[cfg(feature = "models")]
+            Box::new(models_runtimes::Runtimes(&self.models)),
+            #[cfg(feature = "models")]
+            Box::new(self.models.clone()),
+        ]
+    }
+
+    #[cfg(feature = "dht")]
+    pub(crate) fn discovery_config(&self) -> holdfast_discovery::DiscoveryConfig<'_> {
+        holdfast_discovery::DiscoveryConfig {
+            base: self.base(),
+            discovery: &self.discovery,
+            dht: &self.dht,
+        }
+    }
+
+    /// Whether the members' addresses come from discovery, and not from the configuration or the data directory.
+    pub(crate) fn discovers_members(&self) -> bool {
+        [
+            #[cfg(feature = "dht")]
+            self.discovery.is_on(),
+        ]
+        .contains(&true)
+    }
+
+    /// Returns the paths of the certificates and keys that it names.
+    #[doc(hidden)]
+    pub fn credential_paths(&mut self) -> Vec<&mut Option<PathBuf>> {
+        vec![
+            &mut self.tls.cert,
+            &mut self.tls.key,
+            #[cfg(feature = "dht")]
+            &mut self.discovery.key_file,
+            #[cfg(feature = "links")]
+            &mut self.links.roots,
+            &mut self.peer_tls.cluster_key,
+            &mut self.peer_tls.cert,
+            &mut self.peer_tls.key,
+            &mut self.peer_tls.ca,
+        ]
+    }
+}

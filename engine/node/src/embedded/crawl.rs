@@ -1,0 +1,81 @@
+//! The crawler without a server.
+
+use super::open_folder;
+use crate::{
+    bridges::crawl::worker_settings, config::NodeConfig, error::NodeError, rig::Rig,
+    setup::replica_config,
+};
+use holdfast_api::launch::tables_opener;
+use holdfast_cluster::{disk_group::shorten_log, folder::DataFolder};
+use holdfast_crawl::{Archives, Crawls, GROUP, Worker};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_tables::{Services, TablesHandle};
+
+/// A crawler inside a program: a data folder of its own, a replica without peers, and no interface.
+pub struct LoneCrawler {
+    host: Host,
+    folder: DataFolder,
+    replica: ReplicaHandle<()>,
+    /// Its jobs and its frontier.
+    pub tables: TablesHandle,
+    /// Its worker, which the program runs.
+    pub worker: Worker,
+}
+
+impl LoneCrawler {
+    /// Takes the data folder of `config`, and goes on with what is in it.
+    ///
+    /// # Errors
+    /// [`NodeError`].
+    pub fn start(
+        host: Host,
+        config: NodeConfig,
+        archives: Archives,
+    ) -> BoxFuture<'static, Result<LoneCrawler, NodeError>> {
+        Box::pin(async move {
+            let folder = open_folder(&host, &config).await?;
+            let links = config.links.load_settings(&host).await?;
+            let worker = Worker::new(&host, worker_settings(&config.crawl, &links, archives))
+                .map_err(|error| NodeError::Links(error.to_string()))?;
+
+            let directory = folder.path().to_owned();
+            let path = directory.display().to_string();
+            let services = || Services::new().with(Crawls { mutant: None });
+            let open = tables_opener(&host, &GROUP, directory, config.crawl.cache_bytes, services);
+            let tables = host
+                .blocking(move |disk| open(disk))
+                .await
+                .map_err(|error| NodeError::Tables { path, error })?;
+            let (changed, mut replica) = (
+                tables.changed(),
+                replica_config(&config, &folder, &Rig::default()),
+            );
+            shorten_log(&mut replica.settings);
+
+            let extras = Extras {
+                disk_machine: Some(Box::new(tables)),
+                ..Extras::default()
+            };
+            let replica = ReplicaHandle::start_with(host.clone(), replica, (), extras).await?;
+            let tables = TablesHandle::new(replica.disk(), changed);
+            let _ = tables.standing().wait_for(|standing| standing.leads).await;
+            Ok(LoneCrawler {
+                host,
+                folder,
+                replica,
+                tables,
+                worker,
+            })
+        })
+    }
+
+    /// Stops in order, and gives the folder back.
+    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.replica.shutdown().await;
+            let folder = self.folder;
+            self.host.blocking(move |disk| folder.close(disk)).await;
+        })
+    }
+}

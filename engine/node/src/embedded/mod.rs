@@ -1,0 +1,19 @@
+//! Services that run inside another program: with a data directory and a replica, but without a port for clients.
+
+#[cfg(feature = "crawl")]
+mod crawl;
+mod links;
+
+#[cfg(feature = "crawl")]
+pub use crawl::LoneCrawler;
+pub use links::Embedded;
+
+use crate::{config::NodeConfig, error::NodeError};
+use holdfast_cluster::{bootstrap, folder::DataFolder};
+use holdfast_host::Host;
+
+/// Validates a configuration, and locks its data directory.
+async fn open_folder(host: &Host, config: &NodeConfig) -> Result<DataFolder, NodeError> {
+    config.validate()?;
+    Ok(bootstrap::open_embedded(host, &config.base()).await?)
+}

@@ -1,0 +1,214 @@
+//! Starts the replica, the services and the servers of a node.
+
+use super::listeners::{Listeners, Servers};
+use crate::{
+    api::Api,
+    config::NodeConfig,
+    error::NodeError,
+    rig::Rig,
+    services::CATALOG,
+    setup::{open_tables, replica_config},
+};
+use holdfast_api::{
+    Server, ServerStats,
+    launch::{Launcher, Setup, StartContext},
+};
+use holdfast_cluster::{
+    bootstrap::{keep_birth, kin},
+    credentials::Credentials,
+    folder::DataFolder,
+    groups::{Groups, Starter},
+    replica::ask_version,
+    upkeep::Upkeep,
+};
+use holdfast_host::{Host, TaskHandle};
+use holdfast_kv::{Kv, etcd::Pulse};
+use holdfast_replica::{Extras, ReplicaHandle};
+use holdfast_tables::TablesHandle;
+use std::sync::Arc;
+
+/// What a node has learned about its cluster before it serves.
+pub(super) struct Meeting {
+    /// The ids of the members in the configuration of this start.
+    pub told: Vec<u64>,
+    pub is_settled: bool,
+    pub has_begun: bool,
+}
+
+/// The running parts of a node.
+pub(super) struct Parts {
+    pub replica: ReplicaHandle<Kv>,
+    /// Records the id of the cluster's data in the data directory.
+    pub birth: TaskHandle,
+    pub tables: TablesHandle,
+    pub api: Arc<Api>,
+    pub server: Server,
+    pub further: Servers,
+    pub starter: Starter,
+    /// See [`StartContext::tasks`].
+    pub tasks: Vec<TaskHandle>,
+    /// See [`StartContext::guards`].
+    pub guards: holdfast_api::Parts,
+}
+
+/// Reads the files that the services' configuration names.
+pub(super) async fn load(
+    host: &Host,
+    config: &NodeConfig,
+    launchers: &[Box<dyn Launcher + '_>],
+    rig: &Rig,
+) -> Result<Setup, NodeError> {
+    let mut setup = Setup {
+        host: host.clone(),
+        node: config.base().settings(),
+        planted: rig.for_services(),
+        resources: Default::default(),
+    };
+    for launcher in launchers {
+        launcher.load(&mut setup).await?;
+    }
+    Ok(setup)
+}
+
+/// Starts everything but the data directory. All ports are bound first: a node that clients cannot reach must not join.
+pub(super) async fn serve(
+    host: &Host,
+    config: &NodeConfig,
+    folder: &DataFolder,
+    met: Meeting,
+    credentials: Credentials,
+    rig: Rig,
+) -> Result<Parts, NodeError> {
+    let launchers = config.launchers();
+    let mut setup = load(host, config, &launchers, &rig).await?;
+
+    let address = config.node.listen;
+    let listener = host.network.listen(address).await;
+    let listener = listener.map_err(|error| NodeError::Listen { address, error })?;
+    let address = listener.local_addr();
+    let further = Listeners::new(host, config).await?;
+    for launcher in &launchers {
+        launcher.bind(&mut setup).await?;
+    }
+
+    let pulse = Pulse::new(rig.observer.clone());
+    let (starter, tables) = join(host, config, folder, met, &credentials, &rig, &pulse).await?;
+    let birth = keep_birth(host, folder, starter.first.disk().standing());
+
+    let base = config.base();
+    let acceptor = credentials.acceptor();
+    let stats = Arc::new(ServerStats::default());
+    let upkeep = Upkeep::new(&starter, &base, &CATALOG, credentials, rig.node_mutant);
+    let dispatcher = holdfast_cluster::api::start(
+        &base,
+        &upkeep,
+        tables.clone(),
+        config.auth.authenticator(host, &tables),
+        stats.clone(),
+        &rig.planted,
+        (pulse, address),
+    );
+    let api = Api { dispatcher, upkeep }.with_audit(rig.audit).with_grpc(rig.grpc);
+
+    setup.resources.insert(starter.clone());
+    let mut context = StartContext {
+        setup,
+        cluster: Arc::new(starter.clone()),
+        address,
+        acceptor: acceptor.clone(),
+        dispatcher: api.dispatcher,
+        services: Vec::new(),
+        tasks: Vec::new(),
+        guards: Default::default(),
+    };
+    for launcher in &launchers {
+        launcher.start(&mut context).await?;
+    }
+    for service in context.services {
+        api.upkeep.register(service);
+    }
+
+    let api = Arc::new(Api { dispatcher: context.dispatcher, upkeep: api.upkeep });
+    let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
+    let server = Server::start(host, listener, acceptor, base.http_limits(), stats, api.clone());
+    announce(config, &server, &starter.first);
+    Ok(Parts {
+        replica: starter.first.clone(),
+        birth,
+        tables,
+        api,
+        server,
+        further,
+        starter,
+        tasks: context.tasks,
+        guards: context.guards,
+    })
+}
+
+/// Starts the replica of the first group, which holds the key-value store and the tables.
+async fn join(
+    host: &Host,
+    config: &NodeConfig,
+    folder: &DataFolder,
+    met: Meeting,
+    credentials: &Credentials,
+    rig: &Rig,
+    pulse: &Arc<Pulse>,
+) -> Result<(Starter, TablesHandle), NodeError> {
+    let tables = open_tables(host, folder, rig).await?;
+    let changed = tables.changed();
+    let extras = Extras {
+        disk_machine: Some(Box::new(tables)),
+        observer: Some(pulse.clone()),
+        recovery: folder.recovery(),
+        birth: folder.identity().birth(),
+        folder: folder.identity().folder_id(),
+        is_settled: met.is_settled,
+        has_begun: met.has_begun,
+        kin: Some(kin(&config.base())),
+    };
+    let store = Kv::new()
+        .with_mutant(rig.kv_mutant)
+        .with_etcd_mutant(rig.planted.get())
+        .with_memory(config.kv.memory_bytes);
+
+    let among_peers = credentials.among_peers();
+    let replica = replica_config(config, folder, rig);
+    let settings = replica.settings.clone();
+    let replica = ReplicaHandle::start_with(among_peers.clone(), replica, store, extras).await?;
+    if let Ok(status) = replica.status().await {
+        let mut unknown = met.told;
+        unknown.retain(|id| status.members.iter().all(|member| member.id != *id));
+        // `engine etcd` lists the members of its first start, of which some may have left.
+        if status.last_index > 0 && !unknown.is_empty() && !config.etcd.publish {
+            tracing::warn!(nodes = ?unknown, "--peer names nodes that are no members yet: `engine cluster add` adds them");
+        }
+    }
+
+    let tables = TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
+    let starter = Starter {
+        host: host.clone(),
+        first: replica,
+        groups: Groups::default(),
+        folder: folder.groups(),
+        segment_bytes: config.raft.segment_bytes,
+        snapshot_chunk_bytes: rig.snapshot_chunk_bytes,
+        settings,
+        is_spare: false,
+    };
+    Ok((starter, tables))
+}
+
+fn announce(config: &NodeConfig, server: &Server, replica: &ReplicaHandle<Kv>) {
+    if config.auth.is_on() && !config.tls.is_on() && !config.node.listen.ip().is_loopback() {
+        tracing::warn!("API keys travel in the clear, unless something before this node ends TLS");
+    }
+    tracing::info!(
+        node = config.node.id,
+        cluster = config.cluster.name,
+        clients = %server.address(),
+        peers = %replica.address(),
+        data = %config.node.data.display(),
+        "serving"
+    );
+}

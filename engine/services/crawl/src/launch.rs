@@ -1,0 +1,70 @@
+//! Starts the crawler and its Raft group.
+
+use crate::{CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings, api::SERVICE, with_frontier};
+use holdfast_api::launch::{
+    GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
+};
+use holdfast_tables::Services;
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    group: Some(&GROUP),
+    has_alarm: true,
+    aliases: &["urlfrontier"],
+    ..Manifest::new(&SERVICE)
+};
+
+#[doc(hidden)]
+pub const GROUP: GroupSpec = GroupSpec {
+    name: "crawl",
+    title: "the crawler",
+    kind: StateKind::Tables,
+    files: "tables",
+    lazy_since: Some(8),
+    remedy: "Restore a backup, or move `groups/crawl` out of the data folder to begin without jobs and URLs",
+};
+
+impl Launcher for CrawlSection {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        self.fault()
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if self.enabled {
+                start(self, context);
+            }
+            Ok(())
+        })
+    }
+}
+
+fn start(section: &CrawlSection, context: &mut StartContext) {
+    let mutant = context.setup.planted.get();
+    let services = move || Services::new().with(Crawls { mutant });
+    let (group, started) = context.add_table_group(&GROUP, section.cache_bytes, services);
+
+    let settings = context.setup.resources.remove();
+    let settings = WorkerSettings {
+        mutant,
+        ..settings.expect("the node configures the crawler's HTTP client")
+    };
+    let handle = CrawlHandle::new(group, context.backend(), settings.index.is_some());
+    let host = context.setup.host.clone();
+    context.spawn("crawl", async move {
+        if let Some(tables) = started.await {
+            match Worker::new(&host, settings) {
+                Ok(worker) => worker.run(tables).await,
+                Err(error) => tracing::error!(%error, "this node cannot crawl"),
+            }
+        }
+    });
+
+    let cluster = context.cluster.members();
+    let nodes = move || {
+        let members = &cluster.borrow().members;
+        members.values().map(ToString::to_string).collect()
+    };
+    context.add_grpc(|grpc| with_frontier(grpc, &handle, nodes));
+    context.add_service(handle);
+}

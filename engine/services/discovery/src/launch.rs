@@ -1,0 +1,55 @@
+//! Starts the task that publishes and follows the members' addresses.
+
+use crate::{DiscoveryConfig, Keeper, KeeperParts, SERVICE, secret_of};
+use holdfast_api::launch::{
+    LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
+};
+use holdfast_cluster::{folder::roster_file, groups::Starter};
+use holdfast_peers::DhtHandle;
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest::new(&SERVICE);
+
+impl Launcher for DiscoveryConfig<'_> {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        self.discovery.fault(self.dht, &self.base.node)
+    }
+
+    fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(async move {
+            let secret = secret_of(&setup.host, self).await;
+            if let Some(secret) = secret.map_err(LaunchError::service)? {
+                setup.resources.insert(secret);
+            }
+            Ok(())
+        })
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            let Some(dht) = context.part::<DhtHandle>().cloned() else {
+                return Ok(());
+            };
+
+            let setup = &mut context.setup;
+            let secret = setup.resources.remove();
+            let starter: &Starter = setup.resources.get().expect("the node provides it");
+            let founders = &starter.settings.raft.membership.voters;
+            let parts = KeeperParts {
+                host: &setup.host,
+                config: self.clone(),
+                secret,
+                dht,
+                replica: starter.first.clone(),
+                client: context.address,
+                founders: founders.iter().copied().collect(),
+                file: roster_file(&setup.node.data),
+                mutant: setup.planted.get(),
+            };
+            if let Some(discovery) = Keeper::start(parts).await.map_err(LaunchError::service)? {
+                context.add_service(discovery);
+            }
+            Ok(())
+        })
+    }
+}

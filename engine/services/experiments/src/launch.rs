@@ -1,0 +1,24 @@
+//! Starts experiments and the task that checks their guardrails.
+
+use crate::{ExperimentsSection, Guard, Lab, api::SERVICE};
+use holdfast_api::launch::{Launcher, Manifest, StartContext, Step};
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    has_alarm: true,
+    ..Manifest::new(&SERVICE)
+};
+
+impl Launcher for ExperimentsSection {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            let resources = &mut context.setup.resources;
+            let store = resources.remove();
+            let tables = resources.remove().expect("the node connects the flags");
+            let lab = Lab::new(context.backend(), self.clone(), store, tables);
+            context.add_part(Guard::start(&lab));
+            context.add_service(lab);
+            Ok(())
+        })
+    }
+}

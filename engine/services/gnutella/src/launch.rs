@@ -1,0 +1,80 @@
+//! Starts Gnutella if `gnutella.listen` is set.
+
+use crate::{Gnutella, GnutellaSection, Settings, api::SERVICE, check_folders};
+use holdfast_api::launch::{LaunchError, Launcher, Manifest, NodeSettings, StartContext, Step};
+use holdfast_host::{BoxFuture, Host};
+use std::net::SocketAddr;
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    has_alarm: true,
+    request_tasks: &[
+        "gnutella-caller",
+        "gnutella-fetch",
+        "gnutella-file",
+        "gnutella-give",
+        "gnutella-upload",
+    ],
+    ..Manifest::new(&SERVICE)
+};
+
+/// The files that identify a node's data directory, which must never be shared.
+const DATA_DIRECTORY_FILES: [&str; 2] = ["identity", "lock"];
+
+impl GnutellaSection {
+    /// Lowers the number of sockets to `max`, so that untrusted peers cannot use up the open files of clients. Returns the number.
+    #[doc(hidden)]
+    pub fn limit_sockets(&mut self, max: usize) -> usize {
+        let needed = self.sockets_needed();
+        if max < needed {
+            tracing::warn!("the system allows this process few open files, so Gnutella gets only {max} sockets, not {needed}");
+        }
+        self.sockets = needed.min(max);
+        self.sockets
+    }
+}
+
+impl Launcher for GnutellaSection {
+    fn validate(&self, node: &NodeSettings) -> Option<String> {
+        let clashes = |other: &SocketAddr| {
+            self.listen.is_some_and(|own| {
+                let is_same_host = other.ip() == *own.ip()
+                    || other.ip().is_unspecified()
+                    || own.ip().is_unspecified();
+                own.port() != 0 && own.port() == other.port() && other.is_ipv4() && is_same_host
+            })
+        };
+        match [node.listen, node.peer_listen].into_iter().find(clashes) {
+            Some(address) => Some(format!(
+                "gnutella.listen needs a port of its own, and the node listens on {address} already"
+            )),
+            None => self.fault(),
+        }
+    }
+
+    fn warnings<'a>(&'a self, host: &'a Host) -> BoxFuture<'a, Vec<String>> {
+        let folders = self.listen.map_or_else(Vec::new, |_| self.folders.clone());
+        let private = DATA_DIRECTORY_FILES.map(str::to_owned);
+        Box::pin(host.blocking(move |disk| check_folders(disk, &folders, &private)))
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if self.listen.is_none() {
+                return Ok(());
+            }
+
+            let setup = &mut context.setup;
+            let settings = Settings {
+                section: self.clone(),
+                folder: setup.node.data.join("gnutella"),
+                private_signs: DATA_DIRECTORY_FILES.map(str::to_owned).into(),
+                blobs: setup.resources.remove(),
+                mutant: setup.planted.get(),
+            };
+            let started = Box::pin(Gnutella::start(&setup.host, settings)).await;
+            context.add_service(started.map_err(LaunchError::service)?);
+            Ok(())
+        })
+    }
+}

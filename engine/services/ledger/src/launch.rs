@@ -1,0 +1,109 @@
+//! Starts the ledger's Raft group, and the port for TigerBeetle's clients.
+
+use crate::{Books, BooksOptions, Door, LedgerHandle, LedgerSection, Mutant, api::SERVICE};
+use holdfast_api::launch::{
+    GroupSpec, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind, Step,
+};
+use holdfast_host::{Disk, Listener};
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    group: Some(&GROUP),
+    aliases: &["journal"],
+    request_tasks: &["ledger-client"],
+    ..Manifest::new(&SERVICE)
+};
+
+const GROUP: GroupSpec = GroupSpec {
+    name: "ledger",
+    title: "the ledger",
+    kind: StateKind::Segments,
+    files: "books",
+    lazy_since: None,
+    remedy: "Put a good copy of this file in its place, and start the node again. Files of the history never change, so any \
+             backup has them. A copy of the whole data folder would lose what came since. Until then, old transfers cannot be \
+             read, and sending one again stops the ledger",
+};
+
+/// A simulator's overrides for the ledger.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LedgerRig {
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+    /// The number of records in a part of the history, instead of production's.
+    pub part: Option<usize>,
+}
+
+struct TigerBeetleListener(Listener);
+
+impl Launcher for LedgerSection {
+    fn validate(&self, node: &NodeSettings) -> Option<String> {
+        self.fault(node.is_insecure)
+    }
+
+    fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(async move {
+            if let Some(address) = self.listen {
+                let listener = setup.listen("ledger.listen", address).await?;
+                setup.resources.insert(TigerBeetleListener(listener));
+            }
+            Ok(())
+        })
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if self.is_on() {
+                start(self, context);
+                return Ok(());
+            }
+
+            let directory = context.cluster.directory(&GROUP);
+            let host = &context.setup.host;
+            let names = host.blocking(move |disk| disk.list(&directory)).await;
+            if names.is_ok_and(|names| !names.is_empty()) {
+                tracing::warn!("this node has books, and keeps none now: say ledger.enabled = true");
+            }
+            Ok(())
+        })
+    }
+}
+
+fn start(section: &LedgerSection, context: &mut StartContext) {
+    let rig: LedgerRig = context.setup.planted.get().unwrap_or_default();
+    let directory = context.state_directory(&GROUP);
+    let mut options = BooksOptions::new(directory, context.setup.node.cluster_id);
+    options.mutant = rig.mutant;
+    options.part = rig.part.unwrap_or(options.part);
+    let open = move |disk: &mut dyn Disk, mends| {
+        let options = options.clone();
+        Books::open(disk, BooksOptions { mends, ..options })
+    };
+    let (group, started) = context.add_group(&GROUP, open, Books::next_expiry);
+    context.add_part(LedgerHandle::new(group.group, rig.mutant));
+
+    let host = context.setup.host.clone();
+    let members = context.cluster.members();
+    let cluster = section.cluster;
+    let listener = context.setup.resources.remove();
+    context.spawn("ledger", async move {
+        let Some((books, next_expiry)) = started.await else {
+            return;
+        };
+        let server = Door {
+            host,
+            books,
+            next_expiry,
+            members,
+            cluster,
+            mutant: rig.mutant,
+        };
+        match listener {
+            Some(TigerBeetleListener(listener)) => {
+                tracing::info!(clients = %listener.local_addr(), "the ledger serves TigerBeetle's clients");
+                server.serve(listener).await;
+            }
+            None => server.end_reservations().await,
+        }
+    });
+}

@@ -1,0 +1,67 @@
+//! Starts model serving and its Raft group.
+
+use crate::{Models, ModelsSection, Server, Settings, api::SERVICE, with_grpc};
+use holdfast_api::launch::{
+    GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
+};
+use holdfast_onnx::Exact;
+use holdfast_tables::Services;
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    group: Some(&GROUP),
+    has_alarm: true,
+    aliases: &["inference", "model"],
+    request_tasks: &["model-shadow", "model-stream", "model-stream-request"],
+    ..Manifest::new(&SERVICE)
+};
+
+const GROUP: GroupSpec = GroupSpec {
+    name: "models",
+    title: "the store of models",
+    kind: StateKind::Tables,
+    files: "tables",
+    lazy_since: Some(12),
+    remedy: "Restore a backup, or move `groups/models` out of the data folder and add the models again",
+};
+
+const CACHE_BYTES: u64 = 8 << 20;
+
+impl Launcher for ModelsSection {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        self.fault()
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if self.enabled {
+                start(self, context);
+            }
+            Ok(())
+        })
+    }
+}
+
+fn start(section: &ModelsSection, context: &mut StartContext) {
+    let mutant = context.setup.planted.get();
+    let services = move || Services::new().with(Models { mutant });
+    let (group, started) = context.add_table_group(&GROUP, CACHE_BYTES, services);
+
+    let settings = Settings {
+        section: section.clone(),
+        runtimes: context.setup.resources.remove().unwrap_or_default(),
+        exact: Exact {
+            mutant: context.setup.planted.get(),
+        },
+        mutant,
+    };
+    let server = Server::new(group, context.backend(), settings);
+    context.services.push(server.clone());
+    context.add_grpc(|grpc| with_grpc(grpc, &server));
+    context.add_part(server.clone());
+    context.spawn("models", async move {
+        if let Some(tables) = started.await {
+            server.run(tables.changed()).await;
+        }
+    });
+}

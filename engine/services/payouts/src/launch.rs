@@ -1,0 +1,44 @@
+//! Starts the worker of payouts.
+
+use crate::{Outside, PayoutsSection, Worker, api::SERVICE, lifecycle::lifecycle};
+use holdfast_api::launch::{
+    LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step,
+};
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    has_alarm: true,
+    ..Manifest::new(&SERVICE)
+};
+
+impl Launcher for PayoutsSection {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        self.fault()
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            let backend = context.backend();
+            let setup = &mut context.setup;
+            let outbound = setup.resources.get().cloned();
+            let Outbound { addresses, roots } = outbound.expect("the node has [links]");
+            let outside = Outside {
+                section: self.clone(),
+                books: setup.resources.remove(),
+                addresses,
+                roots,
+                troubles: Default::default(),
+                mutant: setup.planted.get(),
+            };
+
+            let worker = Worker::start(&backend, &outside).map_err(LaunchError::service)?;
+            if self.enabled {
+                let errors = outside.troubles.clone();
+                context.services.push(lifecycle(backend, errors));
+            }
+            context.add_part(outside);
+            context.add_part(worker);
+            Ok(())
+        })
+    }
+}

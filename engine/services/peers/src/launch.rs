@@ -1,0 +1,51 @@
+//! Starts the node's part of the DHT.
+
+use crate::{
+    Dht, DhtHandle, DhtSection,
+    api::{DhtApi, SERVICE},
+};
+use holdfast_api::launch::{
+    LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, Step,
+};
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest::new(&SERVICE);
+
+impl Launcher for DhtSection {
+    fn validate(&self, _node: &NodeSettings) -> Option<String> {
+        self.fault()
+    }
+
+    fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
+        Box::pin(async move {
+            if self.enabled {
+                let mut settings = self.settings(setup.node.data.join("dht"));
+                settings.config.mutant = setup.planted.get();
+                let started = Dht::start(&setup.host, settings).await;
+                let dht = started.map_err(LaunchError::service)?;
+                setup.resources.insert(dht);
+            }
+            Ok(())
+        })
+    }
+
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            let dht: Option<DhtHandle> = context.setup.resources.remove();
+            context.add_part(DhtApi::new(dht.clone()));
+            let Some(dht) = dht else {
+                return Ok(());
+            };
+
+            for node in 0..dht.nodes() {
+                let [v4, v6] = dht.addresses(node);
+                tracing::info!(id = %dht.id(node), ?v4, ?v6, "a node of the DHT");
+            }
+            if let Some([one, other]) = self.crowded() {
+                tracing::warn!(%one, %other, "two nodes in one network of 64 bits, which others may take for one");
+            }
+            context.add_service(dht);
+            Ok(())
+        })
+    }
+}

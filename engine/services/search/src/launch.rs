@@ -1,0 +1,73 @@
+//! Starts the Raft group of the indexes.
+
+use crate::{
+    Indexes, IndexesOptions, SearchHandle, SearchLimits, SearchSection, api::SERVICE,
+    fulltext::StoreOptions, keep_up,
+};
+use holdfast_api::launch::{GroupSpec, Launcher, Manifest, StartContext, StateKind, Step};
+use holdfast_host::Disk;
+
+#[doc(hidden)]
+pub const MANIFEST: Manifest = Manifest {
+    group: Some(&GROUP),
+    ..Manifest::new(&SERVICE)
+};
+
+const GROUP: GroupSpec = GroupSpec {
+    name: "search",
+    title: "search",
+    kind: StateKind::Segments,
+    files: "indexes",
+    lazy_since: Some(6),
+    remedy: "Put a good copy of this file in its place, and start the node again. Without one, move `groups/search/indexes` \
+             out of its data folder: the next start rebuilds the indexes if the log still has everything. If that start \
+             fails, move all of `groups/search` away, and index the documents again",
+};
+
+/// The data version that introduced extended commands.
+const EXTENDED_SINCE: u32 = 17;
+
+impl Launcher for SearchSection {
+    fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
+        Box::pin(async move {
+            if self.enabled {
+                start(self, context);
+            }
+            Ok(())
+        })
+    }
+}
+
+fn start(section: &SearchSection, context: &mut StartContext) {
+    let setup = &context.setup;
+    let defaults = StoreOptions::new(context.state_directory(&GROUP), setup.node.cluster_id);
+    let buffer_bytes = section.buffer_bytes as usize;
+    let store = StoreOptions {
+        cache_bytes: section.cache_bytes as usize,
+        buffer_bytes,
+        small_bytes: defaults.small_bytes.min(buffer_bytes),
+        mutant: setup.planted.get(),
+        ..defaults
+    };
+    let open = move |disk: &mut dyn Disk, mends| {
+        let store = store.clone();
+        Indexes::open(disk, IndexesOptions { store, mends })
+    };
+    let (group, started) = context.add_group(&GROUP, open, Indexes::due);
+
+    let limits = SearchLimits {
+        command_bytes: setup.node.command_bytes,
+        bulk_bytes: section.bulk_bytes as usize,
+    };
+    let cluster = context.cluster.clone();
+    let handle = SearchHandle::new(group.group, group.founder, limits, setup.planted.get())
+        .with_upgrade_check(move || cluster.supports(EXTENDED_SINCE));
+
+    let host = setup.host.clone();
+    context.add_part(handle);
+    context.spawn("search", async move {
+        if let Some((replica, due)) = started.await {
+            keep_up(host, replica, due).await;
+        }
+    });
+}
