@@ -7,6 +7,7 @@ use holdfast_api::{
 };
 use holdfast_host::{Host, UnixTime, read_file};
 use holdfast_http::tls::{Mutual, all_valid_until, valid_until};
+use holdfast_planted::planted;
 use std::{
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard},
@@ -196,9 +197,10 @@ impl Credentials {
             peers: None,
             known: Arc::default(),
         };
-        let plain = match config.peer_tls.required && !Mutant::PlainPeerLetIn.is_in(mutant) {
-            true => PlainPeers::Refused,
-            false => PlainPeers::Allowed,
+        let plain = if config.peer_tls.required && !planted!(mutant, PlainPeerLetIn) {
+            PlainPeers::Refused
+        } else {
+            PlainPeers::Allowed
         };
         for source in Source::all(config) {
             let texts = source.read(host).await?;

@@ -165,7 +165,10 @@ impl DiskStart {
 
     /// Opens the files. Those that are damaged are fetched from other members first, for as long as not all of them could be asked.
     /// Returns the machine, and the damage if it is left.
-    async fn open(&self, starter: &Starter) -> Result<(Box<dyn DiskMachine>, Option<String>), SegmentsError> {
+    async fn open(
+        &self,
+        starter: &Starter,
+    ) -> Result<(Box<dyn DiskMachine>, Option<String>), SegmentsError> {
         let (host, mut damage) = (&starter.host, None);
         loop {
             let (open, mends) = (self.open.clone(), damage.is_none());

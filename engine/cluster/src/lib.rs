@@ -33,7 +33,11 @@ pub mod wire;
 
 pub use mutant::Mutant;
 
-use holdfast_api::{Planted, launch::{Manifest, StateKind}, table::Service};
+use holdfast_api::{
+    Planted,
+    launch::{Manifest, StateKind},
+    table::Service,
+};
 use holdfast_tables::Services;
 
 /// The services that a program was built with, running or not.

@@ -12,6 +12,7 @@ use holdfast_host::{
     Host, TaskHandle,
     race::{First, first},
 };
+use holdfast_planted::planted;
 use holdfast_replica::{
     Kin, Met, Mutant, RecoveryId, Standing, StartError, await_members, meet, refuse,
 };
@@ -256,9 +257,10 @@ pub(crate) async fn confirm(
         (folder, last)
     });
     let (mut folder, last) = looked.await;
-    let verdict = match mutant {
-        Some(Mutant::RecoveryUnconfirmed) if cfg!(debug_assertions) => Ok(()),
-        _ => wait(host, config, &folder.identity().lineage(), last).await,
+    let verdict = if planted!(mutant, RecoveryUnconfirmed) {
+        Ok(())
+    } else {
+        wait(host, config, &folder.identity().lineage(), last).await
     };
     let recovered = match &verdict {
         Ok(()) => Recovered::Accepted,
@@ -291,7 +293,7 @@ async fn begin_alone(
 ) -> Result<(), JoinError> {
     let (id, address) = (config.node.id, config.node.peer_listen);
     let is_known = address.port() != 0 && !address.ip().is_loopback();
-    let is_planted = cfg!(debug_assertions) && mutant == Some(Mutant::BegunAtOnce);
+    let is_planted = planted!(mutant, BegunAtOnce);
     if !config.cluster.peers.is_empty() || !is_known || is_planted {
         return Ok(());
     }

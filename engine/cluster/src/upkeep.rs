@@ -21,6 +21,7 @@ use holdfast_api::{
 };
 use holdfast_host::{Host, Supervisor, race::both};
 use holdfast_kv::{Kv, api::Keeper};
+use holdfast_planted::planted;
 use holdfast_replica::{Consistency, ReplicaHandle};
 use rivals::Rivals;
 use std::{
@@ -134,7 +135,7 @@ impl Upkeep {
             if hangs && !hung {
                 tracing::warn!(alarm = "slow-disk", "{}", alarms::stalled(writing_for));
             }
-            if hangs && !Mutant::HungLeaderStays.is_in(self.mutant) {
+            if hangs && !planted!(self.mutant, HungLeaderStays) {
                 self.replica.give_way();
             }
             hung = hangs;
@@ -145,7 +146,7 @@ impl Upkeep {
         let mut raised: Vec<Alarm> = Vec::new();
         loop {
             self.host.sleep(LOOK).await;
-            if !Mutant::FilesReadOnce.is_in(self.mutant) {
+            if !planted!(self.mutant, FilesReadOnce) {
                 self.credentials.renew().await;
             }
             self.rivals.look(&self.replica).await;

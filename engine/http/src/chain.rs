@@ -8,6 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::BoxFuture;
+use holdfast_planted::planted;
 use http::{HeaderMap, Method, StatusCode, header};
 use std::{
     collections::BTreeSet,
@@ -196,9 +197,10 @@ impl Chain<'_> {
         let cookies = self.cookies.header(&self.url, now);
         let without_fragment = &self.url[..url::Position::AfterQuery];
         let mutant = self.client.config().mutant;
-        let with = match Mutant::LoopWithoutCookies.is_in(mutant) {
-            true => None,
-            false => cookies.clone(),
+        let with = if planted!(mutant, LoopWithoutCookies) {
+            None
+        } else {
+            cookies.clone()
         };
         let key = (self.method.to_string(), without_fragment.to_owned(), with);
         match self.seen.insert(key) {

@@ -6,10 +6,3 @@ pub enum Mutant {
     /// The gap between two requests to an origin is measured by the wall clock.
     GapByWallClock,
 }
-
-impl Mutant {
-    /// Whether this is the one that was planted.
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

@@ -2,6 +2,7 @@
 
 use crate::{FetchError, Stage, mutant::Mutant};
 use holdfast_host::{Host, Moment, UnixTime};
+use holdfast_planted::planted;
 use std::{
     collections::BTreeMap,
     fmt,
@@ -280,9 +281,10 @@ impl OriginState {
             let wait = {
                 let mut pace = self.pace();
                 let now = host.now();
-                let wait = match Mutant::GapByWallClock.is_in(self.mutant) {
-                    true => pace.wait_by_wall_clock(host, gap),
-                    false => pace.due(gap).since(now),
+                let wait = if planted!(self.mutant, GapByWallClock) {
+                    pace.wait_by_wall_clock(host, gap)
+                } else {
+                    pace.due(gap).since(now)
                 };
                 if wait.is_zero() {
                     pace.last_start = Some(now);

@@ -90,7 +90,9 @@ impl NodeConfig {
         .or_else(|| {
             let node = base.settings();
             let launchers = self.launchers();
-            launchers.iter().find_map(|launcher| launcher.validate(&node))
+            launchers
+                .iter()
+                .find_map(|launcher| launcher.validate(&node))
         })
         .or_else(|| self.tls.fault())
         .or_else(|| self.peer_tls.fault())

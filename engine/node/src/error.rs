@@ -1,5 +1,7 @@
 use holdfast_api::launch::LaunchError;
-use holdfast_cluster::{bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError};
+use holdfast_cluster::{
+    bootstrap::JoinError, config::ConfigError, credentials::CredentialError, folder::FolderError,
+};
 use holdfast_replica::{StartError, StoreError, left_behind};
 use std::{error::Error, io, net::SocketAddr, path::PathBuf};
 
@@ -160,8 +162,20 @@ impl From<CredentialError> for NodeError {
 impl From<LaunchError> for NodeError {
     fn from(error: LaunchError) -> Self {
         match error {
-            LaunchError::Listen { key: "ledger.listen", address, error } => NodeError::Ledger { address, error },
-            LaunchError::Listen { key, address, error } => NodeError::Door { key, address, error },
+            LaunchError::Listen {
+                key: "ledger.listen",
+                address,
+                error,
+            } => NodeError::Ledger { address, error },
+            LaunchError::Listen {
+                key,
+                address,
+                error,
+            } => NodeError::Door {
+                key,
+                address,
+                error,
+            },
             LaunchError::Service(error) => {
                 let known = convert(error, |error: NodeError| error);
                 let known = known.or_else(|error| convert(error, NodeError::Folder));
@@ -182,7 +196,10 @@ impl From<LaunchError> for NodeError {
 type AnyError = Box<dyn Error + Send + Sync>;
 
 /// Wraps `error` in `variant` if it has that variant's type.
-fn convert<E: Error + 'static>(error: AnyError, variant: fn(E) -> NodeError) -> Result<NodeError, AnyError> {
+fn convert<E: Error + 'static>(
+    error: AnyError,
+    variant: fn(E) -> NodeError,
+) -> Result<NodeError, AnyError> {
     error.downcast().map(|error| variant(*error))
 }
 

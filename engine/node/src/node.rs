@@ -128,7 +128,14 @@ impl Node {
     /// read again.
     pub fn reload<'a>(&'a self, config: &'a NodeConfig) -> BoxFuture<'a, ()> {
         self.parts.api.upkeep.keeper.set_bounds(config.kv);
-        Box::pin(async { self.parts.api.upkeep.credentials.reload(&config.base()).await })
+        Box::pin(async {
+            self.parts
+                .api
+                .upkeep
+                .credentials
+                .reload(&config.base())
+                .await
+        })
     }
 
     /// Checks what a start would check first, without listening or changing anything: the configuration, the certificates and keys,

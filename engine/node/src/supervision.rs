@@ -16,7 +16,10 @@ pub fn supervised(host: &Host) -> Host {
 
 /// A task belongs to the service that its first word names. The remaining tasks are those of consensus and of the node itself.
 fn owner(task: &str) -> Owner {
-    if MANIFESTS.iter().any(|manifest| manifest.request_tasks.contains(&task)) {
+    if MANIFESTS
+        .iter()
+        .any(|manifest| manifest.request_tasks.contains(&task))
+    {
         return Owner::Request;
     }
     service_named(task).map_or(Owner::Process, Owner::Service)

@@ -28,7 +28,10 @@ const CARGO_CHECKS: [(&str, &str); 4] = [
     // Nothing else in CI compiles the node without its heavy services, as the first `simulate` does.
     ("check", "--workspace --no-default-features --bin seeds"),
     // The smallest build of the engine.
-    ("check", "--package holdfast-node --no-default-features --features kv"),
+    (
+        "check",
+        "--package holdfast-node --no-default-features --features kv",
+    ),
 ];
 
 /// Check formatting, clippy, layering, source conventions, licences, workflows and scripts

@@ -21,7 +21,17 @@ use http::Method;
 
 /// The node's own routes, and the tasks of its HTTP server.
 pub const MANIFEST: Manifest = Manifest {
-    request_tasks: &["backup", "grpc-connection", "grpc-health", "http-client", "http-connection", "http1-connection", "http2-connection", "http2-stream", "websocket"],
+    request_tasks: &[
+        "backup",
+        "grpc-connection",
+        "grpc-health",
+        "http-client",
+        "http-connection",
+        "http1-connection",
+        "http2-connection",
+        "http2-stream",
+        "websocket",
+    ],
     ..Manifest::new(&SERVICE)
 };
 

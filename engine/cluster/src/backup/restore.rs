@@ -13,6 +13,7 @@ use bytes::Bytes;
 use holdfast_blobs::BlobId;
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, write_all_at, write_durably};
 use holdfast_kv::{DEFAULT_MEMORY_BYTES, Kv};
+use holdfast_planted::planted;
 use holdfast_replica::{
     DiskMachine, Founding, Restored, SegmentFiles, SnapshotSource, StateMachine, state_folder,
 };
@@ -134,7 +135,7 @@ fn fill(
     let mut keys = copy_parts(reader, head, target, catalog, (before, cluster))?;
     keys.skip(target.skipped_revisions);
     // SQLite would sync the tables, and so hide the planted bug.
-    if !Mutant::RestoreUnsynced.is_in(target.mutant) {
+    if !planted!(target.mutant, RestoreUnsynced) {
         tell_services(
             reader.disk,
             &replica_of(folder).join(ARRIVED),
@@ -261,7 +262,7 @@ fn copy_parts(
             if group.is_some_and(|group| !catalog.table_groups().contains(&group)) {
                 SegmentFiles::reassign(reader.disk, file, from, to)?;
             }
-            if !Mutant::RestoreUnsynced.is_in(target.mutant) {
+            if !planted!(target.mutant, RestoreUnsynced) {
                 reader.disk.sync(file)?;
             }
             Ok(reader.disk.sync_dir(&directory)?)

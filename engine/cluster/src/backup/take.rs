@@ -10,6 +10,7 @@ use holdfast_api::{BrokenOff, Problem, ProblemKind, backend::unread, rfc3339};
 use holdfast_blobs::{BlobId, BlobInfo, Blobs, StoreError};
 use holdfast_host::{BoxFuture, Host, OpenMode, read_exact_at};
 use holdfast_kv::Kv;
+use holdfast_planted::planted;
 use holdfast_replica::{
     Consistency, DATA_VERSION, HeldFile, HeldPart, ReplicaHandle, StateFiles, StateMachine,
 };
@@ -84,7 +85,7 @@ impl Backup {
         mut consistency: Consistency,
         blobs: Option<Arc<dyn BlobSource>>,
     ) -> Result<Backup, Problem> {
-        if Mutant::BackupStale.is_in(node.mutant) {
+        if planted!(node.mutant, BackupStale) {
             consistency = Consistency::Stale;
         }
         // So that the groups are known that were founded before.
@@ -109,7 +110,7 @@ impl Backup {
         let (mut main, keys) = Taken::of(&node.replica, consistency, spare(node, TABLES)).await?;
         // After a start, a machine on the disk is ahead of its log until a leader confirms that. It would skip new entries up to there.
         for place in groups.values_mut().chain([&mut main.place]) {
-            if !Mutant::RestoredLogBehind.is_in(node.mutant) {
+            if !planted!(node.mutant, RestoredLogBehind) {
                 place.index = place.index.max(place.on_disk);
             }
         }

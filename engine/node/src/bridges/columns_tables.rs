@@ -1,7 +1,8 @@
 //! The data of other services, as tables of the schema `holdfast`.
 
 use holdfast_api::{
-    Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext, parse_rfc3339,
+    Backend, Consistency, Problem, ProblemKind, Scope, backend::unread, launch::StartContext,
+    parse_rfc3339,
 };
 use holdfast_columns::{
     OwnTable,

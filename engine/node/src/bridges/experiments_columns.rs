@@ -1,12 +1,12 @@
 //! Stores the exposures and events of experiments in the column store.
 
-    use holdfast_api::{Problem, ProblemKind as P, launch::StartContext};
-    use holdfast_columns::{
-        Columns,
-        sql::{Array, Batch, ErrorKind, Result as Sql},
-    };
-    use holdfast_experiments::{Reading, Store, Table};
-    use holdfast_host::BoxFuture;
+use holdfast_api::{Problem, ProblemKind as P, launch::StartContext};
+use holdfast_columns::{
+    Columns,
+    sql::{Array, Batch, ErrorKind, Result as Sql},
+};
+use holdfast_experiments::{Reading, Store, Table};
+use holdfast_host::BoxFuture;
 
 pub(crate) fn connect(context: &mut StartContext) {
     if let Some(columns) = context.part().cloned() {
@@ -17,80 +17,78 @@ pub(crate) fn connect(context: &mut StartContext) {
 
 struct Tables(Columns);
 
-    impl Store for Tables {
-        fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>> {
-            Box::pin(async move {
-                self.0
-                    .append((table.name, table.columns), table.create, csv)
-                    .await
-                    .map_err(ours)
-            })
-        }
-
-        fn scan<'a>(
-            &'a self,
-            query: &'a str,
-            reading: Box<Reading>,
-        ) -> BoxFuture<'a, Result<Box<Reading>, Problem>> {
-            Box::pin(async move {
-                self.0
-                    .fold(query, reading, |reading, batch| take(reading, batch))
-                    .await
-                    .map_err(ours)
-            })
-        }
+impl Store for Tables {
+    fn append<'a>(&'a self, table: Table, csv: &'a [u8]) -> BoxFuture<'a, Result<(), Problem>> {
+        Box::pin(async move {
+            self.0
+                .append((table.name, table.columns), table.create, csv)
+                .await
+                .map_err(ours)
+        })
     }
 
-    /// Rewords a refusal that blames a statement, since no client has written it.
-    fn ours(problem: Problem) -> Problem {
-        match problem.kind {
-            P::BadRequest => Problem::new(
-                P::WrongStatus,
-                format!(
-                    "experiment_exposures or experiment_events was altered, and must get its columns back: {}",
-                    problem.detail
-                ),
+    fn scan<'a>(
+        &'a self,
+        query: &'a str,
+        reading: Box<Reading>,
+    ) -> BoxFuture<'a, Result<Box<Reading>, Problem>> {
+        Box::pin(async move {
+            self.0
+                .fold(query, reading, |reading, batch| take(reading, batch))
+                .await
+                .map_err(ours)
+        })
+    }
+}
+
+/// Rewords a refusal that blames a statement, since no client has written it.
+fn ours(problem: Problem) -> Problem {
+    match problem.kind {
+        P::BadRequest => Problem::new(
+            P::WrongStatus,
+            format!(
+                "experiment_exposures or experiment_events was altered, and must get its columns back: {}",
+                problem.detail
             ),
-            P::QuotaReached => Problem::new(
-                P::QuotaReached,
-                "this needs more memory than is left of columns.query_bytes: raise that",
-            ),
-            _ => problem,
-        }
+        ),
+        P::QuotaReached => Problem::new(
+            P::QuotaReached,
+            "this needs more memory than is left of columns.query_bytes: raise that",
+        ),
+        _ => problem,
     }
+}
 
-    fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
-        let (times, texts, values) = match &batch.columns[..] {
-            [
-                Array::Int(times),
-                Array::Text(a),
-                Array::Text(b),
-                Array::Text(c),
-            ] => (times, [a, b, c], None),
-            [
-                Array::Int(times),
-                Array::Text(a),
-                Array::Text(b),
-                Array::Text(c),
-                Array::Float(values),
-            ] => (times, [a, b, c], Some(values)),
-            _ => {
-                return Err(ErrorKind::Exists.because(
-                    "a table of the experiments has columns of other types than they need",
-                ));
-            }
-        };
-        for (row, time) in times.iter().enumerate() {
-            let texts =
-                texts.map(|column| column.get(row).and_then(|text| str::from_utf8(text).ok()));
-            let value = values
-                .filter(|_| !batch.columns[4].is_null(row))
-                .map(|values| values.value(row));
-            if let Some(time) = time {
-                reading
-                    .take(*time, texts, value)
-                    .map_err(|why| ErrorKind::Exists.because(why))?;
-            }
+fn take(reading: &mut Reading, batch: &Batch) -> Sql<usize> {
+    let (times, texts, values) = match &batch.columns[..] {
+        [
+            Array::Int(times),
+            Array::Text(a),
+            Array::Text(b),
+            Array::Text(c),
+        ] => (times, [a, b, c], None),
+        [
+            Array::Int(times),
+            Array::Text(a),
+            Array::Text(b),
+            Array::Text(c),
+            Array::Float(values),
+        ] => (times, [a, b, c], Some(values)),
+        _ => {
+            return Err(ErrorKind::Exists
+                .because("a table of the experiments has columns of other types than they need"));
         }
-        Ok(reading.bytes())
+    };
+    for (row, time) in times.iter().enumerate() {
+        let texts = texts.map(|column| column.get(row).and_then(|text| str::from_utf8(text).ok()));
+        let value = values
+            .filter(|_| !batch.columns[4].is_null(row))
+            .map(|values| values.value(row));
+        if let Some(time) = time {
+            reading
+                .take(*time, texts, value)
+                .map_err(|why| ErrorKind::Exists.because(why))?;
+        }
     }
+    Ok(reading.bytes())
+}

@@ -2,7 +2,10 @@
 
 use holdfast_api::{Planted, launch::StartContext};
 use holdfast_experiments::{Experiments, FlagChange, FlagTables, Lab, Refresh};
-use holdfast_flags_service::{LiveFlags, holds::{Edit, Overlay, is_off}};
+use holdfast_flags_service::{
+    LiveFlags,
+    holds::{Edit, Overlay, is_off},
+};
 use holdfast_tables::{Change, Fault, Reader, SqlError};
 use serde_json::Value;
 
@@ -21,9 +24,14 @@ pub(crate) fn connect(context: &mut StartContext) {
 
 /// Runs after experiments have started.
 pub(crate) fn record_exposures(context: &mut StartContext) {
-    let flags: LiveFlags = context.part().cloned().expect("`experiments` enables `flags`");
+    let flags: LiveFlags = context
+        .part()
+        .cloned()
+        .expect("`experiments` enables `flags`");
     let lab: Lab = context.part().cloned().expect("experiments have started");
-    flags.tell(Box::new(move |id, terms, context| lab.witness(id, terms, context)));
+    flags.tell(Box::new(move |id, terms, context| {
+        lab.witness(id, terms, context)
+    }));
     context.add_part(Refresh(Box::new(move || {
         let flags = flags.clone();
         // If the cluster is unreachable, the next evaluation reports it.

@@ -1,6 +1,8 @@
 //! Books the entries of invoices in the ledger.
 
-use holdfast_api::{Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext};
+use holdfast_api::{
+    Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, launch::StartContext,
+};
 use holdfast_host::BoxFuture;
 use holdfast_invoices::{Books, NotBooked, types::Entry};
 use holdfast_ledger_service::{

@@ -1,6 +1,10 @@
 //! Books the transfers of payouts in the ledger.
 
-use holdfast_api::{Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed, backend::unread, launch::{Launcher, NodeSettings, StartContext, Step}};
+use holdfast_api::{
+    Asked, Backend, Consistency, Parts, Problem, ProblemKind, Typed,
+    backend::unread,
+    launch::{Launcher, NodeSettings, StartContext, Step},
+};
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{CreateResult, Transfer, TransferStatus};
 use holdfast_ledger_service::{

@@ -46,34 +46,34 @@ impl LocalChecker for Checker {
 
 #[cfg(feature = "crawl")]
 pub mod crawl {
-use super::{BoxFuture, TablesHandle, config};
-use holdfast_crawl::Worker;
-use holdfast_crawl_cli::{LocalCrawler, StartCrawler};
-use holdfast_node::LoneCrawler;
+    use super::{BoxFuture, TablesHandle, config};
+    use holdfast_crawl::Worker;
+    use holdfast_crawl_cli::{LocalCrawler, StartCrawler};
+    use holdfast_node::LoneCrawler;
 
-pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
-    let mut config = config(data, links);
-    // The cluster's name keeps a crawl from opening the data directory of a node.
-    config.cluster.name = "crawl".to_owned();
-    Box::pin(async move {
-        let crawler = LoneCrawler::start(host, config, archives).await?;
-        Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
-    })
-};
+    pub const START_CRAWLER: StartCrawler = |host, data, links, archives| {
+        let mut config = config(data, links);
+        // The cluster's name keeps a crawl from opening the data directory of a node.
+        config.cluster.name = "crawl".to_owned();
+        Box::pin(async move {
+            let crawler = LoneCrawler::start(host, config, archives).await?;
+            Ok(Box::new(Crawler(crawler)) as Box<dyn LocalCrawler>)
+        })
+    };
 
-struct Crawler(LoneCrawler);
+    struct Crawler(LoneCrawler);
 
-impl LocalCrawler for Crawler {
-    fn tables(&self) -> &TablesHandle {
-        &self.0.tables
+    impl LocalCrawler for Crawler {
+        fn tables(&self) -> &TablesHandle {
+            &self.0.tables
+        }
+
+        fn worker(&self) -> &Worker {
+            &self.0.worker
+        }
+
+        fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()> {
+            self.0.shutdown()
+        }
     }
-
-    fn worker(&self) -> &Worker {
-        &self.0.worker
-    }
-
-    fn shutdown(self: Box<Self>) -> BoxFuture<'static, ()> {
-        self.0.shutdown()
-    }
-}
 }

@@ -95,100 +95,102 @@ pub enum Command {
 }
 
 impl Command {
-/// Runs the command.
-pub fn run(self, connection: Connection) -> ExitCode {
-    match self {
-        Command::Serve(_) if connection.is_given() => conflict(
-            "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
-        ),
-        Command::Serve(serve) => {
-            os::start_logs(&serve.log, serve.log_format);
-            process::run_node(serve.log_format, |host| serve::run(host, serve))
-        }
-        #[cfg(feature = "demo")]
-        Command::Demo(_) if connection.is_given() => conflict(
-            "`demo` starts its own nodes and tells its story in words: it takes only --port, --no-open and --once",
-        ),
-        #[cfg(feature = "demo")]
-        Command::Demo(demo) => os::run(|host| demo.run(host)),
-        Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
-        Command::Status(status) => {
-            os::run(|host| holdfast_cli::status::run(host, status, connection))
-        }
-        Command::Backup(backup) => {
-            os::run(|host| holdfast_cli::backup::run(host, backup, connection))
-        }
-        Command::Restore(_) if connection.is_for_nodes() => {
-            conflict("`restore` fills a folder of this machine and asks no node")
-        }
-        Command::Restore(restore) => {
-            os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
-        }
-        Command::Cluster(cluster) => match cluster.conflict(&connection) {
-            Some(message) => conflict(message),
-            None => os::run(|host| holdfast_cli::cluster::run(host, cluster, connection)),
-        },
-        Command::Keys(keys) => match keys.conflict(&connection) {
-            Some(message) => conflict(message),
-            None => os::run(async |host| keys::run(&host, keys, &connection)),
-        },
-        #[cfg(feature = "links")]
-        Command::Links(links) => match links.conflict(&connection) {
-            Some(message) => conflict(message),
-            None if links.is_scratch() => os::run_scratch(|host| {
-                holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)
+    /// Runs the command.
+    pub fn run(self, connection: Connection) -> ExitCode {
+        match self {
+            Command::Serve(_) if connection.is_given() => conflict(
+                "--endpoint, --timeout, --api-key-file, --ca-file and --json are for talking to a node, not for `serve`",
+            ),
+            Command::Serve(serve) => {
+                os::start_logs(&serve.log, serve.log_format);
+                process::run_node(serve.log_format, |host| serve::run(host, serve))
+            }
+            #[cfg(feature = "demo")]
+            Command::Demo(_) if connection.is_given() => conflict(
+                "`demo` starts its own nodes and tells its story in words: it takes only --port, --no-open and --once",
+            ),
+            #[cfg(feature = "demo")]
+            Command::Demo(demo) => os::run(|host| demo.run(host)),
+            Command::Etcd(_) => conflict("`etcd` comes first, and takes only etcd's flags"),
+            Command::Status(status) => {
+                os::run(|host| holdfast_cli::status::run(host, status, connection))
+            }
+            Command::Backup(backup) => {
+                os::run(|host| holdfast_cli::backup::run(host, backup, connection))
+            }
+            Command::Restore(_) if connection.is_for_nodes() => {
+                conflict("`restore` fills a folder of this machine and asks no node")
+            }
+            Command::Restore(restore) => {
+                os::run(|host| holdfast_cli::restore::run(host, restore, connection, &CATALOG))
+            }
+            Command::Cluster(cluster) => match cluster.conflict(&connection) {
+                Some(message) => conflict(message),
+                None => os::run(|host| holdfast_cli::cluster::run(host, cluster, connection)),
+            },
+            Command::Keys(keys) => match keys.conflict(&connection) {
+                Some(message) => conflict(message),
+                None => os::run(async |host| keys::run(&host, keys, &connection)),
+            },
+            #[cfg(feature = "links")]
+            Command::Links(links) => match links.conflict(&connection) {
+                Some(message) => conflict(message),
+                None if links.is_scratch() => os::run_scratch(|host| {
+                    holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)
+                }),
+                None => os::run(|host| {
+                    holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)
+                }),
+            },
+            #[cfg(feature = "crawl")]
+            Command::Crawl(_) if connection.names_nodes() => conflict(
+                "`crawl URL` runs here and asks no node; `crawl start URL` starts a job on a server",
+            ),
+            #[cfg(feature = "crawl")]
+            Command::Crawl(crawl) if crawl.local.state.is_some() => {
+                os::run(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
+            }
+            #[cfg(feature = "crawl")]
+            Command::Crawl(crawl) => {
+                os::run_scratch(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
+            }
+            #[cfg(feature = "crawl")]
+            Command::Sitemap(sitemap) if sitemap.local.state.is_some() => {
+                os::run(|host| sitemap.run(host, connection, embedded::crawl::START_CRAWLER))
+            }
+            #[cfg(feature = "crawl")]
+            Command::Sitemap(sitemap) => os::run_scratch(|host| {
+                sitemap.run(host, connection, embedded::crawl::START_CRAWLER)
             }),
-            None => os::run(|host| holdfast_links_cli::run(host, links, connection, embedded::START_CHECKER)),
-        },
-        #[cfg(feature = "crawl")]
-        Command::Crawl(_) if connection.names_nodes() => conflict(
-            "`crawl URL` runs here and asks no node; `crawl start URL` starts a job on a server",
-        ),
-        #[cfg(feature = "crawl")]
-        Command::Crawl(crawl) if crawl.local.state.is_some() => {
-            os::run(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
+            #[cfg(feature = "invoices")]
+            Command::Invoices(invoices) => os::run(|host| invoices.run(host, connection)),
+            #[cfg(feature = "payouts")]
+            Command::Payouts(payouts) => os::run(|host| payouts.run(host, connection)),
+            #[cfg(feature = "experiments")]
+            Command::Experiments(command) => os::run(|host| command.run(host, connection)),
+            #[cfg(feature = "models")]
+            Command::Models(command) => os::run(|host| command.run(host, connection)),
+            #[cfg(feature = "gnutella")]
+            Command::Gnutella(command) => os::run(|host| command.run(host, connection)),
+            #[cfg(feature = "crawl")]
+            Command::Warc(warc) => warc.run(&connection),
+            #[cfg(feature = "dht")]
+            Command::Dht(dht) => os::run(|host| holdfast_peers_cli::run(host, dht, connection)),
+            #[cfg(feature = "search")]
+            Command::Search(search) => {
+                os::run(|host| holdfast_search_cli::run(host, search, connection))
+            }
+            #[cfg(feature = "columns")]
+            Command::Sql(sql) => {
+                os::run(|host| holdfast_columns_cli::sql::run(host, sql, connection))
+            }
+            #[cfg(feature = "columns")]
+            Command::Columns(columns) => {
+                os::run(|host| holdfast_columns_cli::run(host, columns, connection))
+            }
+            Command::Kv(kv) => os::run(|host| holdfast_kv_cli::run(host, kv, connection)),
         }
-        #[cfg(feature = "crawl")]
-        Command::Crawl(crawl) => {
-            os::run_scratch(|host| crawl.run(host, connection, embedded::crawl::START_CRAWLER))
-        }
-        #[cfg(feature = "crawl")]
-        Command::Sitemap(sitemap) if sitemap.local.state.is_some() => {
-            os::run(|host| sitemap.run(host, connection, embedded::crawl::START_CRAWLER))
-        }
-        #[cfg(feature = "crawl")]
-        Command::Sitemap(sitemap) => {
-            os::run_scratch(|host| sitemap.run(host, connection, embedded::crawl::START_CRAWLER))
-        }
-        #[cfg(feature = "invoices")]
-        Command::Invoices(invoices) => os::run(|host| invoices.run(host, connection)),
-        #[cfg(feature = "payouts")]
-        Command::Payouts(payouts) => os::run(|host| payouts.run(host, connection)),
-        #[cfg(feature = "experiments")]
-        Command::Experiments(command) => os::run(|host| command.run(host, connection)),
-        #[cfg(feature = "models")]
-        Command::Models(command) => os::run(|host| command.run(host, connection)),
-        #[cfg(feature = "gnutella")]
-        Command::Gnutella(command) => os::run(|host| command.run(host, connection)),
-        #[cfg(feature = "crawl")]
-        Command::Warc(warc) => warc.run(&connection),
-        #[cfg(feature = "dht")]
-        Command::Dht(dht) => os::run(|host| holdfast_peers_cli::run(host, dht, connection)),
-        #[cfg(feature = "search")]
-        Command::Search(search) => {
-            os::run(|host| holdfast_search_cli::run(host, search, connection))
-        }
-        #[cfg(feature = "columns")]
-        Command::Sql(sql) => {
-            os::run(|host| holdfast_columns_cli::sql::run(host, sql, connection))
-        }
-        #[cfg(feature = "columns")]
-        Command::Columns(columns) => {
-            os::run(|host| holdfast_columns_cli::run(host, columns, connection))
-        }
-        Command::Kv(kv) => os::run(|host| holdfast_kv_cli::run(host, kv, connection)),
     }
-}
 }
 
 /// Ends the process as bad usage does.

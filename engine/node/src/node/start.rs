@@ -108,7 +108,9 @@ pub(super) async fn serve(
         &rig.planted,
         (pulse, address),
     );
-    let api = Api { dispatcher, upkeep }.with_audit(rig.audit).with_grpc(rig.grpc);
+    let api = Api { dispatcher, upkeep }
+        .with_audit(rig.audit)
+        .with_grpc(rig.grpc);
 
     setup.resources.insert(starter.clone());
     let mut context = StartContext {
@@ -128,9 +130,19 @@ pub(super) async fn serve(
         api.upkeep.register(service);
     }
 
-    let api = Arc::new(Api { dispatcher: context.dispatcher, upkeep: api.upkeep });
+    let api = Arc::new(Api {
+        dispatcher: context.dispatcher,
+        upkeep: api.upkeep,
+    });
     let further = further.serve(host, config, acceptor.as_ref(), &stats, &api);
-    let server = Server::start(host, listener, acceptor, base.http_limits(), stats, api.clone());
+    let server = Server::start(
+        host,
+        listener,
+        acceptor,
+        base.http_limits(),
+        stats,
+        api.clone(),
+    );
     announce(config, &server, &starter.first);
     Ok(Parts {
         replica: starter.first.clone(),
@@ -185,7 +197,8 @@ async fn join(
         }
     }
 
-    let tables = TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
+    let tables =
+        TablesHandle::new(replica.disk(), changed).asking(ask_version(&among_peers, &replica));
     let starter = Starter {
         host: host.clone(),
         first: replica,

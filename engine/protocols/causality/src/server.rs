@@ -1,4 +1,5 @@
 use crate::{Clock, Siblings};
+use holdfast_planted::planted;
 use rand_chacha::rand_core::RngCore;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,18 +69,15 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Takes a new name: needed after each start from a disk, which may lack the last writes.
     pub fn rename(&mut self, rng: &mut impl RngCore) {
-        if self.mutated(Mutant::NameKept) && self.name != 0 {
+        if planted!(self.mutant, NameKept) && self.name != 0 {
             return;
         }
         let name = rng.next_u64().max(1);
-        self.name = match self.mutated(Mutant::NamesFromFew) {
-            true => name % 8 + 1,
-            false => name,
+        self.name = if planted!(self.mutant, NamesFromFew) {
+            name % 8 + 1
+        } else {
+            name
         };
-    }
-
-    fn mutated(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.mutant == Some(mutant)
     }
 
     /// Its name.
@@ -114,8 +112,8 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     pub fn put(&mut self, key: K, context: &Clock<u64>, value: V) -> (u64, u64) {
         let dot = (self.name, self.reflects.increment(self.name));
         let (no_dots, last_wins) = (
-            self.mutated(Mutant::NoDots),
-            self.mutated(Mutant::LastWriteWins),
+            planted!(self.mutant, NoDots),
+            planted!(self.mutant, LastWriteWins),
         );
         let found = self.keys.entry(key).or_default();
         if last_wins {
@@ -125,7 +123,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
             true => found.put(dot, context, value),
             false => found.put(dot, &Clock::default(), value),
         }
-        if self.mutated(Mutant::Pruned) {
+        if planted!(self.mutant, Pruned) {
             self.prune();
         }
         dot
@@ -133,7 +131,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Deletes the values that the author saw.
     pub fn delete(&mut self, key: &K, context: &Clock<u64>) {
-        let is_forgotten = self.mutated(Mutant::DeletedForgotten);
+        let is_forgotten = planted!(self.mutant, DeletedForgotten);
         let number = self.reflects.increment(self.name);
         let found = self.keys.entry(key.clone()).or_default();
         found.delete(context);
@@ -148,9 +146,10 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     pub fn copy(&mut self, other: &Self) {
         let none = Siblings::default();
         let all: BTreeSet<K> = self.keys.keys().chain(other.keys.keys()).cloned().collect();
-        let some = match self.mutated(Mutant::HalfCopied) {
-            true => all.len() / 2 + 1,
-            false => all.len(),
+        let some = if planted!(self.mutant, HalfCopied) {
+            all.len() / 2 + 1
+        } else {
+            all.len()
         };
         for key in all.into_iter().take(some) {
             let theirs = other.keys.get(&key).unwrap_or(&none);
@@ -167,7 +166,7 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
     /// its first copy. One that has left for good does not count, and may return only as a new one.
     pub fn settle<'a>(&mut self, servers: impl IntoIterator<Item = &'a Clock<u64>>) {
         let mut servers: Vec<_> = servers.into_iter().collect();
-        if self.mutated(Mutant::SlowestLeftOut) && servers.len() > 1 {
+        if planted!(self.mutant, SlowestLeftOut) && servers.len() > 1 {
             let size = |clock: &&Clock<u64>| clock.iter().map(|(_, number)| number).sum::<u64>();
             servers.sort_by_key(size);
             servers.remove(0);

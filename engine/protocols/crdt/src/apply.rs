@@ -6,6 +6,7 @@ use crate::{
     update::{Deletions, Id, Parent, Run, Update},
     wire::Malformed,
 };
+use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Most bytes of updates that wait for others.
@@ -134,7 +135,7 @@ impl Document {
             lacks.extend(ids);
         }
         let deletions = self.delete_all(update.deletions, &mut lacks);
-        if lacks.is_empty() || self.is_planted(Mutant::LateDropped) {
+        if lacks.is_empty() || planted!(self.mutant, LateDropped) {
             return Ok(());
         }
         let rest = queues
@@ -176,7 +177,7 @@ impl Document {
                 {
                     self.delete_units(client, clock, end.min(known));
                 }
-                if end > known && !self.is_planted(Mutant::DeletionsDropped) {
+                if end > known && !planted!(self.mutant, DeletionsDropped) {
                     let clock = clock.max(known);
                     rest.add(client, clock, end - clock);
                     lacks.push(Id { client, clock });
@@ -195,7 +196,7 @@ impl Document {
                 if item.first.clock < clock {
                     number = self.split(number, clock - item.first.clock);
                 }
-                if item.end() > end && !self.is_planted(Mutant::WrongRange) {
+                if item.end() > end && !planted!(self.mutant, WrongRange) {
                     self.split(number, end - self.items[number as usize].first.clock);
                 }
                 self.delete(number);

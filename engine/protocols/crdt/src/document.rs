@@ -6,6 +6,7 @@ use crate::{
     units::Units,
     update::{Deletions, Id, Kind, StateVector, cut},
 };
+use holdfast_planted::planted;
 use slab::Slab;
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -49,7 +50,7 @@ pub struct Document {
     pub(crate) told: Option<Deletions>,
     /// Copies of what is deleted, while an edit that can be undone is under way.
     pub(crate) removed: Option<Vec<Removed>>,
-    mutant: Option<Mutant>,
+    pub(crate) mutant: Option<Mutant>,
 }
 
 impl Default for Document {
@@ -84,10 +85,6 @@ impl Document {
     /// Plants a bug.
     pub fn plant(&mut self, mutant: Option<Mutant>) {
         self.mutant = mutant;
-    }
-
-    pub(crate) fn is_planted(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.mutant == Some(mutant)
     }
 
     /// How many units of each client it has.
@@ -263,7 +260,7 @@ impl Document {
             // The last value counts, and only that.
             let outdated = match item.right {
                 NONE => left,
-                _ if self.is_planted(Mutant::LastComerWins) => self.lists[list as usize].last,
+                _ if planted!(self.mutant, LastComerWins) => self.lists[list as usize].last,
                 _ => number,
             };
             if outdated != NONE {

@@ -6,6 +6,7 @@ use crate::{
     item::{NONE, NOTHING, Unit},
     update::{Deletions, Id, Kind, Parent, Run, StateVector, Writer, cut},
 };
+use holdfast_planted::planted;
 
 impl Document {
     /// Everything that is not in `known`, as an update for others. Deletions are told in full.
@@ -15,7 +16,7 @@ impl Document {
         for client in self.numbers.values().rev() {
             let units = &self.clients[*client as usize];
             let mut known = known.get(units.id);
-            if known > 0 && self.is_planted(Mutant::ShortDifference) {
+            if known > 0 && planted!(self.mutant, ShortDifference) {
                 known += 1;
             }
             self.write(&mut writer, *client, known);

@@ -6,6 +6,7 @@ use crate::{
     item::{Item, NONE, NOTHING, Unit},
     update::{Id, Kind, Parent, Run, cut},
 };
+use holdfast_planted::planted;
 use std::collections::BTreeMap;
 
 impl Document {
@@ -18,7 +19,7 @@ impl Document {
         let known = self.clients[client as usize].known;
         match known.saturating_sub(run.clock) {
             0 => self.insert(client, run),
-            before if before >= run.length || self.is_planted(Mutant::OverlapSkipped) => {}
+            before if before >= run.length || planted!(self.mutant, OverlapSkipped) => {}
             before => {
                 let rest = cut(run.kind, run.bytes, before).1;
                 self.insert(client, &run.behind(id, before, &rest));
@@ -97,10 +98,10 @@ impl Document {
             passed.insert(next, here);
             if other.origin == item.origin {
                 let is_first = self.id(other.first) < self.id(item.first);
-                if is_first || self.is_planted(Mutant::OrderOfArrival) {
+                if is_first || planted!(self.mutant, OrderOfArrival) {
                     (left, settled) = (next, here + 1);
                 } else if other.right_origin == item.right_origin
-                    || self.is_planted(Mutant::RightIgnored)
+                    || planted!(self.mutant, RightIgnored)
                 {
                     break;
                 }

@@ -17,6 +17,7 @@ use crate::{
     Any, Document, Edit, EditError, Mutant, Place, any::MAX_EXACT, item::NONE, json, update::Kind,
     wire::Reader,
 };
+use holdfast_planted::planted;
 use serde_json::Value;
 use std::ops::Bound;
 
@@ -229,9 +230,10 @@ impl Edit<'_> {
     }
 
     fn own_member(&self, path: &[Value]) -> String {
-        let author = match self.document().is_planted(Mutant::SharedMembers) {
-            true => 0,
-            false => self.next_unit().client,
+        let author = if planted!(self.document().mutant, SharedMembers) {
+            0
+        } else {
+            self.next_unit().client
         };
         format!("{}{author}]", beginning(path))
     }

@@ -6,6 +6,7 @@
 //! in the order of `at`, compared number by number.
 
 use crate::{Any, Document, Edit, EditError, Mutant, json::well_formed};
+use holdfast_planted::planted;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,7 +101,7 @@ impl Tree {
             nodes: nodes.collect(),
             branches: BTreeMap::new(),
         };
-        if !document.is_planted(Mutant::CirclesLeft) {
+        if !planted!(document.mutant, CirclesLeft) {
             tree.mend();
         }
         for (id, node) in &tree.nodes {

@@ -1,6 +1,7 @@
 //! The addresses of ultrapeers that a servent may call.
 
 use crate::{Mutant, Nanos, SECOND};
+use holdfast_planted::planted;
 use rand::{Rng, RngCore};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -123,7 +124,7 @@ impl Hosts {
 
     /// Notes that a call failed or a link ended. The pause doubles with each failure in a row.
     pub fn failed(&mut self, address: SocketAddrV4, now: Nanos, rng: &mut dyn RngCore) {
-        if Mutant::HostsForgotten.is_in(self.mutant) {
+        if planted!(self.mutant, HostsForgotten) {
             return self.remove(address);
         }
         let Some(host) = self.find(address) else {

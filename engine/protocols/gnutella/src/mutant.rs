@@ -39,6 +39,6 @@ impl Mutant {
     /// Whether this is the one that was planted.
     #[inline]
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 }

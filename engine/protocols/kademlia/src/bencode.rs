@@ -14,6 +14,7 @@
 //! not canonical, and whoever looks for a key by name refuses the second one.
 
 use crate::CodecMutant;
+use holdfast_planted::planted;
 use std::fmt;
 use thiserror::Error;
 
@@ -420,7 +421,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn open(&mut self, container: Container) -> Result<Token<'a>, Error> {
-        if self.depth >= DEPTH_LIMIT && !CodecMutant::DepthUnchecked.is_in(self.planted) {
+        if self.depth >= DEPTH_LIMIT && !planted!(self.planted, CodecMutant::DepthUnchecked) {
             return Err(error(self.at, ErrorKind::TooDeep));
         }
         self.depth += 1;
@@ -442,7 +443,7 @@ impl<'a> Decoder<'a> {
                     // No more than ten times the input's length: nothing is lost, but with a planted bug.
                     length = length.wrapping_mul(10).wrapping_add(digit);
                     // Here, and not only at the colon, so that no number of digits can overflow.
-                    if length > rest.len() && !CodecMutant::LengthWraps.is_in(self.planted) {
+                    if length > rest.len() && !planted!(self.planted, CodecMutant::LengthWraps) {
                         return Err(error(start, ErrorKind::StringTooLong));
                     }
                 }
@@ -478,7 +479,7 @@ impl<'a> Decoder<'a> {
             }
             _ => false,
         };
-        let is_let_pass = CodecMutant::LeadingZeros.is_in(self.planted)
+        let is_let_pass = planted!(self.planted, CodecMutant::LeadingZeros)
             && text.last().is_some_and(u8::is_ascii_digit)
             && text
                 .iter()

@@ -12,13 +12,6 @@ pub enum CodecMutant {
     PortZero,
 }
 
-impl CodecMutant {
-    /// Whether this is the one that was planted.
-    pub(crate) fn is_in(self, planted: Option<CodecMutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,6 +2,7 @@ use crate::{
     CodecMutant, Id, StoreMutant, items::ItemLimits, limiter::RateLimits, pace::Pace,
     peers::PeerLimits,
 };
+use holdfast_planted::planted;
 use std::net::SocketAddr;
 
 /// Nanoseconds of a node's monotonic clock, from a moment of its own choice; not from 1970, since ages in the table are
@@ -150,7 +151,7 @@ pub enum Mutant {
 impl Mutant {
     /// Whether this is the one that was planted.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 
     pub(crate) fn store(planted: Option<Mutant>) -> Option<StoreMutant> {
@@ -181,7 +182,7 @@ pub(crate) fn network_of(address: SocketAddr) -> Option<u64> {
 
 /// How close `id` is to `target`, as the planted bug has it or as it is.
 pub(crate) fn distance(target: Id, id: Id, mutant: Option<Mutant>) -> crate::Distance {
-    if Mutant::DistanceBackwards.is_in(mutant) {
+    if planted!(mutant, DistanceBackwards) {
         let mut bytes = [0; Id::LEN];
         for (to, (a, b)) in bytes
             .iter_mut()

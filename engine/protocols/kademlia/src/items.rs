@@ -6,6 +6,7 @@ use crate::item::{self, ItemError, MutableItem};
 use crate::krpc::{ErrorCode, Item, KEY_LEN, Put, SIGNATURE_LEN};
 use crate::source::{Shares, Source};
 use crate::{Id, Nanos, StoreMutant};
+use holdfast_planted::planted;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -115,7 +116,7 @@ impl ItemStore {
         };
         if let Some(mutable) = put.mutable
             && !self.has_signature(target, put)
-            && !StoreMutant::SignatureUnchecked.is_in(planted)
+            && !planted!(planted, StoreMutant::SignatureUnchecked)
         {
             let item = MutableItem::of_put(mutable, put.value);
             item.verify().map_err(code)?;
@@ -276,9 +277,10 @@ impl Stored {
         Stored {
             source,
             expires,
-            value: match StoreMutant::ValueReencoded.is_in(planted) {
-                true => reencoded(put.value).into(),
-                false => put.value.bytes().into(),
+            value: if planted!(planted, StoreMutant::ValueReencoded) {
+                reencoded(put.value).into()
+            } else {
+                put.value.bytes().into()
             },
             signed: signed.map(Box::new),
         }
@@ -292,16 +294,19 @@ impl Stored {
             (Some(signed), Some(put)) if signed.key == *put.key => (signed, put),
             _ => return Err(ErrorCode::Protocol),
         };
-        let is_expected = |cas| match StoreMutant::CasAtLeast.is_in(planted) {
-            true => signed.sequence >= cas,
-            false => signed.sequence == cas,
+        let is_expected = |cas| {
+            if planted!(planted, StoreMutant::CasAtLeast) {
+                signed.sequence >= cas
+            } else {
+                signed.sequence == cas
+            }
         };
         // First what must be answered with this very error: who swaps has to learn that he read something old.
         if !put.cas.is_none_or(is_expected) {
             return Err(ErrorCode::CasMismatch);
         }
         match put.sequence.cmp(&signed.sequence) {
-            _ if StoreMutant::LastPutWins.is_in(planted) => Ok(Effect::Replace),
+            _ if planted!(planted, StoreMutant::LastPutWins) => Ok(Effect::Replace),
             std::cmp::Ordering::Greater => Ok(Effect::Replace),
             std::cmp::Ordering::Equal if is_same_value => Ok(Effect::Refresh),
             // Two values of one number: whichever was first stays, or it would depend on who asks whom last.
@@ -340,7 +345,7 @@ fn code(error: ItemError) -> ErrorCode {
 fn target(put: &Put<'_>, planted: Option<StoreMutant>) -> Id {
     match put.mutable {
         None => item::immutable_target(put.value),
-        Some(mutable) if StoreMutant::SaltLeftOut.is_in(planted) => {
+        Some(mutable) if planted!(planted, StoreMutant::SaltLeftOut) => {
             item::mutable_target(mutable.key, b"")
         }
         Some(mutable) => item::mutable_target(mutable.key, mutable.salt),

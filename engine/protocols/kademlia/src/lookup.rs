@@ -16,6 +16,7 @@ use crate::{
     request::Request,
     secure_id,
 };
+use holdfast_planted::planted;
 
 /// Most candidates that a path keeps which were not asked yet, in multiples of k: as many as liars may name closer ones
 /// that are not there, before the honest ones are forgotten for them.
@@ -276,7 +277,7 @@ impl<A: Endpoint> Lookup<A> {
                 token: Token::None,
             },
         );
-        if Mutant::ShortlistDropsAsked.is_in(config.mutant) {
+        if planted!(config.mutant, ShortlistDropsAsked) {
             list.truncate(config.k * 2);
             return;
         }
@@ -549,13 +550,15 @@ impl<A: Endpoint> Lookup<A> {
     /// The closest nodes that gave a token, with their tokens. Nodes whose ids do not match their addresses are
     /// skipped (BEP 42), unless most nodes that answered are such.
     pub fn holders(&self, config: &Config) -> Vec<(Contact<A>, Token)> {
-        let most = match Mutant::StoredAtOne.is_in(config.mutant) {
-            true => 1,
-            false => config.k,
+        let most = if planted!(config.mutant, StoredAtOne) {
+            1
+        } else {
+            config.k
         };
-        let closest = match Mutant::StoredAtFirst.is_in(config.mutant) {
-            true => self.first(config),
-            false => self.answered_by_distance(),
+        let closest = if planted!(config.mutant, StoredAtFirst) {
+            self.first(config)
+        } else {
+            self.answered_by_distance()
         };
         let is_own =
             |c: &&Candidate<A>| secure_id::is_valid(c.contact.id, c.contact.address.ip_address());
@@ -591,7 +594,7 @@ fn found<'a>(
     planted: Option<Mutant>,
 ) -> Option<Found<'a>> {
     let found = Found::verify(item, target, salt).ok();
-    if found.is_some() || !Mutant::ItemUnverified.is_in(planted) {
+    if found.is_some() || !planted!(planted, ItemUnverified) {
         return found;
     }
     let value = item.value?;
@@ -649,7 +652,7 @@ impl<A: Endpoint> Lookup<A> {
                     Found::Mutable(item) => (item.value, Some((item.sequence, *item.signature))),
                 };
                 let sequence = version.map(|(sequence, _)| sequence);
-                let is_older = self.version > sequence && !Mutant::LastItemTold.is_in(planted);
+                let is_older = self.version > sequence && !planted!(planted, LastItemTold);
                 if self.is_told && (is_older || self.version == sequence) {
                     return;
                 }

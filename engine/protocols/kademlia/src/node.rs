@@ -26,6 +26,7 @@ use crate::{
     table::{Health, Heard, Table},
     token::Tokens,
 };
+use holdfast_planted::planted;
 use rand::RngCore;
 use std::{num::NonZeroU16, sync::Arc};
 use thiserror::Error;
@@ -320,7 +321,7 @@ impl<A: Endpoint> Node<A> {
         self.rpcs.shrink();
         if now >= self.rejoin_at {
             self.rejoin_at = Nanos::MAX;
-            let gives_up = Mutant::NoSecondBootstrap.is_in(self.config.mutant);
+            let gives_up = planted!(self.config.mutant, NoSecondBootstrap);
             let was_new = std::mem::take(&mut self.is_new);
             if self.table.is_sparse(self.config.k) && !gives_up {
                 self.rejoin(now, rng, out);
@@ -391,11 +392,11 @@ impl<A: Endpoint> Node<A> {
             id: query.id,
             address: from,
         };
-        if Mutant::AliveByAsking.is_in(self.config.mutant) {
+        if planted!(self.config.mutant, AliveByAsking) {
             let config = self.config.clone();
             self.table.heard(now, contact, None, &config);
         }
-        if Mutant::UnverifiedCounted.is_in(self.config.mutant) {
+        if planted!(self.config.mutant, UnverifiedCounted) {
             let config = self.config.clone();
             self.table.keep_unverified(contact, &config);
         }
@@ -510,7 +511,7 @@ impl<A: Endpoint> Node<A> {
             address: from,
         };
         let is_who = rpc.id.is_none_or(|id| id == reply.id);
-        if !is_who && !Mutant::IdNotCompared.is_in(mutant) {
+        if !is_who && !planted!(mutant, IdNotCompared) {
             // Somebody else lives there. Whoever was meant does not.
             if let (Purpose::Step(lookup), Some(id)) = (rpc.purpose, rpc.id)
                 && reply.id != self.id
@@ -550,7 +551,7 @@ impl<A: Endpoint> Node<A> {
         self.proven.add(now, from, self.config.proven);
         match rpc.purpose {
             Purpose::Store(lookup) => {
-                let is_counted = Mutant::RefusalCounted.is_in(mutant);
+                let is_counted = planted!(mutant, RefusalCounted);
                 // Some refuse what they have already.
                 let has_it = error.code == ErrorCode::SequenceTooLow
                     && self.lookup(lookup).is_some_and(|l| l.has_it(from));

@@ -5,6 +5,7 @@ use crate::expiry::{SECOND, sweep_time};
 use crate::krpc::{AnnouncedPort, Endpoint, ErrorCode, Samples};
 use crate::source::{Shares, Source};
 use crate::{Id, Nanos, StoreMutant};
+use holdfast_planted::planted;
 use rand::Rng;
 use rand::seq::{IteratorRandom, SliceRandom};
 use std::collections::BTreeMap;
@@ -135,7 +136,7 @@ impl<A: Endpoint> PeerStore<A> {
         } = announcement;
         let address = match port {
             AnnouncedPort::Implied { fallback }
-                if StoreMutant::ImpliedPortIgnored.is_in(planted) =>
+                if planted!(planted, StoreMutant::ImpliedPortIgnored) =>
             {
                 from.with_port(fallback.map_or(0, |port| port.get()))
             }

@@ -7,6 +7,7 @@ use crate::{
     output::LookupId,
     table::{PATIENCE, RoundTrips},
 };
+use holdfast_planted::planted;
 
 /// Most queries of a node under way at a time.
 pub const MAX_UNDER_WAY: usize = 4_096;
@@ -120,9 +121,10 @@ impl<A: Endpoint> Rpcs<A> {
         let patience = known
             .patience(deviations)
             .or(self.trips.patience(deviations));
-        let patience = match Mutant::FixedTimeout.is_in(config.mutant) {
-            true => PATIENCE.1,
-            false => patience.unwrap_or(FIRST_PATIENCE),
+        let patience = if planted!(config.mutant, FixedTimeout) {
+            PATIENCE.1
+        } else {
+            patience.unwrap_or(FIRST_PATIENCE)
         };
         self.rpcs.push(Rpc {
             transaction,
@@ -145,7 +147,7 @@ impl<A: Endpoint> Rpcs<A> {
         mutant: Option<Mutant>,
     ) -> Option<Rpc<A>> {
         let transaction = u32::from_be_bytes(transaction.try_into().ok()?);
-        let is_from = |rpc: &Rpc<A>| rpc.to == from || Mutant::ReplyFromAnywhere.is_in(mutant);
+        let is_from = |rpc: &Rpc<A>| rpc.to == from || planted!(mutant, ReplyFromAnywhere);
         let place = self
             .rpcs
             .iter()

@@ -6,6 +6,7 @@ use crate::{
     bencode::{self, Decoder, Value},
     krpc::{Contact, ContactV4, ContactV6, Contacts, Endpoint},
 };
+use holdfast_planted::planted;
 use thiserror::Error;
 
 /// What a file begins with: name, version of the form, end of line.
@@ -75,7 +76,7 @@ impl Saved {
         let (head, body) = bytes.split_at_checked(HEAD).ok_or(SavedError::NotOne)?;
         let sum = head.strip_prefix(MAGIC).ok_or(SavedError::NotOne)?;
         let is_right = sum == crc32c::crc32c(body).to_be_bytes();
-        if !is_right && !Mutant::TableUnchecked.is_in(mutant) {
+        if !is_right && !planted!(mutant, TableUnchecked) {
             return Err(SavedError::Damaged);
         }
         let malformed = |_| SavedError::Malformed("the dictionary");

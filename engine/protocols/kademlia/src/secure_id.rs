@@ -5,6 +5,7 @@
 //! the id. An address has eight such prefixes, and a whole network few more.
 
 use crate::{Id, Mutant};
+use holdfast_planted::planted;
 use rand::Rng;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -36,7 +37,7 @@ pub fn is_valid(id: Id, ip: IpAddr) -> bool {
 /// The same with a bug of the zoo in it.
 pub(crate) fn is_valid_planted(id: Id, ip: IpAddr, planted: Option<Mutant>) -> bool {
     match ip {
-        IpAddr::V4(v4) if Mutant::SecureIdOfOtherBits.is_in(planted) && !is_exempt(ip) => {
+        IpAddr::V4(v4) if planted!(planted, SecureIdOfOtherBits) && !is_exempt(ip) => {
             // The first bytes of an address are masked like its last ones.
             let masked = u32::from(v4) & MASK_V4.swap_bytes();
             let last = id.as_bytes()[Id::LEN - 1];

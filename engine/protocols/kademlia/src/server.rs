@@ -15,6 +15,7 @@ use crate::{
     output::Outbox,
     peers::{Announcement, SAMPLE_LIMIT},
 };
+use holdfast_planted::planted;
 use rand::RngCore;
 use std::net::{SocketAddrV4, SocketAddrV6};
 
@@ -49,7 +50,7 @@ impl<A: Endpoint> Node<A> {
             true => config.rates.for_proven(),
             false => config.rates,
         };
-        let is_careless = !is_proven && Mutant::Amplified.is_in(config.mutant);
+        let is_careless = !is_proven && planted!(config.mutant, Amplified);
         !config.read_only && (is_careless || self.limiter.admit(now, from.ip_address(), &rates))
     }
 
@@ -65,9 +66,10 @@ impl<A: Endpoint> Node<A> {
             true => ITEM_REPLY_LIMIT_BYTES,
             false => REPLY_LIMIT_BYTES,
         };
-        let most = match Mutant::ReplyOverlong.is_in(self.config.mutant) {
-            true => DATAGRAM_LIMIT_BYTES,
-            false => most,
+        let most = if planted!(self.config.mutant, ReplyOverlong) {
+            DATAGRAM_LIMIT_BYTES
+        } else {
+            most
         };
         let start = out.bytes.len();
         out.send(to, |bytes| {
@@ -196,9 +198,10 @@ impl<A: Endpoint> Node<A> {
             }
             Call::SampleInfohashes { .. } => {
                 let mut store = std::mem::take(&mut self.peers);
-                let most = match Mutant::ReplyOverlong.is_in(config.mutant) {
-                    true => SAMPLE_LIMIT * 3,
-                    false => SAMPLE_LIMIT,
+                let most = if planted!(config.mutant, ReplyOverlong) {
+                    SAMPLE_LIMIT * 3
+                } else {
+                    SAMPLE_LIMIT
                 };
                 reply.samples = Some(store.sample(now, most, &mut rng, &config.peers));
                 self.tell(asked, reply, out);

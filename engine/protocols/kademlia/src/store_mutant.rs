@@ -19,10 +19,3 @@ pub enum StoreMutant {
     /// `implied_port` is not understood: a peer is stored with the port in the message, with 0 if there is none.
     ImpliedPortIgnored,
 }
-
-impl StoreMutant {
-    /// Whether this is the one that was planted.
-    pub(crate) fn is_in(self, planted: Option<StoreMutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

@@ -11,6 +11,7 @@ use crate::{
     krpc::{Contact, Endpoint},
     secure_id,
 };
+use holdfast_planted::planted;
 
 /// Who has not answered for so long is asked before it is believed to live (BEP 5: "questionable").
 pub const QUESTIONABLE_AFTER: Nanos = 15 * MINUTE;
@@ -320,7 +321,7 @@ impl<A: Endpoint> Table<A> {
             }
             let range = self.range(bucket);
             let is_full = range.len() >= self.capacity(bucket, config)
-                && !Mutant::BucketOverfull.is_in(config.mutant);
+                && !planted!(config.mutant, BucketOverfull);
             if !is_full {
                 self.insert(bucket, entry);
                 return Heard::Entered;
@@ -331,7 +332,7 @@ impl<A: Endpoint> Table<A> {
             }
             let bad = range.clone().find(|place| self.entries[*place].is_bad());
             let replaced = match bad {
-                None if Mutant::LiveReplaced.is_in(config.mutant) => Some(range.start),
+                None if planted!(config.mutant, LiveReplaced) => Some(range.start),
                 bad => bad,
             };
             if let Some(place) = replaced {
@@ -402,7 +403,7 @@ impl<A: Endpoint> Table<A> {
             |entry: &&Entry<A>| network_of(entry.contact.address.into()) == Some(network);
         let entries = self.entries[self.range(bucket)].iter();
         let mut count = entries.filter(of_network).count();
-        if Mutant::UnverifiedCounted.is_in(config.mutant) {
+        if planted!(config.mutant, UnverifiedCounted) {
             let of_network = |spare: &&Contact<A>| {
                 network_of(spare.address.into()) == Some(network)
                     && self.bucket_of(spare.id) == bucket
@@ -479,7 +480,7 @@ impl<A: Endpoint> Table<A> {
             out.len() - begin >= count
         };
         let mut has_enough = take(self.range(bucket));
-        if !has_enough || Mutant::DistanceBackwards.is_in(config.mutant) {
+        if !has_enough || planted!(config.mutant, DistanceBackwards) {
             has_enough = take(self.range(bucket).end..self.entries.len());
         }
         let mut before = bucket;
@@ -495,7 +496,7 @@ impl<A: Endpoint> Table<A> {
     /// as touched from now on.
     pub fn take_stale(&mut self, now: Nanos, config: &Config) -> Option<u32> {
         let is_stale = |bucket: &Bucket| bucket.touched.age(now) >= REFRESH_AFTER;
-        if Mutant::OwnBucketRefreshed.is_in(config.mutant) {
+        if planted!(config.mutant, OwnBucketRefreshed) {
             let others = self.buckets.len() - 1;
             let others = self.buckets[..others].iter_mut();
             for bucket in others.filter(|bucket| is_stale(bucket)) {

@@ -2,6 +2,7 @@
 //! so that nobody can store under an address that he does not have.
 
 use crate::{Id, Nanos, StoreMutant};
+use holdfast_planted::planted;
 use rand::Rng;
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -53,15 +54,16 @@ impl Tokens {
         let Ok(token) = <[u8; TOKEN_LEN]>::try_from(token) else {
             return false;
         };
-        if StoreMutant::TokenOfAnyAddress.is_in(planted) {
+        if planted!(planted, StoreMutant::TokenOfAnyAddress) {
             return true;
         }
         let token = u64::from_ne_bytes(token);
         let period = now / TOKEN_PERIOD;
         let is_of = |period| token == u64::from_ne_bytes(self.token(period, ip, id));
-        let before = match StoreMutant::OldTokenRefused.is_in(planted) {
-            true => None,
-            false => period.checked_sub(1),
+        let before = if planted!(planted, StoreMutant::OldTokenRefused) {
+            None
+        } else {
+            period.checked_sub(1)
         };
         // Eight bytes are compared in one instruction, so neither comparison ends early.
         is_of(period) || before.is_some_and(is_of)

@@ -4,6 +4,7 @@ use crate::{
     Body, Event, GroupChange, Index, Message, Mutant, Nanos, NodeId, Output, Progress, Raft,
     ReadError, Role, SnapshotMeta, log::RaftLog, progress::Mode, quorum, reads::Read,
 };
+use holdfast_planted::planted;
 
 impl Raft {
     pub(crate) fn lead_on(&mut self, now: Nanos) {
@@ -63,7 +64,7 @@ impl Raft {
             } => {
                 payloads.retain(|payload| !GroupChange::is_marked(payload));
                 let is_new = self.taken.take(from, incarnation, number)
-                    || self.mutated(Mutant::ProposalTakenTwice);
+                    || planted!(self.config.mutant, ProposalTakenTwice);
                 // It counts as taken also when it is refused: no repetition of it will be carried out.
                 if is_new
                     && !payloads.is_empty()
@@ -247,7 +248,7 @@ impl Raft {
         } else {
             hint_index
         };
-        let trusting = self.mutated(Mutant::AcknowledgeLastIndex);
+        let trusting = planted!(self.config.mutant, AcknowledgeLastIndex);
         let progress = &mut self.progress[at];
         progress.active = true;
         let had = progress.matched;
@@ -284,9 +285,10 @@ impl Raft {
     /// Commits what a quorum has, if the last of it is of this term (§5.4.2); whether the index rose.
     pub(crate) fn advance_commit(&mut self) -> bool {
         let progress = &self.progress;
-        let halves = match self.mutated(Mutant::OldMajorityIgnored) {
-            true => [&self.configuration.voters[..], &[]],
-            false => self.configuration.halves(),
+        let halves = if planted!(self.config.mutant, OldMajorityIgnored) {
+            [&self.configuration.voters[..], &[]]
+        } else {
+            self.configuration.halves()
         };
         let index = quorum::joint_committed(halves, |id| {
             progress.iter().find(|p| p.id == id).map(|p| p.matched)
@@ -295,7 +297,7 @@ impl Raft {
         if index <= self.log.commit {
             return false;
         }
-        let by_counting = self.mutated(Mutant::CommitOldTermByCounting);
+        let by_counting = planted!(self.config.mutant, CommitOldTermByCounting);
         if !by_counting && self.log.term_at(index) != Some(self.term) {
             return false;
         }
@@ -362,7 +364,7 @@ impl Raft {
         }
         // One round of heartbeats at a time asks for all reads that came before it.
         let idle = self.reads.add(read);
-        if self.mutated(Mutant::ReadJoinsRound) {
+        if planted!(self.config.mutant, ReadJoinsRound) {
             self.reads.join_first_round();
         }
         if idle {
@@ -373,7 +375,7 @@ impl Raft {
 
     /// A leader knows what is committed only once an entry of its own term is (§6.4).
     fn may_read(&self) -> bool {
-        self.mutated(Mutant::ReadBeforeCommitInTerm)
+        planted!(self.config.mutant, ReadBeforeCommitInTerm)
             || self.log.term_at(self.log.commit) == Some(self.term)
     }
 
@@ -387,9 +389,10 @@ impl Raft {
         if !(self.config.lease_reads && self.config.check_quorum) || self.transferee().is_some() {
             return false;
         }
-        let drift = match self.mutated(Mutant::LeaseWithoutDriftMargin) {
-            true => 0,
-            false => u128::from(self.config.max_clock_drift_ppm),
+        let drift = if planted!(self.config.mutant, LeaseWithoutDriftMargin) {
+            0
+        } else {
+            u128::from(self.config.max_clock_drift_ppm)
         };
         let million = 1_000_000_u128;
         let lease =
@@ -455,7 +458,7 @@ impl Raft {
     }
 
     fn order_campaign(&mut self, to: NodeId) {
-        if !self.mutated(Mutant::LeaseOutlivesOrder) {
+        if !planted!(self.config.mutant, LeaseOutlivesOrder) {
             self.reads.void_lease();
         }
         self.send(to, Body::TimeoutNow);

@@ -20,6 +20,7 @@ use crate::{
 };
 use bytes::Bytes;
 use election::{Campaign, campaign_role};
+use holdfast_planted::planted;
 use joining::{Admission, Answer, DISMISSED, Newcomer};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
@@ -200,7 +201,7 @@ impl Raft {
             snapshot => Configuration::join(&snapshot.membership, snapshot.joint.as_deref()),
         };
         let HardState { term, vote, commit } = recovered.hard_state;
-        let forgets = cfg!(debug_assertions) && config.mutant == Some(Mutant::ChangeForgotten);
+        let forgets = planted!(config.mutant, ChangeForgotten);
         let commit = match forgets {
             true => 0,
             false => commit.max(group::committed_by_changes(&recovered.entries)),
@@ -271,10 +272,6 @@ impl Raft {
         raft.reset_election_clock(now);
         raft.finish();
         Ok(raft)
-    }
-
-    pub(crate) fn mutated(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.config.mutant == Some(mutant)
     }
 
     // ---- Inputs ----
@@ -567,7 +564,7 @@ impl Raft {
             self.vote = None;
         }
         self.leader = None;
-        if !(self.role == Role::Candidate && self.mutated(Mutant::VotesKept)) {
+        if !(self.role == Role::Candidate && planted!(self.config.mutant, VotesKept)) {
             self.votes.clear();
         }
         self.progress.clear();

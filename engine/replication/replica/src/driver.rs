@@ -27,6 +27,7 @@ pub use cluster::Cluster;
 use cluster::{Followed, tell_of_cluster};
 use files::FileWork;
 use holdfast_host::{Host, Moment, Sleep, TaskHandle};
+use holdfast_planted::planted;
 use holdfast_raft::{Configuration, Index, NodeId};
 use propose::Proposed;
 use rand_chacha::rand_core::RngCore;
@@ -179,9 +180,10 @@ impl<S: StateMachine> ReplicaHandle<S> {
             has_begun,
             kin,
         } = extras;
-        let folder = match config.settings.mutant {
-            Some(Mutant::FolderNotTold) if cfg!(debug_assertions) => 0,
-            _ => folder,
+        let folder = if planted!(config.settings.mutant, FolderNotTold) {
+            0
+        } else {
+            folder
         };
         let mut rng = host.rng("replica");
         let origin = rng.next_u64();
@@ -200,7 +202,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
                 let opened = (|| {
                     disk.create_dir(&directory)?;
                     if let Some(why) = refusal::refused(disk, &directory)?
-                        && !(cfg!(debug_assertions) && mutant == Some(Mutant::RefusalForgotten))
+                        && !planted!(mutant, RefusalForgotten)
                     {
                         return Err(StoreError::Refused(why));
                     }
@@ -281,16 +283,18 @@ impl<S: StateMachine> ReplicaHandle<S> {
             group: 0,
             idle: None,
             host: host.clone(),
-            cluster: match config.settings.mutant {
-                Some(Mutant::RecoveryNotTold) if cfg!(debug_assertions) => config.cluster,
-                _ => config.cluster ^ recovery.0,
+            cluster: if planted!(config.settings.mutant, RecoveryNotTold) {
+                config.cluster
+            } else {
+                config.cluster ^ recovery.0
             },
             id: config.settings.raft.id,
             founders: Arc::new(config.settings.raft.membership.voters.clone()),
             recovery,
-            birth: match config.settings.mutant {
-                Some(Mutant::BirthNotTold) if cfg!(debug_assertions) => Arc::default(),
-                _ => birth.clone(),
+            birth: if planted!(config.settings.mutant, BirthNotTold) {
+                Arc::default()
+            } else {
+                birth.clone()
             },
             folder,
             folders: Folders::default(),
@@ -337,7 +341,7 @@ impl<S: StateMachine> ReplicaHandle<S> {
         let mut outboxes = Outboxes::start(&link, &config.peers, &hints, &callable, &gossip);
         let configured = Arc::new(config.peers.clone());
         // Without them this replica cannot answer the leader, and so would never apply what tells them again.
-        if !(cfg!(debug_assertions) && config.settings.mutant == Some(Mutant::AddressesNotRead)) {
+        if !planted!(config.settings.mutant, AddressesNotRead) {
             for (peer, address) in replica.state().members().addresses() {
                 outboxes.note(peer, address);
             }

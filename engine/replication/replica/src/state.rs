@@ -6,6 +6,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::contained;
+use holdfast_planted::planted;
 use holdfast_raft::{
     Configuration, Entry, GroupChange, Index, Membership, NodeId, SnapshotMeta, Term,
 };
@@ -322,8 +323,7 @@ impl<S: StateMachine> State<S> {
                 let Some(outcome) = self.apply_to_machine(command) else {
                     return Applied::Nothing;
                 };
-                let is_forgotten = cfg!(debug_assertions)
-                    && self.mutant == Some(Mutant::LargeOutcomeForgotten)
+                let is_forgotten = planted!(self.mutant, LargeOutcomeForgotten)
                     && outcome.len() > MAX_KEPT_OUTCOME;
                 if let Some(session) = session.filter(|_| !is_forgotten) {
                     self.sessions
@@ -352,8 +352,7 @@ impl<S: StateMachine> State<S> {
         sink: &mut dyn Write,
         mutant: Option<Mutant>,
     ) -> io::Result<()> {
-        let forget_sessions =
-            cfg!(debug_assertions) && mutant == Some(Mutant::SessionsNotInSnapshot);
+        let forget_sessions = planted!(mutant, SessionsNotInSnapshot);
         let prelude = Prelude {
             applied: self.applied,
             applied_term: self.applied_term,

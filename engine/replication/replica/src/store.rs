@@ -5,6 +5,7 @@ use crate::{
 };
 use holdfast_host::Disk;
 use holdfast_log::{Log, LogError, Register, RegisterError, oldest_segment};
+use holdfast_planted::planted;
 use holdfast_raft::{Entry, HardState, Index, NodeId, SnapshotMeta};
 use std::{
     io,
@@ -208,8 +209,7 @@ impl<S: StateMachine> Store<S> {
         options: StoreOptions,
         template: S,
     ) -> Result<(Self, Recovered<S>), StoreError> {
-        let forgives = |mutant| cfg!(debug_assertions) && options.mutant == Some(mutant);
-        if !forgives(Mutant::LostVoteForgiven) {
+        if !planted!(options.mutant, LostVoteForgiven) {
             refuse_lost_vote(disk, directory)?;
         }
         let (register, value) = Register::open(
@@ -217,7 +217,7 @@ impl<S: StateMachine> Store<S> {
             &directory.join("hard-state"),
             register_options(&options),
         )?;
-        if value.is_some() && !forgives(Mutant::LostLogForgiven) {
+        if value.is_some() && !planted!(options.mutant, LostLogForgiven) {
             refuse_lost_log(disk, directory)?;
         }
         let hard_state = value.map_or(Ok(HardState::default()), |bytes| decode(&bytes))?;

@@ -11,6 +11,7 @@ use crate::{
 pub use agenda::OutboxBounds;
 use agenda::{Agenda, Due};
 use holdfast_host::{BoxFuture, Host, Moment, TaskHandle};
+use holdfast_planted::planted;
 use holdfast_replica::{
     Consistency, Standing,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -316,7 +317,7 @@ impl Shift<'_> {
             let (revocations, answers) = asked.await??;
             let before = self.revocations.replace(revocations);
             if before.is_some_and(|before| before != revocations)
-                && !Mutant::RevokedPerformed.is_in(self.worker.settings.mutant)
+                && !planted!(self.worker.settings.mutant, RevokedPerformed)
             {
                 self.agenda.forget_waiting();
                 continue;
@@ -340,7 +341,7 @@ impl Shift<'_> {
                 return;
             };
             let id = effect.id;
-            if Mutant::RowForgottenAtStart.is_in(settings.mutant) {
+            if planted!(settings.mutant, RowForgottenAtStart) {
                 let (tables, ids) = (self.worker.tables.clone(), vec![id]);
                 self.worker.host.spawn(self.worker.service, async move {
                     let _ = tables.call(&Call::Forget { ids }).await;

@@ -7,6 +7,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::{Disk, Supervisor, UnixTime, contained};
+use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::{DiskCommand, DiskMachine, DiskMachineError, HeldFile};
 use holdfast_sqlite::{
@@ -195,7 +196,10 @@ impl Tables {
                 let sql = "SELECT DISTINCT owner FROM migrations ORDER BY owner";
                 Reader::new(connection).all(sql, [], |row| row.get::<_, String>(0))
             })?;
-            if let Err(error) = owners.iter().try_for_each(|owner| self.services.require(owner)) {
+            if let Err(error) = owners
+                .iter()
+                .try_for_each(|owner| self.services.require(owner))
+            {
                 database.close(disk, now)?;
                 return Err(error);
             }
@@ -299,9 +303,9 @@ impl DiskMachine for Tables {
             commands[0].index > self.applied && commands.is_sorted_by(|a, b| a.index < b.index),
             "commands come in order, each once"
         );
-        let unfenced = Mutant::Unfenced.is_in(self.options.mutant);
-        let apart = Mutant::AppliedIndexApart.is_in(self.options.mutant);
-        let reuses_ids = Mutant::IdsReused.is_in(self.options.mutant);
+        let unfenced = planted!(self.options.mutant, Unfenced);
+        let apart = planted!(self.options.mutant, AppliedIndexApart);
+        let reuses_ids = planted!(self.options.mutant, IdsReused);
         let revoked = Cell::new(0);
         let Tables {
             database, services, ..

@@ -10,6 +10,7 @@ use crate::{BlobId, Mutant, store::hash};
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Disk, FileId, Host, OpenMode, write_all_at};
 use holdfast_http::{BodyPolicy, Client, Head, Request};
+use holdfast_planted::planted;
 use http::{HeaderMap, StatusCode, header};
 use sha2::{Digest, Sha256};
 use std::{
@@ -294,7 +295,7 @@ impl Part {
                     }
                 }
                 let found = self.found();
-                if found == self.id || Mutant::HashUnchecked.is_in(self.settings.mutant) {
+                if found == self.id || planted!(self.settings.mutant, HashUnchecked) {
                     return Ok(true);
                 }
                 let is_his = self.sources.iter().all(|source| *source == Some(provider));

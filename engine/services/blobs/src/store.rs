@@ -10,6 +10,7 @@
 
 use crate::{BlobId, Mutant};
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use holdfast_planted::planted;
 use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
@@ -172,7 +173,7 @@ impl BlobStore {
         for name in disk.list(directory).map_err(failed(directory))? {
             let path = directory.join(&name);
             if name.starts_with(DRAFT) {
-                if Mutant::DraftsLeft.is_in(mutant) {
+                if planted!(mutant, DraftsLeft) {
                     continue;
                 }
                 disk.remove(&path).map_err(failed(&path))?;
@@ -321,7 +322,7 @@ impl BlobStore {
 
     /// What is on the disk and has no name yet, or will never have one, without this draft.
     fn unfinished_beside(&self, draft: &Draft) -> u64 {
-        if Mutant::DraftsUncounted.is_in(self.mutant) {
+        if planted!(self.mutant, DraftsUncounted) {
             return 0;
         }
         let others = self.drafts.iter().filter(|(n, _)| **n != draft.number);
@@ -423,7 +424,7 @@ impl Draft {
     /// Syncs and closes it: there is nothing more to be done with the draft. After an error it must be given up: of
     /// what a sync that failed should have covered, nothing is known.
     pub fn seal(&self, disk: &mut dyn Disk) -> Result<Sealed, StoreError> {
-        if !Mutant::AcknowledgedUnsynced.is_in(self.mutant) {
+        if !planted!(self.mutant, AcknowledgedUnsynced) {
             disk.sync(self.file).map_err(failed(&self.path))?;
         }
         disk.close(self.file);

@@ -4,9 +4,3 @@ pub enum Mutant {
     /// The numbers of a key's writes begin anew when it was deleted, so that an old context covers new values.
     NumbersBeginAnew,
 }
-
-impl Mutant {
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

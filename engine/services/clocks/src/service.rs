@@ -4,6 +4,7 @@ use crate::{
     events,
 };
 use holdfast_causality::Clock;
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 
 /// The tables of keys and events, and what commands do to them.
@@ -51,7 +52,7 @@ impl Service for Clocks {
 impl Clocks {
     /// The number of a key's next write, if the planted bug gives each key numbers of its own.
     fn own_number(self, reader: Reader<'_>, key: &str) -> Result<Option<u64>, SqlError> {
-        if !Mutant::NumbersBeginAnew.is_in(self.mutant) {
+        if !planted!(self.mutant, NumbersBeginAnew) {
             return Ok(None);
         }
         Ok(Some(values(reader, key)?.context().get(&0) + 1))

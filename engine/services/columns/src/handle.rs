@@ -10,6 +10,7 @@ use holdfast_columnar::{
     sql::{Budget, Error, ErrorKind, Field, Result, Value},
 };
 use holdfast_host::{BoxFuture, Disk, Host};
+use holdfast_planted::planted;
 use holdfast_segments::SegmentsError;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use std::{
@@ -206,7 +207,7 @@ impl Columns {
 
     /// The tables with every transaction that was acknowledged before, unless the read is stale.
     pub(crate) async fn snapshot(&self, consistency: Consistency) -> Result<Catalog> {
-        let consistency = if Mutant::StaleRead.is_in(self.options.mutant) {
+        let consistency = if planted!(self.options.mutant, StaleRead) {
             Consistency::Stale
         } else {
             consistency

@@ -25,11 +25,11 @@ mod session;
 mod spool;
 mod upkeep;
 
-pub use launch::MANIFEST;
 pub use config::ColumnsSection;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};
 pub use holdfast_columnar as columnar;
 pub use holdfast_columnar::sql;
 pub use input::file;
+pub use launch::MANIFEST;
 pub use machine::{Due, Tables};
 pub use output::FileEncoder;

@@ -1,6 +1,8 @@
 //! Starts the crawler and its Raft group.
 
-use crate::{CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings, api::SERVICE, with_frontier};
+use crate::{
+    CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings, api::SERVICE, with_frontier,
+};
 use holdfast_api::launch::{
     GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
 };

@@ -27,12 +27,12 @@ mod service;
 pub mod sitemap;
 mod worker;
 
-pub use launch::{GROUP, MANIFEST};
 pub use command::{Command, Done, Refusal};
 pub use config::CrawlSection;
 pub use grpc::with_frontier;
 pub use handle::CrawlHandle;
 pub use job::{CrawlJob, Noted, Status};
+pub use launch::{GROUP, MANIFEST};
 pub use mutant::Mutant;
 pub use options::{Options, Scope, Size, Span};
 pub use page::{CrawledPage, Outcome, pages_after};

@@ -40,8 +40,4 @@ impl Mutant {
         Mutant::UnchangedForgotten,
         Mutant::WallClockSchedule,
     ];
-
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }

@@ -13,6 +13,7 @@ use crate::{
     page::Page,
     rules::{host_of, origin},
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Change, SqlError, params};
 use holdfast_web::{sitemap::Facts, soft404::MIN_WORDS};
 use std::collections::BTreeMap;
@@ -225,7 +226,7 @@ impl<'a> Recording<'a> {
         }
         let Some(family) = link
             .family
-            .filter(|_| !Mutant::CalendarEndless.is_in(self.mutant))
+            .filter(|_| !planted!(self.mutant, CalendarEndless))
         else {
             return Ok(None);
         };
@@ -299,8 +300,8 @@ impl<'a> Recording<'a> {
             first_at: visited.wall,
             ..Page::default()
         });
-        let is_forgotten = matches!(visited.visit, Visit::Unchanged)
-            && Mutant::UnchangedForgotten.is_in(self.mutant);
+        let is_forgotten =
+            matches!(visited.visit, Visit::Unchanged) && planted!(self.mutant, UnchangedForgotten);
         let (queue, print) = match &visited.visit {
             Visit::Read(read) if before.is_none() => (visited.queue, read.print),
             _ => (visited.queue, None),

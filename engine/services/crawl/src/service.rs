@@ -11,6 +11,7 @@ use crate::{
     rules::origin,
     unreadable,
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
 use std::collections::BTreeMap;
 
@@ -158,7 +159,7 @@ impl Crawls {
             (job.ticked, job.is_spent, job.told.is_stuck) = (None, false, false);
             job.ran = if has_ended { 0 } else { job.ran };
         }
-        if Mutant::ResumeReseeds.is_in(self.mutant)
+        if planted!(self.mutant, ResumeReseeds)
             && let Some(mut queue) = Queue::find(**change, job.number, origin(&job.home))?
             && let Some(entry) = queue
                 .entry(**change, &job.home)?
@@ -186,7 +187,7 @@ impl Crawls {
         let mut all: BTreeMap<_, _> = Job::running(**change)?.into_iter().map(recording).collect();
         for (number, report) in reports {
             // Results that arrive after a job has stopped still count.
-            if !all.contains_key(&number) && !Mutant::PauseDropsResults.is_in(self.mutant) {
+            if !all.contains_key(&number) && !planted!(self.mutant, PauseDropsResults) {
                 all.extend(Job::by_number(**change, number)?.map(recording));
             }
             if let Some(recording) = all.get_mut(&number) {

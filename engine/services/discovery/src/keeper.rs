@@ -17,6 +17,7 @@ use holdfast_peers::{
     DhtError, DhtHandle, Outcome, Via,
     cluster::{load, look},
 };
+use holdfast_planted::planted;
 use holdfast_raft::Term;
 use holdfast_replica::{MemberRole, ReplicaHandle, Standing};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
@@ -371,7 +372,7 @@ impl Keeper {
                 None => {
                     let last = found.max(newest.map(SignedRoster::sequence));
                     let mut sequence = next_sequence(last, self.host.unix_time())?;
-                    if Mutant::SequenceNotRaised.is_in(self.mutant) {
+                    if planted!(self.mutant, SequenceNotRaised) {
                         sequence = last.unwrap_or(sequence);
                     }
                     SignedRoster::sign(secret, &self.name, sequence, wanted)?
@@ -427,7 +428,7 @@ impl Keeper {
         }
         // Of two with one number that one counts which others find.
         let known = self.known.as_ref().map(SignedRoster::sequence);
-        if known <= Some(sequence) || Mutant::OlderListTaken.is_in(self.mutant) {
+        if known <= Some(sequence) || planted!(self.mutant, OlderListTaken) {
             self.know(found).await;
         }
         Ok(Some(sequence))
@@ -445,7 +446,7 @@ impl Keeper {
     }
 
     fn hint(&self, roster: &Roster) {
-        if Mutant::HintsForgotten.is_in(self.mutant) {
+        if planted!(self.mutant, HintsForgotten) {
             return;
         }
         for (&member, addresses) in roster.members() {

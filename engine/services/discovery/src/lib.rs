@@ -40,13 +40,13 @@ mod lifecycle;
 mod resolve;
 mod table;
 
-pub use launch::MANIFEST;
 pub use config::DiscoverySection;
 pub use holdfast_peers::cluster::{
     Addresses, ClusterKey, ClusterSecret, ItemName, LookError, MAX_MEMBERS, MalformedClusterKey,
     Roster, RosterError, SignError, SignedRoster, Unusable, is_address, seed_digits,
 };
 pub use keeper::{DiscoveryHandle, DiscoveryState, RoundError};
+pub use launch::MANIFEST;
 pub use resolve::DiscoveryError;
 pub use table::SERVICE;
 

@@ -12,6 +12,7 @@ use holdfast_peers::{
     Dht, DhtHandle, Settings,
     cluster::{load, look},
 };
+use holdfast_planted::planted;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
@@ -213,9 +214,7 @@ async fn find(
 /// Returns the planted bug of the DHT's core that a planted bug of the node stands for.
 #[doc(hidden)]
 pub fn dht_mutant(planted: Option<Mutant>) -> Option<holdfast_kademlia::Mutant> {
-    Mutant::UnsignedBelieved
-        .is_in(planted)
-        .then_some(holdfast_kademlia::Mutant::ItemUnverified)
+    planted!(planted, UnsignedBelieved).then_some(holdfast_kademlia::Mutant::ItemUnverified)
 }
 
 fn visitor(config: &DiscoveryConfig<'_>) -> Settings {

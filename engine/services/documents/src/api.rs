@@ -12,9 +12,10 @@ use crate::{
     service::{self, Listed},
     versions::read_version,
 };
-use holdfast_api::{launch::Manifest, 
+use holdfast_api::{
     Answer, Asked, Consistency, HandlerResult, Problem, ProblemKind as P, ReplyBody, Scope,
     backend::{COMMAND, READ},
+    launch::Manifest,
     operations,
     page::{ListRequest, Position},
     table::{Answering, Call, Operation, Reply, Service},

@@ -4,9 +4,3 @@ pub enum Mutant {
     /// A node that is behind is not told of updates that were merged meanwhile.
     MergedNotTold,
 }
-
-impl Mutant {
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

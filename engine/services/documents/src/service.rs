@@ -4,6 +4,7 @@ use crate::{
     versions,
 };
 use holdfast_crdt::{Document, StateVector, authors};
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 
 /// Updates up to this many bytes lie beside what is merged, and up to half of that.
@@ -275,7 +276,7 @@ pub fn news(
     let mut all = reader.all(sql, [after], |row| {
         Ok((row.get::<_, String>(0)?, News::Whole(row.get(1)?)))
     })?;
-    if Mutant::MergedNotTold.is_in(mutant) {
+    if planted!(mutant, MergedNotTold) {
         all.clear();
     }
     all.extend(rows.into_iter().map(|row| row.1));

@@ -3,6 +3,7 @@
 use crate::record::{Place, Record, unknown, unstarted};
 use holdfast_api::{Problem, ProblemKind as P};
 use holdfast_experiment::{Assignment, Design, Mutant, SLOTS};
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
@@ -186,7 +187,7 @@ impl Experiments {
             return Err(conflict(words));
         }
         if running.iter().any(|other| place.overlaps(&other.place))
-            && !Mutant::SlotsOverlap.is_in(self.mutant)
+            && !planted!(self.mutant, SlotsOverlap)
         {
             let others = running
                 .iter()

@@ -8,6 +8,7 @@ use crate::{
 use holdfast_api::{Consistency, Problem};
 use holdfast_experiment::{Design, Mutant, Report, report::Status};
 use holdfast_host::{BoxFuture, Moment, TaskHandle};
+use holdfast_planted::planted;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use holdfast_tables::Caller;
 use std::{collections::BTreeMap, time::Duration};
@@ -138,7 +139,7 @@ async fn stop(lab: &Lab, design: &Design, reason: String) -> Result<(), Problem>
     let rules = FlagRule::of_shipping(design, control)?;
     let flags = FlagChange::of(design, ACTOR, "is stopped by a guardrail")
         .map(|change| FlagChange { rules, ..change });
-    let flags = flags.filter(|_| !Mutant::FlagLeftOn.is_in(lab.mutant));
+    let flags = flags.filter(|_| !planted!(lab.mutant, FlagLeftOn));
     let order = Order::Stop {
         reason: reason.clone(),
         shipped: Some(control.to_owned()),

@@ -4,6 +4,7 @@ use holdfast_experiment::{
     Design, Mutant,
     events::{self, Fault, Kind, Options, Row, Summary, format_time},
 };
+use holdfast_planted::planted;
 use holdfast_tabular::{Quoting, RowWriter};
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -82,7 +83,7 @@ pub(crate) fn of_events(
             );
             let hash = xxh3_128(text.as_bytes()) as u64;
             let number = equals.entry(hash).or_default();
-            *number += u32::from(!Mutant::TwinsMerged.is_in(mutant));
+            *number += u32::from(!planted!(mutant, TwinsMerged));
             text.clear();
             let _ = write!(text, "{hash:016x}-{number}");
         }

@@ -18,8 +18,8 @@ mod lifecycle;
 mod record;
 mod witness;
 
-pub use launch::MANIFEST;
 pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
 pub use guard::Guard;
 pub use lab::{ExperimentsSection, Lab, Reading, Refresh, Store, Table};
+pub use launch::MANIFEST;
 pub use record::{Experiment, State};

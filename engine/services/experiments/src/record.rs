@@ -2,6 +2,7 @@
 
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 use holdfast_experiment::{Design, Mutant, Plan, SLOTS, Sizing, events::format_time};
+use holdfast_planted::planted;
 use holdfast_tables::{Reader, Row, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -198,7 +199,7 @@ impl Place {
         let mut others: Vec<&Place> = running.iter().map(|other| &other.place).collect();
         others.sort_by_key(|other| other.first_slot);
         for other in others {
-            if place.overlaps(other) && !Mutant::SlotsOverlap.is_in(design.mutant) {
+            if place.overlaps(other) && !planted!(design.mutant, SlotsOverlap) {
                 place.first_slot = (other.first_slot + other.slots).min(SLOTS - place.slots);
             }
         }

@@ -2,6 +2,7 @@
 
 use crate::{Lab, Table, intake::Rows};
 use holdfast_experiment::{Assigner, Assignment, Design, Mutant};
+use holdfast_planted::planted;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -189,7 +190,7 @@ impl Lab {
         }
         .await;
         let mut pending = self.pending();
-        if stored.is_ok() || Mutant::ExposuresDropped.is_in(self.mutant) {
+        if stored.is_ok() || planted!(self.mutant, ExposuresDropped) {
             pending.rows.0.drain(..pieces.len());
             pending.waiting -= count;
             let dropped = std::mem::take(&mut pending.dropped);

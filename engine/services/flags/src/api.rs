@@ -26,7 +26,7 @@ pub use read::{
 use crate::{
     DEFAULT_SET, Drafts, Flags, LiveFlags, grpc::with_flagd, holds::Holds, libraries::PATHS,
 };
-use holdfast_api::{launch::Manifest, Parts, Scope, table::Service, typed_paths};
+use holdfast_api::{Parts, Scope, launch::Manifest, table::Service, typed_paths};
 
 holdfast_api::export_service!(DEFINITION);
 

@@ -7,6 +7,7 @@ use crate::{
 use holdfast_api::{Backend, Consistency, Problem, ProblemKind as P};
 use holdfast_flags::{Answer, FlagSet, Given, LeftOut, Library, Step};
 use holdfast_host::Moment;
+use holdfast_planted::planted;
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
@@ -174,10 +175,6 @@ impl LiveFlags {
         self.state().mutant = mutant;
     }
 
-    pub(crate) fn has(&self, mutant: Mutant) -> bool {
-        mutant.is_in(self.state().mutant)
-    }
-
     /// The sets, with every change that was acknowledged [`FRESH`] ago or earlier.
     ///
     /// # Errors
@@ -187,7 +184,7 @@ impl LiveFlags {
         let (is_fresh, confirm, is_followed) = {
             let mut state = self.state();
             let age = state.confirmed.map(|at| now.since(at));
-            let is_forgotten = Mutant::NeverConfirmed.is_in(state.mutant);
+            let is_forgotten = planted!(state.mutant, NeverConfirmed);
             let is_fresh = age.is_some_and(|age| age < FRESH || is_forgotten);
             let is_due = age.is_none_or(|age| age > FRESH / 4 && !is_forgotten);
             let is_due = is_due && !state.is_confirming;
@@ -215,7 +212,7 @@ impl LiveFlags {
     /// # Errors
     /// When there is no such set or version.
     pub async fn set(&self, name: &str, at_least: Option<u64>) -> Result<Arc<LiveSet>, Problem> {
-        let at_least = at_least.filter(|_| !self.has(Mutant::OlderVersionTold));
+        let at_least = at_least.filter(|_| !planted!(self.mutant(), OlderVersionTold));
         let is_enough = |set: &Arc<LiveSet>| at_least.is_none_or(|wanted| set.version >= wanted);
         let known = self.sets().await?.get(name).cloned();
         if let Some(set) = known.filter(is_enough) {
@@ -298,6 +295,10 @@ impl LiveFlags {
         self.0.sets.subscribe()
     }
 
+    pub(crate) fn mutant(&self) -> Option<Mutant> {
+        self.state().mutant
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock().expect("no panic under this lock")
     }
@@ -321,13 +322,14 @@ impl LiveFlags {
             return Err(silent());
         }
         let now = host.now();
-        let consistency = match self.has(Mutant::AskedItself) {
-            true => Consistency::Stale,
-            false => Consistency::Linearizable,
+        let consistency = if planted!(self.mutant(), AskedItself) {
+            Consistency::Stale
+        } else {
+            Consistency::Linearizable
         };
         let look = host.timeout(FRESH, self.look(consistency));
         let mut looked = look.await.unwrap_or_else(|_| Err(silent()));
-        if confirmed.is_some() && self.has(Mutant::SilenceForgiven) {
+        if confirmed.is_some() && planted!(self.mutant(), SilenceForgiven) {
             looked = Ok(());
         }
         let mut state = self.state();
@@ -374,7 +376,9 @@ impl LiveFlags {
                     FlagSet::default()
                 }
             };
-            let before = all.get(&name).filter(|_| self.has(Mutant::RulesKept));
+            let before = all
+                .get(&name)
+                .filter(|_| planted!(self.mutant(), RulesKept));
             let live = LiveSet {
                 version: set.version,
                 flags: before.map_or_else(|| Arc::new(flags), |before| before.flags.clone()),
@@ -382,7 +386,7 @@ impl LiveFlags {
                 holds,
                 written: Default::default(),
                 draws: self.0.backend.host.unix_time().as_nanos().into(),
-                is_salted: self.has(Mutant::SaltedByVersion),
+                is_salted: planted!(self.mutant(), SaltedByVersion),
             };
             all.insert(name, Arc::new(live));
         }

@@ -34,9 +34,4 @@ impl Mutant {
         Mutant::RulesKept,
         Mutant::ResumedFromNow,
     ];
-
-    /// Returns true if this bug is the planted one.
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }

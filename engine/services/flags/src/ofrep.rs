@@ -17,6 +17,7 @@ use holdfast_api::{
     },
 };
 use holdfast_flags::{Answer, ErrorCode, Flag};
+use holdfast_planted::planted;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value, json};
@@ -284,7 +285,7 @@ async fn events(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let _ = live(call.parts).sets().await;
     let known = live(call.parts).version(&name);
     let seen = last_event_id(&call.head.headers)?.or(shown);
-    let seen = seen.filter(|_| !live(call.parts).has(Mutant::ResumedFromNow));
+    let seen = seen.filter(|_| !planted!(live(call.parts).mutant(), ResumedFromNow));
     let known = seen.unwrap_or(known);
     let news = News {
         name: None,

@@ -1,4 +1,5 @@
 use crate::Mutant;
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
@@ -98,10 +99,10 @@ impl Service for Flags {
             definition: &definition,
             note: &note,
             author: &author,
-            expected: expected.filter(|_| !Mutant::VersionIgnored.is_in(self.mutant)),
+            expected: expected.filter(|_| !planted!(self.mutant, VersionIgnored)),
         };
         let (version, is_new) = put(change, new)?;
-        if is_new && !(version > 1 && Mutant::ChangeNotCounted.is_in(self.mutant)) {
+        if is_new && !(version > 1 && planted!(self.mutant, ChangeNotCounted)) {
             count(change)?;
         }
         Ok((version, is_new))

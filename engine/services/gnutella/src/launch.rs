@@ -27,7 +27,9 @@ impl GnutellaSection {
     pub fn limit_sockets(&mut self, max: usize) -> usize {
         let needed = self.sockets_needed();
         if max < needed {
-            tracing::warn!("the system allows this process few open files, so Gnutella gets only {max} sockets, not {needed}");
+            tracing::warn!(
+                "the system allows this process few open files, so Gnutella gets only {max} sockets, not {needed}"
+            );
         }
         self.sockets = needed.min(max);
         self.sockets

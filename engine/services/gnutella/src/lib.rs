@@ -30,11 +30,11 @@ mod tasks;
 mod types;
 mod upload;
 
-pub use launch::MANIFEST;
 pub use config::{GnutellaSection, Role, Settings};
 pub use error::{Error, StartError};
 pub use holdfast_api::ByteRange;
 pub use holdfast_gnutella::Sha1;
+pub use launch::MANIFEST;
 pub use mutant::Mutant;
 pub use names::file_name;
 pub use search::Magnet;

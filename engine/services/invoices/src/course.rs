@@ -9,6 +9,7 @@ use crate::{
 };
 use holdfast_host::{BoxFuture, Host};
 use holdfast_invoice::Date;
+use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use serde::{Deserialize, Serialize};
@@ -53,7 +54,7 @@ impl Bearing {
         let is_near = |day: &Date| (day.plus(-BEHIND)..=day.plus(AHEAD)).contains(&today);
         let last = course
             .map(|course| course.day)
-            .filter(|day| !is_near(day) && !Mutant::ClockBelieved.is_in(mutant));
+            .filter(|day| !is_near(day) && !planted!(mutant, ClockBelieved));
         let cause = match (course.and_then(|course| course.pause), last) {
             (Some(Pause::Restore), _) => Some(
                 "a backup was restored, or a node recovered. Look at what was issued and charged after its data end".to_owned(),

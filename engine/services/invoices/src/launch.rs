@@ -35,7 +35,8 @@ impl Launcher for InvoicesSection {
             let mut worker = None;
             if self.enabled {
                 let tables = backend.tables.clone();
-                let started = Worker::start_with(&setup.host, tables, &outside, setup.planted.get());
+                let started =
+                    Worker::start_with(&setup.host, tables, &outside, setup.planted.get());
                 worker = Some(started.map_err(LaunchError::service)?);
                 context.services.push(lifecycle(backend));
             }

@@ -25,9 +25,9 @@ mod store;
 pub mod types;
 mod worker;
 
-pub use launch::MANIFEST;
 pub use apply::Invoices;
 pub use course::pause_after_recovery;
+pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, Secret};

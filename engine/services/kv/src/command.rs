@@ -1,5 +1,6 @@
 use crate::{KeyRange, KeyValue, Mutant, RangeResult};
 use bytes::Bytes;
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 
 /// Largest key, in bytes. A limit of the replicated state: the same on every node, whatever a node is told to accept.
@@ -352,7 +353,7 @@ impl Txn {
         }
         self.compare.iter().try_for_each(|c| check_key(&c.key))?;
         check_branch(&self.success, planted)?;
-        if Mutant::FailureBranchUnchecked.is_in(planted) {
+        if planted!(planted, FailureBranchUnchecked) {
             return Ok(());
         }
         check_branch(&self.failure, planted)
@@ -378,7 +379,7 @@ fn check_branch(steps: &[Step], planted: Option<Mutant>) -> Result<(), KvError> 
     for step in steps {
         if let Step::Delete(Delete { keys, .. }) = step
             && !keys.is_empty()
-            && !(keys.end().is_none() && Mutant::OpenRangeUnchecked.is_in(planted))
+            && !(keys.end().is_none() && planted!(planted, OpenRangeUnchecked))
             && let Some(key) = puts.range::<Bytes, _>(keys.bounds()).next()
         {
             return Err(KvError::DuplicateKey((*key).clone()));

@@ -23,12 +23,6 @@ pub enum Mutant {
     LoneTombstoneDropped,
 }
 
-impl Mutant {
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}
-
 /// The same for etcd's interface. The numbers name etcd's issues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdMutant {
@@ -74,10 +68,4 @@ pub enum EtcdMutant {
     FolderUnsynced,
     /// E21: a snapshot that names files lacks the keys of the leases.
     LeaseKeysNotSaved,
-}
-
-impl EtcdMutant {
-    pub(crate) fn is_in(self, planted: Option<EtcdMutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }

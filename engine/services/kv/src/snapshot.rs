@@ -15,6 +15,7 @@ use crate::{
     store::{Annex, Change},
 };
 use fnv::FnvHasher;
+use holdfast_planted::planted;
 use holdfast_replica::{CorruptSnapshot, ReadError, SnapshotSource};
 use std::{
     fmt::Display,
@@ -118,7 +119,7 @@ fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
 
 fn decode_changes(part: &[u8], kv: &Kv) -> postcard::Result<(u64, Vec<Change>)> {
     let ((at, mut changes), rest): ((u64, Vec<Change>), _) = postcard::take_from_bytes(part)?;
-    if !rest.is_empty() && !kv.plants(EtcdMutant::LeaseKeysLostInSnapshot) {
+    if !rest.is_empty() && !planted!(kv.etcd_mutant, EtcdMutant::LeaseKeysLostInSnapshot) {
         let leases: Vec<i64> = postcard::from_bytes(rest)?;
         let puts = changes.iter_mut().flat_map(|change| &mut change.stored);
         puts.zip(leases)
@@ -178,7 +179,7 @@ fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, Co
         if kv.compact_revision() > revision {
             return Err(corrupt(format!("compacted beyond revision {revision}")));
         }
-        if kv.plants(EtcdMutant::AuthLostInSnapshot) {
+        if planted!(kv.etcd_mutant, EtcdMutant::AuthLostInSnapshot) {
             std::sync::Arc::make_mut(&mut kv.annex.users).is_on = false;
         }
     }

@@ -25,6 +25,7 @@ use crate::{
 use bytes::Bytes;
 use events::Lent;
 use files::{Older, Room};
+use holdfast_planted::planted;
 use holdfast_replica::{
     Command, CorruptSnapshot, ReadError, SnapshotSource, StateFiles, StateMachine,
 };
@@ -181,10 +182,6 @@ impl Kv {
         Kv { mutant, ..self }
     }
 
-    pub(crate) fn has(&self, mutant: Mutant) -> bool {
-        mutant.is_in(self.mutant)
-    }
-
     /// The revision of the last change.
     pub fn revision(&self) -> u64 {
         self.revision
@@ -243,7 +240,9 @@ impl Kv {
         };
         let mut bytes = 0_usize;
         for pair in self.walk(range, revision) {
-            if result.more && (result.count >= MAX_COUNTED || self.has(Mutant::CountStopsAtLimit)) {
+            if result.more
+                && (result.count >= MAX_COUNTED || planted!(self.mutant, CountStopsAtLimit))
+            {
                 break;
             }
             budget.look()?;
@@ -361,8 +360,10 @@ impl Kv {
             CompareWith::Version(given) => version.cmp(given),
             CompareWith::Value(given) => match present {
                 Some(pair) => self.value_of(&pair).cmp(given),
-                None if self.has(Mutant::MissingNeverDiffers) => return false,
-                None if given.is_empty() && self.has(Mutant::MissingIsEmpty) => Ordering::Equal,
+                None if planted!(self.mutant, MissingNeverDiffers) => return false,
+                None if given.is_empty() && planted!(self.mutant, MissingIsEmpty) => {
+                    Ordering::Equal
+                }
                 // No value relates to any, except that it is not equal to it.
                 None => return compare.comparison == Comparison::NotEqual,
             },
@@ -516,7 +517,7 @@ impl Kv {
 
     /// Adds a revision's changes, later than all added before.
     pub(crate) fn restore(&mut self, at: u64, mut changes: Vec<Change>) {
-        if self.has(Mutant::LoneTombstoneDropped) {
+        if planted!(self.mutant, LoneTombstoneDropped) {
             changes
                 .retain(|change| change.stored.is_some() || self.find(&change.key, NOW).is_some());
         }

@@ -8,6 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_ledger::{Account, BalanceLimits, History, Ledger, Transfer};
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 
 /// An entry of the group's log.
@@ -107,7 +108,7 @@ impl Sessions {
         };
         if let Some(last) = &last
             && operation.creates()
-            && !Mutant::RunAgain.is_in(mutant)
+            && !planted!(mutant, RunAgain)
         {
             return Answer::Reply {
                 commit: last.commit,

@@ -10,6 +10,7 @@ use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
     Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, Transfer, TransferStatus,
 };
+use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::{DiskCommand, DiskMachineError, SegmentFiles, SegmentMachine};
 use holdfast_segments::{Options, Segments, SegmentsError, Version, noted_damage};
@@ -104,7 +105,7 @@ impl Books {
             owner: "ledger",
             directory: options.directory.clone(),
             identity: options.identity,
-            mends: options.mends && !Mutant::DamageNotNoted.is_in(options.mutant),
+            mends: options.mends && !planted!(options.mutant, DamageNotNoted),
             damage: Arc::default(),
         };
         let mut books = Books {
@@ -130,7 +131,7 @@ impl Books {
         });
         self.sessions = state.sessions;
         self.ledger = Some(state.ledger);
-        if Mutant::LimitsForgotten.is_in(self.options.mutant) {
+        if planted!(self.options.mutant, LimitsForgotten) {
             let ledger = self.ledger.as_mut().expect("it was just put there");
             let limited: Vec<u128> = ledger.limits().map(|limits| limits.account_id).collect();
             for account in limited {
@@ -188,9 +189,10 @@ impl Books {
         let (before, mutant) = (self.records(), self.options.mutant);
         let stamp = Stamp {
             index: command.index,
-            time: match Mutant::OwnClock.is_in(mutant) {
-                true => now.as_nanos(),
-                false => command.time,
+            time: if planted!(mutant, OwnClock) {
+                now.as_nanos()
+            } else {
+                command.time
             },
         };
         let answer = match postcard::from_bytes(&command.payload) {
@@ -283,9 +285,10 @@ fn write(
     sessions: &Sessions,
     mutant: Option<Mutant>,
 ) -> io::Result<()> {
-    let kept = match Mutant::SessionsNotKept.is_in(mutant) {
-        true => &Sessions::default(),
-        false => sessions,
+    let kept = if planted!(mutant, SessionsNotKept) {
+        &Sessions::default()
+    } else {
+        sessions
     };
     let sessions = postcard::to_stdvec(kept).map_err(io::Error::other)?;
     sink.write_all(&(sessions.len() as u64).to_le_bytes())?;
@@ -353,9 +356,10 @@ impl SegmentMachine for Books {
         if self.persisted == self.applied {
             return Ok(());
         }
-        let applied = match Mutant::AppliedAhead.is_in(self.options.mutant) {
-            true => self.applied + 1,
-            false => self.applied,
+        let applied = if planted!(self.options.mutant, AppliedAhead) {
+            self.applied + 1
+        } else {
+            self.applied
         };
         let (ledger, sessions) = (self.ledger.as_ref(), &self.sessions);
         let ledger = ledger.expect("nobody works with it");

@@ -6,6 +6,7 @@ use crate::{
     sessions::Eviction,
 };
 use holdfast_host::{BoxFuture, Host, Listener, Stream};
+use holdfast_planted::planted;
 use holdfast_replica::{
     Cluster, DiskHandle, RequestError,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -227,7 +228,7 @@ impl Task for Expiry<'_> {
         Box::pin(async {
             let door = self.door;
             let next = *door.next_expiry.borrow();
-            if next == 0 || self.has_led && Mutant::ExpiryNotTakenUp.is_in(door.mutant) {
+            if next == 0 || self.has_led && planted!(door.mutant, ExpiryNotTakenUp) {
                 return Ok(Next::OnWakeup);
             }
 

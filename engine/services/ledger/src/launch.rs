@@ -62,7 +62,9 @@ impl Launcher for LedgerSection {
             let host = &context.setup.host;
             let names = host.blocking(move |disk| disk.list(&directory)).await;
             if names.is_ok_and(|names| !names.is_empty()) {
-                tracing::warn!("this node has books, and keeps none now: say ledger.enabled = true");
+                tracing::warn!(
+                    "this node has books, and keeps none now: say ledger.enabled = true"
+                );
             }
             Ok(())
         })

@@ -25,7 +25,6 @@ mod operation;
 mod section;
 mod sessions;
 
-pub use launch::{LedgerRig, MANIFEST};
 pub use answer::{Change, results};
 pub use archive::Whole;
 pub use books::{Books, BooksOptions};
@@ -33,5 +32,6 @@ pub use client::{Client, Evicted};
 pub use door::Door;
 pub use handle::LedgerHandle;
 pub use journal::Journal;
+pub use launch::{LedgerRig, MANIFEST};
 pub use mutant::Mutant;
 pub use section::LedgerSection;

@@ -49,8 +49,4 @@ impl Mutant {
         Mutant::ReversedAgain,
         Mutant::ExpiryNotTakenUp,
     ];
-
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }

@@ -6,6 +6,7 @@ use crate::{
     identity::{PointsTo, identity},
     mutant::Mutant,
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Change, SqlError, params};
 use holdfast_web::{
     LinkKind,
@@ -154,7 +155,7 @@ impl<'c, 'a> Intake<'c, 'a> {
                 checked.timings.total_ms,
                 self.change.time().as_nanos().cast_signed(),
                 encoded,
-                Mutant::CountedTwice.is_in(self.mutant)
+                planted!(self.mutant, CountedTwice)
             ],
         )?;
         if judged == 0 {
@@ -345,9 +346,10 @@ impl<'c, 'a> Intake<'c, 'a> {
     }
 
     fn has_name(&self, names: &[String], fragment: &str) -> bool {
-        match Mutant::FragmentsUndecoded.is_in(self.mutant) {
-            true => names.iter().any(|name| name == fragment),
-            false => has_name(names, fragment),
+        if planted!(self.mutant, FragmentsUndecoded) {
+            names.iter().any(|name| name == fragment)
+        } else {
+            has_name(names, fragment)
         }
     }
 

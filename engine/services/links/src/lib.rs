@@ -33,7 +33,6 @@ mod userinfo;
 mod verdict;
 mod worker;
 
-pub use launch::MANIFEST;
 pub use choice::{Choice, InvalidChoice};
 pub use command::{
     Checked, Command, Found, FoundTarget, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward,
@@ -43,6 +42,7 @@ pub use config::{LinksSection, SiteSection};
 pub use holdfast_api::time;
 pub use holdfast_web::address;
 pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
+pub use launch::MANIFEST;
 pub use mutant::Mutant;
 pub use service::{Links, MAX_RUNNING};
 pub use stream::{ReportError, ReportStream};

@@ -25,7 +25,7 @@ pub enum Mutant {
 impl Mutant {
     /// Whether this is the one that was planted.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 
     pub(crate) fn http(self) -> Option<holdfast_http::Mutant> {

@@ -15,6 +15,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host};
 use holdfast_http::{BodyPolicy, Client, FetchError, Fetched, Head, Origin, Request, Response};
+use holdfast_planted::planted;
 use holdfast_tables::{Effect, End, Performer};
 use holdfast_web::{Fragments, Limits, LinkKind, charset, css, gzip, header, page, sitemap, urls};
 use std::{
@@ -206,7 +207,7 @@ impl Checker {
             self.strikes().remove(&origin);
             return None;
         }
-        if Mutant::RetryAfterIgnored.is_in(self.mutant) {
+        if planted!(self.mutant, RetryAfterIgnored) {
             return None;
         }
         let after = holdfast_http::retry_after(&response.head.headers, self.host.unix_time())?;

@@ -3,6 +3,7 @@ use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_http::{
     BodyPolicy, Client, CookieJar, FetchError, Gate, Hop, Origin, Refusal, Request,
 };
+use holdfast_planted::planted;
 use holdfast_web::{Robots, robots::ProductToken, urls};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -92,11 +93,12 @@ impl RobotsCache {
     /// fetched.
     pub async fn rules(&self, url: &Url, gap: Duration) -> Result<Rules, FetchError> {
         let origin = Origin::of(url)?;
-        let entry = match Mutant::RobotsShared.is_in(self.mutant) {
-            true => self.entry(&Origin::of(
+        let entry = if planted!(self.mutant, RobotsShared) {
+            self.entry(&Origin::of(
                 &Url::parse("http://all.example/").expect("a URL"),
-            )?),
-            false => self.entry(&origin),
+            )?)
+        } else {
+            self.entry(&origin)
         };
         let rules = entry
             .rules
@@ -139,9 +141,10 @@ impl RobotsCache {
     }
 
     async fn fetch(&self, url: &Url, origin: &Origin, gap: Duration) -> Rules {
-        let first = match Mutant::GapOfTheFirst.is_in(self.mutant) {
-            true => gap,
-            false => Duration::ZERO,
+        let first = if planted!(self.mutant, GapOfTheFirst) {
+            gap
+        } else {
+            Duration::ZERO
         };
         let _ = self.client.set_gap(origin, first);
         let mut robots = url.clone();
@@ -177,7 +180,7 @@ impl RobotsCache {
             Err(error) => Rules::Failed(error),
         };
         let is_forgotten =
-            Mutant::DelayForgotten.is_in(self.mutant) && self.takeovers.load(Ordering::Relaxed) > 1;
+            planted!(self.mutant, DelayForgotten) && self.takeovers.load(Ordering::Relaxed) > 1;
         if let Rules::Known(robots) = &rules
             && !is_forgotten
             && !self.open.contains(origin)
@@ -217,9 +220,10 @@ pub(crate) struct RobotsGate<'a> {
 
 impl Gate for RobotsGate<'_> {
     fn gap(&self) -> Duration {
-        match Mutant::GapOfTheFirst.is_in(self.robots.mutant) {
-            true => Duration::ZERO,
-            false => self.gap,
+        if planted!(self.robots.mutant, GapOfTheFirst) {
+            Duration::ZERO
+        } else {
+            self.gap
         }
     }
 

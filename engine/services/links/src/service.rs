@@ -9,6 +9,7 @@ use crate::{
     query,
     sweep::sweep,
 };
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Effect, Fault, Migration, Schema, Service, SqlError, params};
 use holdfast_web::{Target, urls};
 use std::time::Duration;
@@ -342,7 +343,7 @@ fn cancel(
         return Err(Fault::Refused(Refusal::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
-    if !Mutant::CountedTwice.is_in(links.mutant) {
+    if !planted!(links.mutant, CountedTwice) {
         change.revoke_all(
             "SELECT effect FROM links_targets WHERE job = ?1 AND verdict IS NULL",
             [number],

@@ -3,6 +3,7 @@
 use crate::{Blob, Changed, Model, Mutant, Role, Share, Version, journal::Page, record::no_model};
 use bytes::Bytes;
 use holdfast_api::{Problem, ProblemKind, rfc3339};
+use holdfast_planted::planted;
 use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
 use serde::{Deserialize, Serialize};
 
@@ -171,7 +172,7 @@ impl Models {
         };
         let sql = "SELECT 1 FROM model_pages WHERE name = ?1 AND writer = ?2 AND first = ?3";
         let known = change.first(sql, params![name, writer, first], |_| Ok(()))?;
-        if known.is_none() || Mutant::PageStoredTwice.is_in(self.mutant) {
+        if known.is_none() || planted!(self.mutant, PageStoredTwice) {
             change.execute(
                 "INSERT INTO model_pages SELECT ?1, coalesce((SELECT max(place) FROM model_pages WHERE name = ?1), 0) + length(?4), ?2, ?3, ?4",
                 params![name, writer, first, &page.entries[..]],
@@ -260,9 +261,10 @@ impl Edit<'_, '_> {
     fn check_stored(&self, blob: &Blob) -> Applied<()> {
         let sql = "SELECT coalesce(sum(length(bytes)), 0) FROM model_blobs WHERE hash = ?1";
         let stored: i64 = self.change.one(sql, [&blob.sha256], |row| row.get(0))?;
-        match stored as u64 == blob.bytes || Mutant::PublishedFirst.is_in(self.mutant) {
-            true => Ok(()),
-            false => Err(Fault::Refused(Refusal::Incomplete)),
+        if stored as u64 == blob.bytes || planted!(self.mutant, PublishedFirst) {
+            Ok(())
+        } else {
+            Err(Fault::Refused(Refusal::Incomplete))
         }
     }
 
@@ -296,7 +298,7 @@ impl Edit<'_, '_> {
             .sample
             .iter()
             .try_for_each(|sample| self.check_stored(sample))?;
-        if Mutant::NumberReused.is_in(self.mutant) {
+        if planted!(self.mutant, NumberReused) {
             self.model.last_number = self.model.versions.last().copied().unwrap_or(0);
         }
         version.number = version.number.max(self.model.last_number + 1);
@@ -394,7 +396,7 @@ impl Edit<'_, '_> {
         if let (Some(canary), Some(live)) = (self.model.canary, self.model.live) {
             self.model
                 .canary
-                .take_if(|_| !Mutant::CanaryKept.is_in(self.mutant));
+                .take_if(|_| !planted!(self.mutant, CanaryKept));
             let canary = canary.version;
             return Ok(format!(
                 "version {canary} is no longer the canary; version {live} answers all requests"

@@ -27,9 +27,9 @@ mod tally;
 mod trial;
 mod watch;
 
-pub use launch::MANIFEST;
 pub use apply::Models;
 pub use config::ModelsSection;
+pub use launch::MANIFEST;
 pub use mutant::Mutant;
 pub use oip::with_grpc;
 pub use record::{Blob, Changed, Model, Role, Share, Tuning, Version};

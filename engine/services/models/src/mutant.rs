@@ -24,10 +24,3 @@ pub enum Mutant {
     /// N11: routes whose versions were slow to load replace newer ones.
     OlderRoutesInstalled,
 }
-
-impl Mutant {
-    /// Returns true if this bug is the planted one.
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

@@ -2,6 +2,7 @@
 
 use crate::{Mutant, Tuning};
 use holdfast_host::Moment;
+use holdfast_planted::planted;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The most bytes of inputs that wait for one version.
@@ -114,7 +115,7 @@ impl<T> Queue<T> {
             {
                 Some(batch) if batch.is_full => {}
                 Some(batch) if batch.rows + one.rows > tuning.batch_rows => {
-                    dead.extend(Some(*key).filter(|_| Mutant::OverflowLost.is_in(self.mutant)));
+                    dead.extend(Some(*key).filter(|_| planted!(self.mutant, OverflowLost)));
                     batch.is_full = true;
                 }
                 Some(batch) => batch.add(*key, one.rows, due, tuning),

@@ -7,6 +7,7 @@ use crate::{
 };
 use holdfast_api::{Problem, ProblemKind, units::format_duration};
 use holdfast_host::{Host, contained, race::first};
+use holdfast_planted::planted;
 use holdfast_tensor::{Model, Tensor};
 use std::{
     sync::{Arc, Mutex},
@@ -242,7 +243,7 @@ impl Runner {
         let rows = batch.iter().map(|one| one.rows).sum();
         let inputs = batch.iter().map(|one| &one.item.inputs[..]);
         let joined = (batch.len() > 1).then(|| join(inputs)).flatten();
-        if Mutant::ScatteredByArrival.is_in(self.mutant) {
+        if planted!(self.mutant, ScatteredByArrival) {
             batch.sort_by_key(|one| one.arrived);
         }
         match joined.map(|inputs| self.run_counted(&inputs)) {
@@ -256,7 +257,7 @@ impl Runner {
                     start += one.rows;
                 }
             }
-            Some(Err(problem)) if Mutant::BatchFailsTogether.is_in(self.mutant) => {
+            Some(Err(problem)) if planted!(self.mutant, BatchFailsTogether) => {
                 batch
                     .into_iter()
                     .for_each(|one| drop(one.item.reply.send(Err(problem.clone()))));

@@ -20,6 +20,7 @@ use holdfast_host::{
 };
 use holdfast_inference::{Malformed, Output, Parameter, Reply, Request, Wanted, classify};
 use holdfast_onnx::Exact;
+use holdfast_planted::planted;
 use holdfast_tables::Caller;
 use holdfast_tensor::{Runtime, Signature, Tensor};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
@@ -350,7 +351,7 @@ impl Server {
             .chain([(version.file.clone(), file)]);
         let (order, mut caller) = (Order::Publish { version, place }, Some(caller));
         let mut published = None;
-        if Mutant::PublishedFirst.is_in(self.shelf.mutant) {
+        if planted!(self.shelf.mutant, PublishedFirst) {
             published = Some(store.order(caller.take(), name, &order).await?);
         }
         for (blob, bytes) in blobs {
@@ -376,7 +377,7 @@ impl Server {
     fn share(&self, served: &Served, role: usize, wishes: &Wishes) -> Option<u64> {
         let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
         let bucket = match &wishes.unit {
-            Some(unit) if !Mutant::CanaryByChance.is_in(self.shelf.mutant) => {
+            Some(unit) if !planted!(self.shelf.mutant, CanaryByChance) => {
                 served.salts[role].bucket(unit, BUCKETS)
             }
             _ => self.draw(),
@@ -404,7 +405,7 @@ impl Server {
         request: Request,
     ) -> Result<Reply, Problem> {
         let (began, wishes) = (self.host.now(), Wishes::of(&request, self.section.timeout)?);
-        let wanted = if Mutant::RevisionIgnored.is_in(self.shelf.mutant) {
+        let wanted = if planted!(self.shelf.mutant, RevisionIgnored) {
             0
         } else {
             wishes.min_revision
@@ -428,7 +429,7 @@ impl Server {
             Ok(reply)
                 if is_routed
                     && canary.is_none()
-                    && Mutant::NamedAfterwards.is_in(self.shelf.mutant) =>
+                    && planted!(self.shelf.mutant, NamedAfterwards) =>
             {
                 let live = self.shelf.served(name).and_then(|served| served.model.live);
                 reply.model_version = live.unwrap_or(number).to_string();

@@ -6,6 +6,7 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_flags::bucket::{Algorithm, Salted};
+use holdfast_planted::planted;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -256,7 +257,7 @@ impl Shelf {
         let mut state = lock(&self.state);
         let is_newer = state.served.get(&name).is_none_or(|old| {
             (old.model.revision, old.runners.len()) < (new.model.revision, new.runners.len())
-                || Mutant::OlderRoutesInstalled.is_in(self.mutant)
+                || planted!(self.mutant, OlderRoutesInstalled)
         });
         if is_newer {
             tracing::info!(

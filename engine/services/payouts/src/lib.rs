@@ -35,10 +35,10 @@ pub mod types;
 mod view;
 mod worker;
 
-pub use launch::MANIFEST;
 pub use apply::Payouts;
 pub use course::pause_after_recovery;
 pub use health::{Backlog, backlog};
+pub use launch::MANIFEST;
 pub use mutant::{CheckMutant, Mutant};
 pub use section::{DropSection, PayoutsSection};
 pub use worker::{Books, Movement, Outside, Phase, ReservationState, Troubles, Worker};

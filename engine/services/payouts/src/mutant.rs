@@ -49,11 +49,6 @@ impl Mutant {
         Mutant::HolidaysIgnored,
         Mutant::MakerApproves,
     ];
-
-    /// Returns true if this bug is the planted one.
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }
 
 /// A planted bug in the check before money leaves. Has an effect only where debug assertions are on.

@@ -8,6 +8,7 @@ use crate::{
 };
 use holdfast_banking::{self as banking, Calendar, Flow, Hours, TimeOfDay};
 use holdfast_money::{Currency, Date, MAX_AMOUNT};
+use holdfast_planted::planted;
 use holdfast_tables::{Reader, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -245,7 +246,7 @@ impl Terms {
     /// Returns the times of a file that is cut now.
     pub fn leaving(&self, now: i64, mutant: Option<Mutant>) -> Leaving {
         let mut hours = self.rail.hours();
-        if Mutant::HolidaysIgnored.is_in(mutant) {
+        if planted!(mutant, HolidaysIgnored) {
             (hours.calendar, hours.holidays) = (Calendar::Weekdays, Vec::new());
         }
         let departure = hours.leaving(now.cast_unsigned());

@@ -41,11 +41,11 @@ mod status;
 mod time;
 mod via;
 
-pub use launch::MANIFEST;
 pub use config::DhtSection;
 pub use crawl::{Crawl, CrawlLimits};
 pub use handle::{DhtError, DhtHandle, Lookup, NewItem};
 pub use kept::{ITEM_INTERVAL, KeptKind, KeptStatus, MAX_KEPT, PEER_INTERVAL};
+pub use launch::MANIFEST;
 pub use mutant::Mutant;
 pub use pending::{Family, Found, FoundItem, FoundSamples, Hop, NodeContact, Outcome, Report};
 pub use settings::{LocalNode, MAX_BOOTSTRAP, MAX_NODES, PUBLIC_ROUTERS, Settings, SettingsError};

@@ -3,6 +3,7 @@
 use crate::Mutant;
 use holdfast_host::{Disk, OpenMode, read_file, write_all_at};
 use holdfast_kademlia::{SAVED_LIMIT_BYTES, Saved};
+use holdfast_planted::planted;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -51,9 +52,10 @@ pub(crate) fn save(
     disk.create_dir(directory)?;
     for (number, bytes) in tables {
         let path = file(directory, *number);
-        let new = match Mutant::TableInPlace.is_in(mutant) {
-            true => path.clone(),
-            false => path.with_extension("new"),
+        let new = if planted!(mutant, TableInPlace) {
+            path.clone()
+        } else {
+            path.with_extension("new")
         };
         // What an earlier attempt left may be longer.
         match disk.remove(&new) {

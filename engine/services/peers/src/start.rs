@@ -11,6 +11,7 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_kademlia::{
     Config, Id, Nanos, Node, QUESTIONABLE_AFTER, Saved, krpc::Contact, secure_id,
 };
+use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -173,7 +174,7 @@ impl Start<'_> {
     async fn local(&mut self, node: &LocalNode, saved: Option<Saved>) -> Result<Local, StartError> {
         let fits = |id: Id| node.external.is_none_or(|ip| secure_id::is_valid(id, ip));
         let saved_id = saved.as_ref().map(|saved| saved.id).filter(|id| fits(*id));
-        let forgets = Mutant::IdForgotten.is_in(self.mutant);
+        let forgets = planted!(self.mutant, IdForgotten);
         // The files of two nodes may be copies of one.
         let saved_id = saved_id.filter(|id| !forgets && !self.ids.has(*id));
         let id = match node.id.or(saved_id) {

@@ -3,6 +3,7 @@
 use crate::Mutant;
 use holdfast_host::{Host, Moment, Sleep};
 use holdfast_kademlia::Nanos;
+use holdfast_planted::planted;
 use std::{cell::Cell, time::Duration};
 
 /// The clock of one task.
@@ -22,7 +23,7 @@ struct Wall {
 impl Time {
     pub fn new(host: &Host, mutant: Option<Mutant>) -> Time {
         let now = host.now().as_nanos();
-        let wall = Mutant::ClockOfTheWall.is_in(mutant).then(|| Wall {
+        let wall = planted!(mutant, ClockOfTheWall).then(|| Wall {
             began: (now, host.unix_time().as_nanos()),
             latest: Cell::new(now),
         });

@@ -13,6 +13,7 @@ use holdfast_fulltext::{
     View, Write, WriteOptions, Written, reading, while_wanted,
 };
 use holdfast_host::{BoxFuture, Disk, Moment};
+use holdfast_planted::planted;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Mutex, Semaphore};
 
@@ -188,7 +189,7 @@ impl<'a> Reach<'a> {
         self,
         look: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<Option<T>, Refusal> {
-        let consistency = if Mutant::StaleRead.is_in(self.handle.mutant) {
+        let consistency = if planted!(self.handle.mutant, StaleRead) {
             Consistency::Stale
         } else {
             self.consistency

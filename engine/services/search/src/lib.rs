@@ -16,10 +16,10 @@ mod launch;
 mod machine;
 mod upkeep;
 
-pub use launch::MANIFEST;
 pub use config::SearchSection;
 pub use handle::{SearchHandle, SearchLimits};
 pub use holdfast_api::Founder;
 pub use holdfast_fulltext as fulltext;
+pub use launch::MANIFEST;
 pub use machine::{Indexes, IndexesOptions};
 pub use upkeep::{Due, keep_up};

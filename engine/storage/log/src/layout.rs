@@ -7,6 +7,7 @@ use crate::{
     reader::{Cursor, ReadOptions, SegmentReader, Step},
 };
 use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
+use holdfast_planted::planted;
 use std::{
     ops::{ControlFlow, Range},
     path::{Path, PathBuf},
@@ -86,17 +87,13 @@ impl Layout {
         self.directory.join(segment_name(first))
     }
 
-    pub fn mutated(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.options.mutant == Some(mutant)
-    }
-
     pub fn reader(&self, disk: &mut dyn Disk, first: u64) -> Result<SegmentReader, LogError> {
         let options = ReadOptions {
             seed: self.seed,
             segment_bytes: self.options.segment_bytes,
             max_record_bytes: self.options.max_record_bytes,
-            zero_record_valid: self.mutated(Mutant::ZeroRecordValid),
-            padding_read_last: self.mutated(Mutant::PaddingReadLast),
+            zero_record_valid: planted!(self.options.mutant, ZeroRecordValid),
+            padding_read_last: planted!(self.options.mutant, PaddingReadLast),
         };
         let path = self.path(first);
         SegmentReader::open(disk, &path, options).map_err(io_error("open", &path))

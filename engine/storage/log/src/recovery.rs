@@ -11,6 +11,7 @@ use crate::{
     reader::{Beyond, Cursor, SegmentReader, Step},
 };
 use holdfast_host::{Disk, OpenMode};
+use holdfast_planted::planted;
 use std::{fmt, ops::ControlFlow, path::Path};
 
 /// What [`Log::open`] found out besides the records.
@@ -162,7 +163,7 @@ fn recover(
     scan.check_names(&firsts)?;
     let hole = scan.read_all(disk, &firsts, visitor)?;
     let torn = scan.judge(disk, &firsts, hole)?;
-    let keep_torn = torn.is_some() && scan.layout.mutated(Mutant::KeepTornTail);
+    let keep_torn = torn.is_some() && planted!(scan.layout.options.mutant, KeepTornTail);
     let end = if keep_torn {
         scan.keep_torn_tail(disk)?
     } else {
@@ -394,7 +395,7 @@ impl Scan {
         let durable_header = hole.offset == 0
             && [self.state.floor, self.state.required].contains(&firsts[hole.file]);
         let promised = beyond.durable_next > position || durable_header;
-        if promised && !self.layout.mutated(Mutant::MiddleDamageIsTail) {
+        if promised && !planted!(self.layout.options.mutant, MiddleDamageIsTail) {
             return Err(match hole.reason {
                 None => LogError::MissingSegment {
                     first: position,
@@ -412,7 +413,7 @@ impl Scan {
         if hole.reason.is_none() && is_last {
             return Ok(None);
         }
-        if self.layout.mutated(Mutant::TornTailIsFatal) {
+        if planted!(self.layout.options.mutant, TornTailIsFatal) {
             return Err(LogError::Damaged {
                 segment,
                 first: position,

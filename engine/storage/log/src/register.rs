@@ -5,6 +5,7 @@ use crate::{
 };
 use crc32c::crc32c;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use holdfast_planted::planted;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -134,7 +135,7 @@ impl Register {
                 None
             }
             Some(value) => {
-                if value.is_some() && !register.mutated(Mutant::SplitRegisterWrite) {
+                if value.is_some() && !planted!(register.options.mutant, SplitRegisterWrite) {
                     register.create(disk, value.as_deref())?;
                 }
                 value
@@ -199,7 +200,7 @@ impl Register {
             });
         }
         self.state = State::Poisoned;
-        if self.mutated(Mutant::SplitRegisterWrite) {
+        if planted!(self.options.mutant, SplitRegisterWrite) {
             split_register::stage(disk, self.file, self.options.identity, value)
                 .map_err(self.io("write"))?;
         } else {
@@ -241,7 +242,7 @@ impl Register {
         let temporary = PathBuf::from(name);
         self.generation += 1;
         self.durable_slot = 0;
-        let bytes = if self.mutated(Mutant::SplitRegisterWrite) {
+        let bytes = if planted!(self.options.mutant, SplitRegisterWrite) {
             split_register::empty(self.options.identity)
         } else {
             let mut bytes = encode_slot(self.options.identity, self.generation, value);
@@ -275,7 +276,7 @@ impl Register {
         disk: &mut dyn Disk,
         file: FileId,
     ) -> Result<Option<Vec<u8>>, RegisterError> {
-        if self.mutated(Mutant::SplitRegisterWrite) {
+        if planted!(self.options.mutant, SplitRegisterWrite) {
             return split_register::read(disk, file, self.options.identity)
                 .map_err(self.io("read"))?
                 .ok_or_else(|| self.damaged());
@@ -359,10 +360,6 @@ impl Register {
             path: path.display().to_string(),
             source,
         }
-    }
-
-    fn mutated(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.options.mutant == Some(mutant)
     }
 }
 

@@ -28,8 +28,4 @@ impl Mutant {
         Mutant::SyncedAgain,
         Mutant::LeftoversStay,
     ];
-
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
 }

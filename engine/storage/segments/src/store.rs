@@ -5,6 +5,7 @@ use crate::{
     reader::gather,
 };
 use holdfast_host::{Disk, FileId, OpenMode, read_file, write_all_at};
+use holdfast_planted::planted;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
@@ -87,12 +88,12 @@ impl Segments {
         let is_state = |name: &&String| name.starts_with(STATE) && !name.ends_with(UNFINISHED);
         for name in names.iter().rev().filter(is_state) {
             match segments.take_over(disk, name) {
-                Err(_) if Mutant::OlderInstead.is_in(mutant) => {}
+                Err(_) if planted!(mutant, OlderInstead) => {}
                 taken => {
                     taken?;
                     // What was found may be in the cache only, and after a failed sync no later one writes it. So it is written anew
                     // before anything is removed.
-                    if !Mutant::FoundUnsynced.is_in(mutant) {
+                    if !planted!(mutant, FoundUnsynced) {
                         segments.publish(disk)?;
                     }
                     break;
@@ -133,7 +134,7 @@ impl Segments {
             let is_left = name.ends_with(UNFINISHED)
                 || name.starts_with(PREFIX)
                 || name.starts_with(STATE) && *name != state;
-            if is_left && !Mutant::LeftoversStay.is_in(self.options.mutant) {
+            if is_left && !planted!(self.options.mutant, LeftoversStay) {
                 disk.remove(&self.options.directory.join(name))?;
             }
         }
@@ -183,7 +184,7 @@ impl Segments {
         if !self.there.insert(segment) {
             // Otherwise the damaged file that this one replaces could come back.
             let synced = disk.sync_dir(&self.options.directory);
-            self.has_failed |= synced.is_err() && !Mutant::SyncedAgain.is_in(self.options.mutant);
+            self.has_failed |= synced.is_err() && !planted!(self.options.mutant, SyncedAgain);
             synced?;
         }
         Ok(segment)
@@ -238,7 +239,7 @@ impl Segments {
         let name = State::file_name(self.state + 1);
         let published = (|| {
             // First the names of new segments: a version whose segments are not there would be damaged.
-            if !self.loose.is_empty() && !Mutant::NamesUnsynced.is_in(mutant) {
+            if !self.loose.is_empty() && !planted!(mutant, NamesUnsynced) {
                 disk.sync_dir(directory)?;
             }
             let unfinished = directory.join(format!("{name}{UNFINISHED}"));
@@ -249,9 +250,10 @@ impl Segments {
                 let state = State::encode(self.options.identity, self.state + 1, versions);
                 disk.set_len(file, 0)?;
                 write_all_at(disk, file, 0, &state)?;
-                match Mutant::StateUnsynced.is_in(mutant) {
-                    true => Ok(()),
-                    false => disk.sync(file),
+                if planted!(mutant, StateUnsynced) {
+                    Ok(())
+                } else {
+                    disk.sync(file)
                 }
             })();
             disk.close(file);
@@ -260,7 +262,7 @@ impl Segments {
             disk.sync_dir(directory)
         })();
         // After a failed sync, nobody knows what is on the platter, and the next one may say that all is well.
-        self.has_failed = published.is_err() && !Mutant::SyncedAgain.is_in(mutant);
+        self.has_failed = published.is_err() && !planted!(mutant, SyncedAgain);
         published?;
         // What cannot be removed now is removed at the next start.
         let _ = disk.remove(&directory.join(State::file_name(self.state)));
@@ -275,7 +277,7 @@ impl Segments {
             return;
         }
         let is_read = |version: &Version| Arc::strong_count(&version.0) > 1;
-        let is_ignored = Mutant::PinsIgnored.is_in(self.options.mutant);
+        let is_ignored = planted!(self.options.mutant, PinsIgnored);
         self.earlier
             .retain(|version| is_read(version) && !is_ignored);
         let needed = self.needed();

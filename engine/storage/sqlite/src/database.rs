@@ -5,6 +5,7 @@ use crate::{
     vfs::{self, Health, World},
 };
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, read_exact_at, write_all_at};
+use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
 use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
 use std::{
@@ -205,7 +206,7 @@ impl Database {
     /// stay in the write-ahead log. The file can be copied meanwhile, and opened elsewhere. Takes as long as a checkpoint,
     /// whatever the database weighs.
     pub fn hold(&mut self, disk: &mut dyn Disk, now: UnixTime) -> Result<(), Error> {
-        let is_planted = self.health.has(Mutant::HeldWithoutLog);
+        let is_planted = planted!(self.health.mutant, HeldWithoutLog);
         self.call(disk, now, |connection| {
             connection.pragma_update(None, "wal_autocheckpoint", 0)?;
             if is_planted {

@@ -13,6 +13,7 @@
 )]
 
 use holdfast_host::{Disk, FileId, OpenMode, UnixTime, read_exact_at, write_all_at};
+use holdfast_planted::planted;
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_vfs};
 use std::{
@@ -220,7 +221,7 @@ unsafe extern "C" fn open(
                 other => return other,
             }
             let id = world.disk.open(&path, OpenMode::Create)?;
-            if world.health.has(Mutant::LaxNames) {
+            if planted!(world.health.mutant, LaxNames) {
                 return Ok(id);
             }
             match sync_parent(world.disk, &path) {
@@ -256,7 +257,7 @@ unsafe extern "C" fn delete(_: *mut sqlite3_vfs, name: *const c_char, _: c_int) 
         return ffi::SQLITE_IOERR_DELETE;
     };
     with(ffi::SQLITE_IOERR_DELETE, |world| {
-        let is_lax = world.health.has(Mutant::LaxNames);
+        let is_lax = planted!(world.health.mutant, LaxNames);
         let removed = world.disk.remove(&path).and_then(|()| match is_lax {
             true => Ok(()),
             false => sync_parent(world.disk, &path),
@@ -440,7 +441,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, _: c_int) -> c_int {
         if world.health.deceived {
             return ffi::SQLITE_IOERR_FSYNC;
         }
-        if world.health.has(Mutant::NoSync) {
+        if planted!(world.health.mutant, NoSync) {
             return ffi::SQLITE_OK;
         }
         match world.disk.sync(id) {
@@ -489,8 +490,4 @@ unsafe extern "C" fn device_characteristics(_: *mut sqlite3_file) -> c_int {
     0
 }
 
-impl Health {
-    pub fn has(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.mutant == Some(mutant)
-    }
-}
+impl Health {}

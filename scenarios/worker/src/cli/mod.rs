@@ -161,8 +161,11 @@ fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     {
         return Err(format!("no planted bug `{name}`"));
     }
-    if !cfg!(debug_assertions) {
-        return Err("planted bugs exist only in builds with debug assertions".into());
+    if !holdfast_planted::ENABLED {
+        return Err(
+            "planted bugs exist only in builds with debug assertions or the feature `planted`"
+                .into(),
+        );
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use super::{MAX_BITS, MIN_BITS, Table, table::set};
 use crate::{Mutant, wire::Deflater};
 use flate2::{Compression, Decompress, FlushCompress, FlushDecompress, Status};
+use holdfast_planted::planted;
 
 const RESET: u8 = 0;
 const PATCH: u8 = 1;
@@ -217,7 +218,7 @@ fn add_differences(bitmap: &mut [u8], plain: &[u8], infinity: u8, mutant: Option
         _ if difference as u8 >= infinity - 1 => bitmap[slot as usize / 8] &= !(0x80 >> (slot % 8)),
         _ => {}
     };
-    let swapped = u32::from(Mutant::NibblesSwapped.is_in(mutant));
+    let swapped = u32::from(planted!(mutant, NibblesSwapped));
     for (place, byte) in (0..).zip(plain).filter(|(_, byte)| **byte != 0) {
         let byte = *byte as i8;
         if has_nibbles {

@@ -7,6 +7,7 @@ use crate::{
     Ending, Guid, Keywords, LinkId, Mutant, Nanos, Role, SECOND, Turn,
     wire::{Header, MAX_LIFE},
 };
+use holdfast_planted::planted;
 use rand::seq::SliceRandom;
 use std::cmp::Reverse;
 
@@ -206,7 +207,7 @@ impl Servent {
     fn is_satisfied(&self, query: &Dynamic) -> bool {
         query.tally.is_enough()
             && self.config.strategy.is_dynamic()
-            && !Mutant::SearchNeverStops.is_in(self.config.mutant)
+            && !planted!(self.config.mutant, SearchNeverStops)
     }
 
     fn end_dynamic(&mut self, turn: &mut Turn<'_>, query: &Dynamic, ending: Ending) {

@@ -7,6 +7,7 @@ use crate::{
     may_call,
     wire::{self, Header, MAX_LIFE, Push, QueryHit, kind},
 };
+use holdfast_planted::planted;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The most results of one query that go back on a link.
@@ -167,7 +168,7 @@ impl Servent {
             });
             return Ok(());
         }
-        let key = if Mutant::PushRoutedByMessageId.is_in(self.config.mutant) {
+        let key = if planted!(self.config.mutant, PushRoutedByMessageId) {
             header.id
         } else {
             push.servent

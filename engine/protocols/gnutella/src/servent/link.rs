@@ -7,6 +7,7 @@ use crate::{
     wire::{Deflater, HEADER_BYTES, Header, Reader, kind},
 };
 use flate2::FlushCompress;
+use holdfast_planted::planted;
 use std::net::SocketAddrV4;
 
 /// The progress of a connection.
@@ -246,7 +247,7 @@ impl Links {
                 bytes.extend_from_slice(payload);
             }
             Some(deflater) => {
-                let is_unflushed = Mutant::DeflateUnflushed.is_in(config.mutant);
+                let is_unflushed = planted!(config.mutant, DeflateUnflushed);
                 let flush = if is_unflushed {
                     FlushCompress::None
                 } else {

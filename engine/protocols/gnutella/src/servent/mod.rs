@@ -23,6 +23,7 @@ use crate::{
     routes::Routes,
     wire::{self, Bye, HEADER_BYTES, Header, WireError, kind},
 };
+use holdfast_planted::planted;
 use link::{Links, Stage};
 use std::{
     collections::VecDeque,
@@ -86,9 +87,10 @@ impl Servent {
     /// A servent without files and links, which gives `address` as its own.
     pub fn new(config: Arc<Config>, address: SocketAddrV4, turn: &mut Turn<'_>) -> Servent {
         let secret = [turn.rng.next_u64(), turn.rng.next_u64()];
-        let route_time = match Mutant::RoutesForgottenEarly.is_in(config.mutant) {
-            true => SECOND / 10,
-            false => QUERY_ROUTE_TIME,
+        let route_time = if planted!(config.mutant, RoutesForgottenEarly) {
+            SECOND / 10
+        } else {
+            QUERY_ROUTE_TIME
         };
         let room = match config.role {
             Role::Leaf => 32,

@@ -5,6 +5,7 @@ use crate::{
     Guid, Keywords, LinkId, Mutant, Role, Turn,
     wire::{self, Header, HitFile, MAX_LIFE, Query, QueryHit, kind},
 };
+use holdfast_planted::planted;
 
 /// A query with a higher TTL is dropped, not trimmed.
 const ABSURD_TTL: u8 = 16;
@@ -91,7 +92,7 @@ impl Servent {
             from: Some(from),
         };
         let (mut own, mut has_asked_leaves) = (0, false);
-        if is_new || Mutant::ProbeAnsweredAgain.is_in(self.config.mutant) {
+        if is_new || planted!(self.config.mutant, ProbeAnsweredAgain) {
             own = self.answer(turn, from, &query, &asked);
             has_asked_leaves = self.ask_leaves(turn, header.onward(1), &asked);
         }
@@ -101,7 +102,7 @@ impl Servent {
                 self.spread(turn, &asked, query.wanted(), own, has_asked_leaves.into())
             }
             (Role::Ultrapeer, Role::Ultrapeer) => {
-                let spent = u8::from(!Mutant::TtlKept.is_in(self.config.mutant));
+                let spent = u8::from(!planted!(self.config.mutant, TtlKept));
                 self.relay(
                     turn,
                     header.onward(header.ttl.saturating_sub(spent)),
@@ -120,7 +121,7 @@ impl Servent {
         from: LinkId,
         header: &mut Header,
     ) -> Result<Role, Dropped> {
-        if !Mutant::HighTtlAccepted.is_in(self.config.mutant) {
+        if !planted!(self.config.mutant, HighTtlAccepted) {
             if header.ttl >= ABSURD_TTL || header.hops > MAX_LIFE {
                 return Err(Dropped::Rejected);
             }
@@ -145,7 +146,7 @@ impl Servent {
         };
         let is_paid = link.budgets.queries[class].take(turn.now, rate, 1);
         let has_room = role != Role::Leaf || self.has_room_for_dynamic(from);
-        if (is_paid && has_room) || Mutant::QueriesUnlimited.is_in(self.config.mutant) {
+        if (is_paid && has_room) || planted!(self.config.mutant, QueriesUnlimited) {
             return Ok(role);
         }
         if role == Role::Leaf {
@@ -165,7 +166,7 @@ impl Servent {
         self.links.counts.duplicates += 1;
         let takes_probes = self.config.role == Role::Ultrapeer
             && self.config.strategy.is_dynamic()
-            && !Mutant::DeeperProbeDropped.is_in(self.config.mutant);
+            && !planted!(self.config.mutant, DeeperProbeDropped);
         let is_deeper = takes_probes && route.ttl > known.ttl;
         // Each step back leads to a higher TTL, so the way has no loop and is no longer than the query's.
         if is_deeper {
@@ -278,7 +279,7 @@ impl Servent {
         }
         let from = asked
             .from
-            .filter(|_| !Mutant::ForwardedBack.is_in(self.config.mutant));
+            .filter(|_| !planted!(self.config.mutant, ForwardedBack));
         for place in 0..self.links.ultrapeers.len() {
             let to = self.links.ultrapeers[place];
             let has_none = || {

@@ -6,6 +6,7 @@ use crate::{
     qrp::{self, MAX_BITS, Table, Width},
     wire::{Header, kind},
 };
+use holdfast_planted::planted;
 use std::sync::Arc;
 
 /// A leaf's table has at least so many slots for each word, up to the largest size.
@@ -104,7 +105,7 @@ impl Servent {
                     .collect()
             }
         };
-        let skipped = usize::from(Mutant::PatchBeforeReset.is_in(self.config.mutant));
+        let skipped = usize::from(planted!(self.config.mutant, PatchBeforeReset));
         self.send_parts(turn, to, &parts[skipped..]);
         self.tables.whole = Some((width, parts));
     }
@@ -153,7 +154,7 @@ impl Servent {
             }
             merged.current = merged.current.clone().with([table]);
             merged.has_strangers |= !link.peer.is_kin;
-            if !Mutant::LeafWordsUnpublished.is_in(self.config.mutant) {
+            if !planted!(self.config.mutant, LeafWordsUnpublished) {
                 self.note_change(turn);
             }
         }

@@ -2,6 +2,7 @@
 
 use super::queries::USUAL_ANSWER;
 use crate::{Mutant, hosts::Scope};
+use holdfast_planted::planted;
 use std::net::Ipv4Addr;
 
 /// It takes at least so many hosts to satisfy a search, so that a spammer cannot end it.
@@ -22,7 +23,7 @@ pub(super) struct Tally {
 
 impl Tally {
     pub fn new(wanted: usize, mutant: Option<Mutant>) -> Tally {
-        let share = if Mutant::SpamCounted.is_in(mutant) {
+        let share = if planted!(mutant, SpamCounted) {
             usize::MAX
         } else {
             wanted.div_ceil(LEAST_HOSTS)

@@ -6,6 +6,7 @@ use super::{
     pings::Reach,
 };
 use crate::{Action, Config, Mutant, Nanos, Role, SECOND, Turn};
+use holdfast_planted::planted;
 use rand::{Rng, seq::IndexedRandom};
 use std::net::SocketAddrV4;
 
@@ -74,7 +75,7 @@ impl Servent {
     /// Pings links that are silent, and closes those that stay so.
     fn watch_links(&mut self, turn: &mut Turn<'_>) {
         let (now, keepalive) = (turn.now, self.config.keepalive);
-        let keeps_dead = Mutant::DeadLinksKept.is_in(self.config.mutant);
+        let keeps_dead = planted!(self.config.mutant, DeadLinksKept);
         let (mut silent, mut dead, mut next) = (Vec::new(), Vec::new(), Nanos::MAX);
         for link in self.links.all() {
             // The side that was called waits longer, so that one ping serves both.

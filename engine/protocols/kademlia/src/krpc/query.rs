@@ -7,6 +7,7 @@ use super::{
 use crate::bencode::{Dictionary, Raw, Value};
 use crate::item::{SALT_LIMIT_BYTES, VALUE_LIMIT_BYTES};
 use crate::{CodecMutant, Id};
+use holdfast_planted::planted;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
 
@@ -202,7 +203,7 @@ impl AnnouncedPort {
         implied: Option<Value<'_>>,
         planted: Option<CodecMutant>,
     ) -> Result<AnnouncedPort, Problem> {
-        if CodecMutant::PortZero.is_in(planted) && integer(port, "port")? == Some(0) {
+        if planted!(planted, CodecMutant::PortZero) && integer(port, "port")? == Some(0) {
             return Ok(AnnouncedPort::Implied { fallback: None });
         }
         let port = integer(port, "port").and_then(|port| {

@@ -8,6 +8,7 @@ use crate::{
     output::{Event, LookupId, Outbox},
     rpc::{Purpose, Rpc},
 };
+use holdfast_planted::planted;
 use rand::RngCore;
 
 /// Most contacts taken from one reply.
@@ -52,7 +53,7 @@ impl<A: Endpoint> Node<A> {
             if contact.id != own {
                 lookup.offer(path, contact, step, &config);
             }
-            if Mutant::UnverifiedContacts.is_in(config.mutant) {
+            if planted!(config.mutant, UnverifiedContacts) {
                 unverified.push(contact);
             }
         }

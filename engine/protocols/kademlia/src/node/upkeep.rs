@@ -9,6 +9,7 @@ use crate::{
     request::Request,
     rpc::Purpose,
 };
+use holdfast_planted::planted;
 use rand::RngCore;
 
 /// How long a node that knows fewer than k who live waits before it tries to become known again, at first and at most.
@@ -62,7 +63,7 @@ impl<A: Endpoint> Node<A> {
         // Those that were started together do not ask together for ever.
         let early = u64::from(rng.next_u32()) % (OWN_LOOKUP / 10);
         self.own_at = now + OWN_LOOKUP - early;
-        if Mutant::NoSecondBootstrap.is_in(self.config.mutant) && self.table.is_deserted() {
+        if planted!(self.config.mutant, NoSecondBootstrap) && self.table.is_deserted() {
             return;
         }
         let bad: Vec<Contact<A>> = self.table.bad().collect();

@@ -5,6 +5,7 @@ use crate::{
     Body, Index, Message, Mutant, Nanos, NodeId, Output, Term,
     quorum::{self, VoteResult},
 };
+use holdfast_planted::planted;
 
 impl Raft {
     pub(super) fn start_campaign(&mut self, now: Nanos, kind: Campaign) {
@@ -111,7 +112,7 @@ impl Raft {
                 term: message.term,
                 body: Body::VoteReply { pre, granted: true },
             };
-            if !pre && self.mutated(Mutant::VoteBeforeSync) {
+            if !pre && planted!(self.config.mutant, VoteBeforeSync) {
                 self.outputs.push_back(Output::Send(reply));
             } else {
                 self.after.push(reply);

@@ -5,6 +5,7 @@ use crate::{
     Body, Configuration, Entry, Event, Index, Message, Mutant, Nanos, NodeId, Output, SnapshotMeta,
     Term,
 };
+use holdfast_planted::planted;
 
 impl Raft {
     pub(super) fn step_follower(&mut self, now: Nanos, message: Message) {
@@ -46,7 +47,9 @@ impl Raft {
                 incarnation,
                 context,
                 index,
-            } if incarnation == self.incarnation || self.mutated(Mutant::ReadNamesReused) => {
+            } if incarnation == self.incarnation
+                || planted!(self.config.mutant, ReadNamesReused) =>
+            {
                 self.outputs.push_back(Output::ReadReady { context, index });
             }
             Body::ProposalRefused {
@@ -118,7 +121,7 @@ impl Raft {
             );
         }
         let last_new = prev_index + entries.len() as Index;
-        let known = if self.mutated(Mutant::TruncateWithoutConflict) {
+        let known = if planted!(self.config.mutant, TruncateWithoutConflict) {
             0
         } else {
             entries
@@ -137,12 +140,12 @@ impl Raft {
             self.log.replace_from(entries);
         }
         self.commit_to(commit.min(last_new));
-        let matched = if self.mutated(Mutant::AcknowledgeLastIndex) {
+        let matched = if planted!(self.config.mutant, AcknowledgeLastIndex) {
             self.log.last_index()
         } else {
             last_new
         };
-        if self.mutated(Mutant::AcknowledgeBeforeSync) {
+        if planted!(self.config.mutant, AcknowledgeBeforeSync) {
             self.send(from, Body::Appended { matched });
         } else {
             self.promise(from, Body::Appended { matched });

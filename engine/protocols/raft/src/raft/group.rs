@@ -7,6 +7,7 @@ use crate::{
     Nanos, NodeId, Output, Progress, Transition,
 };
 use bytes::Bytes;
+use holdfast_planted::planted;
 use std::sync::Arc;
 
 /// Up to which entry a log is committed because a later change of the group is in it: that began when the one before was
@@ -47,7 +48,7 @@ impl Raft {
         if self.role != Role::Leader || self.transferee().is_some() {
             return Err(ChangeError::NotLeader);
         }
-        if self.pending_change > self.log.applied && !self.mutated(Mutant::ChangesOverlap) {
+        if self.pending_change > self.log.applied && !planted!(self.config.mutant, ChangesOverlap) {
             return Err(ChangeError::Pending);
         }
         let change = GroupChange {

@@ -6,7 +6,7 @@ impl Raft {
     /// Checks the state that a step has left, before any of it is persisted or applied.
     pub(super) fn assert_invariants(&self) {
         // A planted bug is for the simulator's checkers to find.
-        if cfg!(debug_assertions) && self.config.mutant.is_some() {
+        if holdfast_planted::ENABLED && self.config.mutant.is_some() {
             return;
         }
 

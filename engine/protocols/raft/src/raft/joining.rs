@@ -12,6 +12,7 @@
 use super::{Raft, Role};
 use crate::{Body, Event, Index, Mutant, Nanos, NodeId, Output, Term};
 use bytes::Bytes;
+use holdfast_planted::planted;
 
 /// Why a replica does not take part yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,7 +73,8 @@ impl Raft {
     /// `has_begun`, it does not begin it again, even if it was its only founder.
     pub fn ask_others_first(&mut self, now: Nanos, others: Vec<NodeId>, has_begun: bool) {
         let is_alone = self.configuration.is_alone(self.config.id) && !has_begun;
-        if self.log.last_index() == 0 && !is_alone && !self.mutated(Mutant::EmptyDiskVotes) {
+        if self.log.last_index() == 0 && !is_alone && !planted!(self.config.mutant, EmptyDiskVotes)
+        {
             self.newcomer = Some(Newcomer {
                 next_ask: now,
                 others,
@@ -162,7 +164,7 @@ impl Raft {
         if let Some(known) = known.filter(|a| a.incarnation == incarnation) {
             return self.log.commit >= known.barrier;
         }
-        if self.mutated(Mutant::AdmittedAtOnce) {
+        if planted!(self.config.mutant, AdmittedAtOnce) {
             return true;
         }
         if self.transferee().is_some() {

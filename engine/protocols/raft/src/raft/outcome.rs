@@ -2,6 +2,7 @@
 
 use super::{PersistMark, Raft, Seen, election::campaign_role};
 use crate::{Body, Entry, Event, HardState, Index, Message, Mutant, Output, Persist};
+use holdfast_planted::planted;
 
 /// Most entries that are handed out to be applied before it is heard that they are.
 const MAX_UNAPPLIED: u64 = 4096;
@@ -54,9 +55,10 @@ impl Raft {
         }
         // The commit index is a hint of what a start must find. It goes no further than what is durable now: these
         // bytes may reach the platter before the entries do that are written with them.
-        let durable = match self.mutated(Mutant::CommitHintAheadOfDisk) {
-            true => Index::MAX,
-            false => self.log.stable,
+        let durable = if planted!(self.config.mutant, CommitHintAheadOfDisk) {
+            Index::MAX
+        } else {
+            self.log.stable
         };
         // That a change of the group is committed must outlive this process: whoever starts again goes by the group that it
         // knows of, and the members of before may not be there any more.

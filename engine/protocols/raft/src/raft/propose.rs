@@ -3,6 +3,7 @@
 use super::{Proposal, ProposeError, Raft, Role};
 use crate::{Body, Entry, GroupChange, Index, Mutant, Nanos};
 use bytes::Bytes;
+use holdfast_planted::planted;
 
 impl Raft {
     /// Appends payloads to a leader's log.
@@ -60,7 +61,7 @@ impl Raft {
         let full = self.uncommitted_bytes > 0
             && self.uncommitted_bytes + bytes > self.config.max_uncommitted_bytes;
         if full {
-            if self.mutated(Mutant::RefusedBytesCounted) {
+            if planted!(self.config.mutant, RefusedBytesCounted) {
                 self.uncommitted_bytes += bytes;
             }
             return Err(ProposeError::TooMuchUncommitted);

@@ -3,6 +3,7 @@
 use super::{Output, Replica};
 use crate::{GroupCommand, Mutant, Rejection, RequestId, StateMachine, Target, members::Step};
 use bytes::Bytes;
+use holdfast_planted::planted;
 use holdfast_raft::{Change, Event, Mode, Nanos, NodeId, Role, Transition};
 
 /// So many entries a new member may lack when it begins to vote: it has them before the next ones are committed.
@@ -48,8 +49,7 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         let is_met = |id: &NodeId| *id == own || self.met.contains(id);
-        let is_guessed =
-            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::AbleUnasked);
+        let is_guessed = planted!(self.settings.mutant, AbleUnasked);
         let all_met = self.state.group().members().iter().all(is_met) && !self.met.is_empty();
         if all_met || is_guessed {
             self.told_able = term;
@@ -72,7 +72,7 @@ impl<S: StateMachine> Replica<S> {
         }
         self.asked_folders = term;
         self.folders_until = self.raft.last_index();
-        if cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FoldersFromHearsay) {
+        if planted!(self.settings.mutant, FoldersFromHearsay) {
             return;
         }
         self.folders.retain(|node, _| *node == own);
@@ -101,8 +101,7 @@ impl<S: StateMachine> Replica<S> {
     /// Requests the missing folder ids of caught-up learners, at most once in an election timeout. A peer sends its id only when it
     /// connects, and the leader can have dropped it since then: on an election, a removal or an admission.
     fn request_learner_folders(&mut self, now: Nanos) {
-        let is_planted =
-            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FolderNotAsked);
+        let is_planted = planted!(self.settings.mutant, FolderNotAsked);
         if now < self.next_folder_request || is_planted {
             return;
         }
@@ -164,8 +163,7 @@ impl<S: StateMachine> Replica<S> {
             self.tell_folder(now, node, 0);
         }
         // An entry that is not applied yet may have the id of the old folder, and would lock the new one out.
-        let is_hasty =
-            cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FoldersFromHearsay);
+        let is_hasty = planted!(self.settings.mutant, FoldersFromHearsay);
         is_vacant && (self.state.applied() >= self.folders_until || is_hasty)
     }
 

@@ -7,6 +7,7 @@ use crate::{
     Target, envelope::ENVELOPE_BYTES, transfer::Transfers,
 };
 use bytes::Bytes;
+use holdfast_planted::planted;
 use holdfast_raft::{
     Body, ConfigError, Entry, Index, Nanos, NodeId, Proposal, ProposeError, Raft, Role,
     SnapshotMeta, Term,
@@ -721,8 +722,7 @@ impl<S: StateMachine> Replica<S> {
             if entry.term > self.state.applied_term() {
                 self.reject_older_than(entry.term);
             }
-            let is_unknown = cfg!(debug_assertions)
-                && self.settings.mutant == Some(Mutant::VersionOne)
+            let is_unknown = planted!(self.settings.mutant, VersionOne)
                 && Envelope::decode(&entry.payload).is_some_and(|e| e.target == Target::Group);
             let applied = match is_unknown {
                 true => self.state.apply(&Entry {

@@ -5,6 +5,7 @@ use crate::{
     Message, Mutant, SnapshotFile, State, StateFiles, StateMachine, StoreCommand, transfer::Piece,
 };
 use bytes::Bytes;
+use holdfast_planted::planted;
 use holdfast_raft::{Body, Configuration, Index, Nanos, NodeId, Role, Term};
 use std::sync::Arc;
 
@@ -45,15 +46,14 @@ impl<S: StateMachine> Replica<S> {
         self.bytes_since_snapshot = 0;
         self.state.seal();
         let mut state = Box::new(self.state.clone());
-        let planted = cfg!(debug_assertions)
-            && self.settings.mutant == Some(Mutant::AppliedIndexBehindState)
-            && self.applied_before.0 > last;
+        let planted =
+            planted!(self.settings.mutant, AppliedIndexBehindState) && self.applied_before.0 > last;
         if planted {
             let (applied, term) = self.applied_before;
             *state = state.with_applied_index_behind(applied, term);
         }
         let mut meta = state.meta();
-        if cfg!(debug_assertions) && self.settings.mutant == Some(Mutant::FoundersInSnapshot) {
+        if planted!(self.settings.mutant, FoundersInSnapshot) {
             meta.membership = Arc::new(self.settings.raft.membership.clone());
         }
         self.outputs

@@ -3,6 +3,7 @@
 use super::Driver;
 use crate::{Mutant, StateMachine, StoreError, disk_task::Work, refusal, storage::Stored};
 use holdfast_host::Moment;
+use holdfast_planted::planted;
 use holdfast_raft::{Index, Role};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -73,8 +74,7 @@ impl<S: StateMachine> Driver<S> {
         if is_sound {
             self.close().await;
         }
-        let forgets = cfg!(debug_assertions)
-            && self.replica.settings().mutant == Some(Mutant::RefusalForgotten);
+        let forgets = planted!(self.replica.settings().mutant, RefusalForgotten);
         if let StoreError::Refused(why) = &error
             && !forgets
         {

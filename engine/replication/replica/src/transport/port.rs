@@ -4,6 +4,7 @@
 use super::{Callable, Gossip, Link, MAX_INBOUND, receive};
 use crate::{Mutant, wire::Hello};
 use holdfast_host::Listener;
+use holdfast_planted::planted;
 use holdfast_raft::NodeId;
 use std::{
     collections::BTreeMap,
@@ -116,7 +117,7 @@ impl PeerPort {
     /// Takes over the ids of the members' data folders. A member whose id was forgotten has to say it again.
     pub fn set_folders(&self, folders: &BTreeMap<NodeId, u64>) {
         let forgotten = self.link().folders.set(folders);
-        if self.has_mutant(Mutant::FolderNotAsked) {
+        if planted!(self.0.mutant, FolderNotAsked) {
             return;
         }
         let callers = &self.0.first.callers;
@@ -126,14 +127,11 @@ impl PeerPort {
     /// Has a member say again which data folder it has.
     pub fn ask_folder(&self, peer: NodeId) {
         let callers = &self.0.first.callers;
-        match self.has_mutant(Mutant::MessagesCutOff) {
-            true => callers.hang_up(peer),
-            false => callers.ask_again(peer),
+        if planted!(self.0.mutant, MessagesCutOff) {
+            callers.hang_up(peer)
+        } else {
+            callers.ask_again(peer)
         }
-    }
-
-    fn has_mutant(&self, mutant: Mutant) -> bool {
-        cfg!(debug_assertions) && self.0.mutant == Some(mutant)
     }
 
     /// Opens the door of another group.
@@ -154,7 +152,7 @@ impl PeerPort {
     pub fn door_for(&self, hello: &Hello) -> Option<Door> {
         match hello.group {
             0 => Some(self.0.first.clone()),
-            _ if self.has_mutant(Mutant::GroupUnnamed) => self.doors().values().next().cloned(),
+            _ if planted!(self.0.mutant, GroupUnnamed) => self.doors().values().next().cloned(),
             group => self.doors().get(&group).cloned(),
         }
     }

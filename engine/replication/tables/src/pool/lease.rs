@@ -1,6 +1,7 @@
 use super::PoolSettings;
 use crate::{Mutant, call::LeaseView};
 use holdfast_host::{Moment, UnixTime};
+use holdfast_planted::planted;
 use std::time::Duration;
 
 /// A lease that this worker holds. It counts from before it asked, by its own monotonic clock; whoever wants it next
@@ -56,7 +57,7 @@ impl Contender {
         let Some((lease, since, wall)) = self.seen else {
             return false;
         };
-        if Mutant::LeaseByWallClock.is_in(settings.mutant) {
+        if planted!(settings.mutant, LeaseByWallClock) {
             let elapsed = now.1.as_nanos().saturating_sub(wall.as_nanos());
             return lease.holder == 0 || elapsed >= patience(settings).as_nanos() as u64;
         }

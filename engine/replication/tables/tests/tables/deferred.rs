@@ -152,7 +152,10 @@ fn a_partial_build_rejects_the_commands_and_tables_of_a_missing_service() {
         apply(&mut partial, disk, &[command(1, &add("word"), None)]);
         let error = partial.apply(disk, NOW, &[append(2, 1, "a")]);
         let error = error.expect_err("it must not skip the command").to_string();
-        assert!(error.contains("service `list`, which this build lacks"), "{error}");
+        assert!(
+            error.contains("service `list`, which this build lacks"),
+            "{error}"
+        );
         Box::new(partial).close(disk, NOW).expect("it closes");
 
         // A complete build continues with the rejected command.
@@ -169,7 +172,13 @@ fn a_partial_build_rejects_the_commands_and_tables_of_a_missing_service() {
         };
         let services = Services::new().with(Tally).partial();
         let opened = Tables::open(disk, NOW, services, options, host.rng("tables"));
-        let error = opened.err().expect("the tables of `list` are there").to_string();
-        assert!(error.contains("service `list`, which this build lacks"), "{error}");
+        let error = opened
+            .err()
+            .expect("the tables of `list` are there")
+            .to_string();
+        assert!(
+            error.contains("service `list`, which this build lacks"),
+            "{error}"
+        );
     });
 }

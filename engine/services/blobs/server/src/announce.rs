@@ -5,6 +5,7 @@ use holdfast_cluster::Mutant;
 use holdfast_host::Host;
 use holdfast_kademlia::Request;
 use holdfast_peers::{DhtError, DhtHandle, KeptKind, Via};
+use holdfast_planted::planted;
 use std::{num::NonZeroU16, path::PathBuf, time::Duration};
 
 /// When a blob is announced again that the DHT had no room for.
@@ -61,7 +62,7 @@ impl NodeBlobs {
             mutant,
         };
         let mut all = this.blobs.list(None, usize::MAX);
-        if Mutant::StoredNotAnnounced.is_in(mutant) {
+        if planted!(mutant, StoredNotAnnounced) {
             all.clear();
         }
         let announcer = this.clone();
@@ -83,7 +84,7 @@ impl NodeBlobs {
     pub async fn find(&self, id: BlobId) -> Result<BlobInfo, StoreError> {
         let found = self.blobs.find(id).await;
         if matches!(found, Err(StoreError::Damaged(_)))
-            && !Mutant::DamagedStaysAnnounced.is_in(self.mutant)
+            && !planted!(self.mutant, DamagedStaysAnnounced)
         {
             self.withdraw(id).await;
         }
@@ -117,9 +118,10 @@ impl NodeBlobs {
             is_seed: true,
         };
         while self.blobs.contains(id) {
-            let kept = match Mutant::AnnouncedOnce.is_in(self.mutant) {
-                true => dht.run_via(Via::Each, request()).await,
-                false => dht.keep_via(Via::Each, request()).await,
+            let kept = if planted!(self.mutant, AnnouncedOnce) {
+                dht.run_via(Via::Each, request()).await
+            } else {
+                dht.keep_via(Via::Each, request()).await
             };
             match kept {
                 // One that took too long is kept, and begun again when it is due.

@@ -7,6 +7,6 @@ mod lifecycle;
 mod table;
 pub mod wire;
 
-pub use launch::{BlobsLauncher, MANIFEST};
 pub use announce::{BlobsParts, NodeBlobs};
+pub use launch::{BlobsLauncher, MANIFEST};
 pub use table::SERVICE;

@@ -4,6 +4,7 @@ use crate::{
     Done, File, Inserted, Key, Mutant, Seen, Step, Table, Transaction, Version,
     table::{Data, Part},
 };
+use holdfast_planted::planted;
 use holdfast_sql::{
     Batch, Error, ErrorKind, FileName, Name, Result, statement::suggestion, time::DAY,
 };
@@ -152,7 +153,7 @@ impl Catalog {
             .steps
             .iter()
             .try_fold(0, |_, step| change.step(step));
-        if version.is_ok() || Mutant::HalfCommitted.is_in(mutant) {
+        if version.is_ok() || planted!(mutant, HalfCommitted) {
             *self = change.catalog;
         }
         let done = Done {
@@ -271,7 +272,7 @@ impl Change<'_> {
                 let mut ids = ids.clone();
                 if let Some(base) = self.bases.iter().find(|base| base.id == table.id) {
                     // The transaction has numbered its own rows as if nobody else added any.
-                    if !Mutant::OwnRowsNotRenumbered.is_in(self.mutant) {
+                    if !planted!(self.mutant, OwnRowsNotRenumbered) {
                         ids = ids.raised(base.next_row, base.added);
                     }
                     let mut since = table
@@ -282,7 +283,7 @@ impl Change<'_> {
                         .filter(|(version, _)| *version <= base.newest);
                     if base.version < base.oldest
                         || since.any(|(_, other)| other.meets(&ids))
-                            && !Mutant::ConflictIgnored.is_in(self.mutant)
+                            && !planted!(self.mutant, ConflictIgnored)
                     {
                         return Err(conflict(name, "changed the same rows of"));
                     }

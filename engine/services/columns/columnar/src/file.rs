@@ -3,6 +3,7 @@
 use crate::{Mutant, arrow::unreadable, differences};
 use data_encoding::BASE64;
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::{Segment, SegmentReader, SegmentsError};
 use holdfast_sql::{Array, Batch, Bitmap, Error, ErrorKind, FileName, Files, Result, Value, Zone};
 use polars_arrow::{
@@ -122,21 +123,21 @@ pub(crate) fn zone_of(array: &Array, mutant: Option<Mutant>) -> Zone {
             .iter()
             .rposition(|byte| *byte < u8::MAX)
             .map(|last| [&cut[..last], &[cut[last] + 1]].concat());
-        zone.most = if Mutant::ZoneCutShort.is_in(mutant) {
+        zone.most = if planted!(mutant, ZoneCutShort) {
             Some(cut.to_vec())
         } else {
             raised
         }
         .map_or(Value::Null, Value::Text);
     }
-    if Mutant::ZoneWithoutNan.is_in(mutant) && zone.most.float().is_nan() {
+    if planted!(mutant, ZoneWithoutNan) && zone.most.float().is_nan() {
         zone.most = array
             .values()
             .filter(|value| !value.is_null() && !value.float().is_nan())
             .max()
             .unwrap_or(zone.most);
     }
-    zone.has_nulls &= !Mutant::ZoneWithoutNulls.is_in(mutant);
+    zone.has_nulls &= !planted!(mutant, ZoneWithoutNulls);
     zone
 }
 

@@ -6,6 +6,7 @@ use crate::{
     table::{Part, ROW},
     view::View,
 };
+use holdfast_planted::planted;
 use holdfast_sql::{Batch, Files, Result, Rows};
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
@@ -62,7 +63,7 @@ impl Merge {
         mutant: Option<Mutant>,
     ) -> Merge {
         let parts: Vec<Part> = places.map(|place| table.parts[place].clone()).collect();
-        let oldest = if Mutant::HistoryMergedAway.is_in(mutant) {
+        let oldest = if planted!(mutant, HistoryMergedAway) {
             table.version()
         } else {
             table.versions[0]

@@ -55,6 +55,6 @@ impl Mutant {
 
     /// True if this bug is the one that was planted.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     table::{Data, Part},
 };
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::{Manifest, Options, Segment, Segments, SegmentsError};
 use holdfast_sql::{self as sql, ErrorKind, FileName, Rows, time::HOUR};
 use serde::{Deserialize, Serialize};
@@ -299,7 +300,7 @@ impl Store {
                 if offset > upload.received {
                     return Ok(Err(lost()));
                 }
-                if offset == upload.received || Mutant::PieceTakenTwice.is_in(self.options.mutant) {
+                if offset == upload.received || planted!(self.options.mutant, PieceTakenTwice) {
                     (upload.time, upload.received) = (now, offset + bytes.len() as u64);
                     upload.unfinished.extend(bytes);
                     if ends_file {
@@ -417,7 +418,7 @@ impl Store {
         }
         table.parts.append(after);
         table.bury();
-        let gone = if Mutant::DeleteLostInMerge.is_in(self.options.mutant) {
+        let gone = if planted!(self.options.mutant, DeleteLostInMerge) {
             Arc::new([ids].into_iter().collect())
         } else {
             merged.dropped
@@ -433,7 +434,7 @@ impl Store {
         if self.is_saved && self.obsolete_bytes() == 0 {
             return Ok(());
         }
-        if !Mutant::BufferNotSaved.is_in(self.options.mutant) {
+        if !planted!(self.options.mutant, BufferNotSaved) {
             self.flush(disk)?;
         }
         self.catalog.each_table(|table| table.bury());
@@ -455,7 +456,7 @@ impl Store {
             parts,
             uploads: self.uploads.clone(),
         };
-        if Mutant::KeysNotSaved.is_in(self.options.mutant) {
+        if planted!(self.options.mutant, KeysNotSaved) {
             saved.catalog.keys.clear();
             saved.catalog.key_times.clear();
         }
@@ -468,7 +469,7 @@ impl Store {
                     .flat_map(|upload| &upload.names)
                     .any(|(own, _)| own == name)
         };
-        let ignores_readers = Mutant::ReadersIgnored.is_in(self.options.mutant);
+        let ignores_readers = planted!(self.options.mutant, ReadersIgnored);
         for (name, _) in self.files.extract_if(.., |name, file| {
             file.strong_count() == 0 || ignores_readers && !is_own(name)
         }) {

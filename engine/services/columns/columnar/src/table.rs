@@ -1,6 +1,7 @@
 //! A table: its versions, which all replicas share, and the parts in which this one keeps its rows.
 
 use crate::{File, Ids, Mutant, file::zone_of};
+use holdfast_planted::planted;
 use holdfast_sql::{
     Array, Batch, Bitmap, ErrorKind, Field, Files, Moment, Result, Type, Value, Zone, quote,
     statement::{find_name, suggestion},
@@ -99,7 +100,7 @@ impl Schema {
                 ErrorKind::Limit.because(format!("a table may have at most {MAX_COLUMNS} columns"))
             );
         }
-        if Mutant::ColumnIdReused.is_in(mutant) {
+        if planted!(mutant, ColumnIdReused) {
             self.last_id = self
                 .columns
                 .iter()

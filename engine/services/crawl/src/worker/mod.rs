@@ -31,6 +31,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_http::{Client, ClientConfig, ConfigError, tls::Roots};
+use holdfast_planted::planted;
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -198,7 +199,7 @@ impl Worker {
         };
         let (began, is_hasty) = (
             self.host.now(),
-            Mutant::TakeoverAtOnce.is_in(self.settings.mutant),
+            planted!(self.settings.mutant, TakeoverAtOnce),
         );
         if must_wait && !is_hasty {
             self.host.sleep(TAKEOVER).await;
@@ -316,14 +317,11 @@ impl Session {
     /// The crawler's clock. It goes on where the last session has left it, and no wall clock can set it back.
     fn clock(&self) -> i64 {
         let host = &self.worker.host;
-        match self.has(Mutant::WallClockSchedule) {
-            true => millis(host.unix_time()),
-            false => self.begun.clock + host.now().since(self.begun.at).as_millis() as i64,
+        if planted!(self.worker.settings.mutant, WallClockSchedule) {
+            millis(host.unix_time())
+        } else {
+            self.begun.clock + host.now().since(self.begun.at).as_millis() as i64
         }
-    }
-
-    fn has(&self, bug: Mutant) -> bool {
-        bug.is_in(self.worker.settings.mutant)
     }
 
     /// Logs the jobs that have begun or ceased to run.

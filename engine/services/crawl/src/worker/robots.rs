@@ -9,6 +9,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_http::{BodyPolicy, Request};
+use holdfast_planted::planted;
 use holdfast_web::{
     Robots,
     robots::{PARSE_LIMIT_BYTES, StatusRule},
@@ -149,7 +150,7 @@ async fn fetch(
                         continue;
                     }
                     (StatusRule::DisallowAll, _)
-                        if !visit.session.has(Mutant::RobotsErrorAllows) =>
+                        if !planted!(visit.session.worker.settings.mutant, RobotsErrorAllows) =>
                     {
                         format!("its robots.txt answers {status}, which forbids everything")
                     }

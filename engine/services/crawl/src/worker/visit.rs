@@ -21,6 +21,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_http::{BodyPolicy, FetchError, Head, Origin, Request, Response, retry_after};
+use holdfast_planted::planted;
 use holdfast_web::{Robots, sitemap::BYTE_LIMIT, urls::path_and_query};
 use std::{
     future::poll_fn,
@@ -111,9 +112,10 @@ pub(super) async fn run(session: &Session, batch: Batch) {
 
 impl Visiting<'_> {
     pub fn pause(&self, origin: &Url, robots: &Robots) -> Duration {
-        match self.session.has(Mutant::CrawlDelayIgnored) {
-            true => self.job.rules.pause(origin, &Robots::allow_all()).0,
-            false => self.job.rules.pause(origin, robots).0,
+        if planted!(self.session.worker.settings.mutant, CrawlDelayIgnored) {
+            self.job.rules.pause(origin, &Robots::allow_all()).0
+        } else {
+            self.job.rules.pause(origin, robots).0
         }
     }
 
@@ -146,7 +148,7 @@ impl Visiting<'_> {
     ) -> Option<Exchange<'_>> {
         let (session, worker) = (self.session, &self.session.worker);
         let mut name = host_of(request.url.as_str()).to_owned();
-        if session.has(Mutant::PacedByJob) {
+        if planted!(session.worker.settings.mutant, PacedByJob) {
             name += &self.job.id;
         }
         let (mut running, mut lease) = (session.running.subscribe(), session.lease.subscribe());
@@ -170,7 +172,7 @@ impl Visiting<'_> {
             return None;
         };
         // The client repeats a request that has met a closed connection.
-        if !pause.is_zero() && !session.has(Mutant::PacedByJob) {
+        if !pause.is_zero() && !planted!(session.worker.settings.mutant, PacedByJob) {
             let _ =
                 Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
         }
@@ -211,7 +213,7 @@ impl Visiting<'_> {
             _ => return false,
         };
         let asked = asked
-            .filter(|_| !self.session.has(Mutant::RetryAfterIgnored))
+            .filter(|_| !planted!(self.session.worker.settings.mutant, RetryAfterIgnored))
             .unwrap_or_default();
         turn.pause = turn.pause.max(asked.clamp(BACKOFF.0, BACKOFF.1));
         true
@@ -287,7 +289,7 @@ impl Visiting<'_> {
             Ok(response) => self.read(entry, request, response).await,
         };
         all[0].reports.extend(slowed);
-        if self.session.has(Mutant::PageBeforeLinks) {
+        if planted!(self.session.worker.settings.mutant, PageBeforeLinks) {
             self.record_now(all.pop().unwrap_or_default()).await;
         }
         for recorded in all {

@@ -8,6 +8,7 @@ use holdfast_flags::{
     FlagSet,
     bucket::{Algorithm, Salted},
 };
+use holdfast_planted::planted;
 use serde_json::{Value, json};
 
 /// The number of slots of a layer.
@@ -48,7 +49,7 @@ impl Design {
     fn salt(&self, factor: usize) -> String {
         let salt = self.plan.salt.as_ref().unwrap_or(&self.plan.id);
         match self.factors[factor].name.as_str() {
-            _ if self.has(Mutant::SaltShared) => self.layer_salt(),
+            _ if planted!(self.mutant, SaltShared) => self.layer_salt(),
             "" => format!("{salt}/"),
             name => format!("{salt}/{name}/"),
         }

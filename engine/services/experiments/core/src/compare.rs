@@ -9,6 +9,7 @@ use crate::{
     sql, text,
 };
 use holdfast_events::format_time;
+use holdfast_planted::planted;
 use holdfast_statistics::{
     Difference, Estimate, Test, benjamini_hochberg, group_sequential_bounds, holm, proportion_p,
     running_minimum, spending,
@@ -256,7 +257,7 @@ impl Judge<'_> {
         steps.dedup_by_key(|(look, _)| look.units());
         let bounds = (self.method == Method::GroupSequential).then(|| self.bounds(&steps));
         let test = |look: &Look, difference: &Difference| match self.method {
-            Method::Sequential if !self.design.has(Mutant::Peeking) => self.sequence(
+            Method::Sequential if !planted!(self.design.mutant, Peeking) => self.sequence(
                 look,
                 difference,
                 if is_guardrail { self.divided } else { alpha },

@@ -480,8 +480,4 @@ impl Design {
     pub fn set(&self) -> &str {
         self.plan.set.as_deref().unwrap_or("default")
     }
-
-    pub(crate) fn has(&self, mutant: Mutant) -> bool {
-        mutant.is_in(self.mutant)
-    }
 }

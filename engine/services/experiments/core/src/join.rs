@@ -9,6 +9,7 @@ use crate::{
     quantity::DAY,
 };
 use holdfast_events::{MAX_VALUE, Row};
+use holdfast_planted::planted;
 use std::{collections::BTreeMap, sync::Arc};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
@@ -185,12 +186,12 @@ impl Exposed {
             .sort_unstable_by_key(|unit| (unit.key, unit.check));
         self.units.dedup_by(|again, first| {
             let is_same = (again.key, again.check) == (first.key, first.check);
-            if is_same && !design.has(Mutant::ArrivalDecides) {
+            if is_same && !planted!(design.mutant, ArrivalDecides) {
                 first.time = first.time.min(again.time);
             }
             if is_same
                 && (again.arm, again.cluster) != (first.arm, first.cluster)
-                && !design.has(Mutant::MixedKept)
+                && !planted!(design.mutant, MixedKept)
             {
                 first.arm = MIXED;
             }
@@ -347,7 +348,9 @@ impl Join {
                 .into_iter()
                 .for_each(|event| self.tally.events[event][0] += 1);
         }
-        let id = row.id.filter(|_| !self.design.has(Mutant::RepeatsCounted));
+        let id = row
+            .id
+            .filter(|_| !planted!(self.design.mutant, RepeatsCounted));
         let Some(event) = event.filter(|_| self.is_first_pass || id.is_some()) else {
             return;
         };
@@ -411,7 +414,7 @@ impl Join {
         let since = held
             .time
             .saturating_sub(self.units[held.unit as usize].time);
-        let to = measure.to + i64::from(self.design.has(Mutant::WindowEndIncluded));
+        let to = measure.to + i64::from(planted!(self.design.mutant, WindowEndIncluded));
         let is_known = self.horizon.time().is_none_or(|end| held.time < end);
         measure.event == usize::from(held.event) && (measure.from..to).contains(&since) && is_known
     }

@@ -32,6 +32,6 @@ pub enum Mutant {
 impl Mutant {
     /// Returns true if this bug is the planted one.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     plan::{Kind, Metric},
     ratio::Sums,
 };
+use holdfast_planted::planted;
 use holdfast_statistics::{Comoments, Estimate, clustered_quantile, quantile, quantile_interval};
 
 /// The most looks. A longer experiment keeps every second one, or every fourth.
@@ -169,7 +170,7 @@ impl Reading<'_> {
     /// Returns the first step that has a unit.
     fn step(&self, unit: &Unit) -> usize {
         let over = unit.time
-            + if self.join.design.has(Mutant::OpenWindowsCounted) {
+            + if planted!(self.join.design.mutant, OpenWindowsCounted) {
                 1
             } else {
                 self.window
@@ -202,7 +203,7 @@ impl Reading<'_> {
         let mut estimate = moments.ratio();
         if let Some(estimate) = estimate
             .as_mut()
-            .filter(|_| self.join.design.has(Mutant::EventsAsUnits))
+            .filter(|_| planted!(self.join.design.mutant, EventsAsUnits))
         {
             estimate.variance /= moments.x().mean().max(1.0);
         }

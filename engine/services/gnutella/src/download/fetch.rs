@@ -15,6 +15,7 @@ use holdfast_api::percent_encode;
 use holdfast_gnutella::Sha1;
 use holdfast_host::{Moment, Stream};
 use holdfast_http::rt::HostIo;
+use holdfast_planted::planted;
 use http::{HeaderMap, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Empty};
 use hyper::{body::Incoming, client::conn::http1};
@@ -164,7 +165,7 @@ impl Fetcher {
             .map(content_range)
             .unwrap_or_default();
         let (span, total) = match head.status {
-            StatusCode::OK if Mutant::WholeTakenForRange.is_in(self.shared.mutant) => {
+            StatusCode::OK if planted!(self.shared.mutant, WholeTakenForRange) => {
                 (Some((start, size)), None)
             }
             StatusCode::OK if range.0.is_none() => (Some((0, size)), number("content-length")),

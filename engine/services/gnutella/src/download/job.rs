@@ -15,6 +15,7 @@ use holdfast_host::{
     BoxFuture, Moment,
     race::{First, first},
 };
+use holdfast_planted::planted;
 use sha1::Digest;
 use std::{collections::BTreeMap, future::poll_fn, io, sync::Arc, task::Poll, time::Duration};
 use tokio::sync::mpsc;
@@ -379,7 +380,7 @@ impl Job {
             self.plan.lost(&lost);
             return Ok(None);
         }
-        if Sha1(hasher.finalize().into()) != hash && !Mutant::HashUnchecked.is_in(shared.mutant) {
+        if Sha1(hasher.finalize().into()) != hash && !planted!(shared.mutant, HashUnchecked) {
             tracing::warn!(%hash, "a Gnutella download has a wrong hash, and is repaired from other sources");
             add(&shared.counters.wrong_hashes, 1);
             self.plan.refuted();

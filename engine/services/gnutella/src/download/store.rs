@@ -10,6 +10,7 @@
 use crate::{Mutant, search::Source, stored};
 use holdfast_gnutella::Sha1;
 use holdfast_host::{Disk, FileId, OpenMode, read_exact_at, write_all_at};
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 use std::{
     io,
@@ -165,9 +166,10 @@ impl Store {
     ) -> io::Result<String> {
         with_file(disk, &self.partial(hash), OpenMode::Create, |disk, file| {
             disk.set_len(file, size)?;
-            match Mutant::NamedUnsynced.is_in(self.mutant) {
-                true => Ok(()),
-                false => disk.sync(file),
+            if planted!(self.mutant, NamedUnsynced) {
+                Ok(())
+            } else {
+                disk.sync(file)
             }
         })?;
         self.make_folders(disk)?;

@@ -4,6 +4,7 @@ use crate::{Mutant, service::Shared};
 use bytes::Bytes;
 use holdfast_gnutella::Sha1;
 use holdfast_host::{BoxFuture, Disk, Entry, OpenMode, UnixTime, read_exact_at};
+use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 use sha1::Digest;
 use std::{
@@ -60,7 +61,7 @@ impl Origin {
                 modified,
             } => {
                 let expected = Some(Entry::File { bytes, modified });
-                let expected = expected.filter(|_| !Mutant::ChangedFileServed.is_in(shared.mutant));
+                let expected = expected.filter(|_| !planted!(shared.mutant, ChangedFileServed));
                 shared
                     .host
                     .blocking(move |disk| read_version(disk, &path, expected, at, length))

@@ -17,6 +17,7 @@ use holdfast_invoice::{
     Basis, Computed, Document, Item, Kind, Line, Number, Payment, Preceding, Prices, TaxTotal,
     Totals, allocate, compute,
 };
+use holdfast_planted::planted;
 
 /// The most credit notes of one invoice.
 const MAX_CREDIT_NOTES: usize = 100;
@@ -107,7 +108,10 @@ impl Desk<'_, '_> {
                 "an invoice has at most {MAX_CREDIT_NOTES} credit notes"
             )));
         }
-        for note in notes.iter().filter(|_| !self.has(Mutant::CreditsForgotten)) {
+        for note in notes
+            .iter()
+            .filter(|_| !planted!(self.mutant, CreditsForgotten))
+        {
             for credited in store::document(self.tables(), note.place)?.taxes {
                 if let Some(rate) = left
                     .iter_mut()

@@ -8,6 +8,7 @@ use crate::{
     types::{Draft, EventKind, Series, Status, Summary},
 };
 use holdfast_invoice::{Document, Kind};
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The kind of the records that hold the `first` of a series until it is drawn.
@@ -99,7 +100,7 @@ impl Desk<'_, '_> {
         Self::describe(invoice, &document);
         if !draft.finalize && !draft.send {
             let number = self.next_number(&document, draft.series.as_deref())?;
-            if self.has(Mutant::NumberAtDraft) {
+            if planted!(self.mutant, NumberAtDraft) {
                 self.take(&number)?;
             }
             self.write_document(invoice, Some(draft), &document)?;
@@ -146,7 +147,7 @@ impl Desk<'_, '_> {
     /// Finalises a draft with the records as they are now. An invoice that is final stays as it is.
     pub(super) fn finalize(&mut self, invoice: &mut Placed) -> Applied {
         let Some(draft) = store::draft(self.tables(), invoice.place)? else {
-            if self.has(Mutant::FinalizedAgain) {
+            if planted!(self.mutant, FinalizedAgain) {
                 let number =
                     self.next_number(&store::document(self.tables(), invoice.place)?, None)?;
                 self.take(&number)?;

@@ -8,6 +8,7 @@ use crate::{
 };
 use holdfast_host::UnixTime;
 use holdfast_invoice::Date;
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// Computes what is open or overpaid, and the status that follows on a day.
@@ -85,12 +86,13 @@ impl Desk<'_, '_> {
             "INSERT INTO invoices_events (place, body) VALUES (?1, ?2)",
             params![invoice.place, json(&event)],
         )?;
-        let told = match self.has(Mutant::HookBeforeChange) {
-            true => &Summary {
+        let told = if planted!(self.mutant, HookBeforeChange) {
+            &Summary {
                 version: after.version,
                 ..before.clone()
-            },
-            false => after,
+            }
+        } else {
+            after
         };
         self.tell_webhooks(invoice.place, &event, told)?;
         let is_newly_overdue = after.status == Status::Overdue && before.status != Status::Overdue;

@@ -11,6 +11,7 @@ use crate::{
     types::{BankLine, Customer, LineState, Method, Payment},
 };
 use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The most runs of letters or digits that are read of a transfer's text, and the most that one number has.
@@ -65,7 +66,7 @@ impl Desk<'_, '_> {
     pub(super) fn import(&mut self, lines: Vec<BankLine>) -> Applied<usize> {
         let mut new = 0;
         for mut line in lines {
-            if self.has(Mutant::StatementLineAgain) {
+            if planted!(self.mutant, StatementLineAgain) {
                 line.id += &self.now.to_string();
             }
             let currency = *line

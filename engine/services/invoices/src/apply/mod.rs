@@ -129,10 +129,6 @@ impl<'a, 'b> Desk<'a, 'b> {
         **self.change
     }
 
-    fn has(&self, mutant: Mutant) -> bool {
-        mutant.is_in(self.mutant)
-    }
-
     /// Makes a new id.
     fn new_id(&mut self, prefix: &str) -> String {
         format!("{prefix}_{:032x}", self.change.new_id())

@@ -8,6 +8,7 @@ use crate::{
     types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
 };
 use holdfast_invoice::{Currency, MAX_AMOUNT};
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The most payments and refunds that clients can record for one invoice.
@@ -285,9 +286,10 @@ impl Desk<'_, '_> {
                 currency.show(amount)
             )));
         }
-        match self.has(Mutant::ProviderEventAgain) {
-            true => Ok(self.charged(invoice, &format!("{intent}:{}", self.now), amount)?),
-            false => Ok(self.charged(invoice, intent, amount)?),
+        if planted!(self.mutant, ProviderEventAgain) {
+            Ok(self.charged(invoice, &format!("{intent}:{}", self.now), amount)?)
+        } else {
+            Ok(self.charged(invoice, intent, amount)?)
         }
     }
 

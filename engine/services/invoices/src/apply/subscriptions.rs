@@ -16,6 +16,7 @@ use crate::{
     },
 };
 use holdfast_invoice::{Currency, Date, Document, Line, Number, Period};
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The most periods that a new subscription may have behind it.
@@ -82,7 +83,7 @@ impl Desk<'_, '_> {
             .tables()
             .first(sql, [&terms.id], |row| row.get::<_, i64>(0))?
         {
-            Some(_) if self.has(Mutant::SubscribedAgain) => {}
+            Some(_) if planted!(self.mutant, SubscribedAgain) => {}
             Some(known) if known == request => return Ok(()),
             Some(_) => {
                 return Err(conflict(format!(
@@ -275,9 +276,10 @@ impl Desk<'_, '_> {
                 (Status::Ended, Vec::new(), Vec::new(), None);
             return Ok(());
         }
-        let id = match self.has(Mutant::SubscribedAgain) {
-            true => self.new_id("inv"),
-            false => format!("sub:{}:{}", terms.id, it.periods + 1),
+        let id = if planted!(self.mutant, SubscribedAgain) {
+            self.new_id("inv")
+        } else {
+            format!("sub:{}:{}", terms.id, it.periods + 1)
         };
         let mut invoice = self.insert(
             Summary {

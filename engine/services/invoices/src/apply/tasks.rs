@@ -9,6 +9,7 @@ use crate::{
     store::{self, Placed, TaskRow, json, word},
     types::{Charge, EventKind, Task, TaskState, Work},
 };
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 use std::time::Duration;
 
@@ -43,14 +44,15 @@ impl Desk<'_, '_> {
         let sql =
             "INSERT INTO invoices_tasks (place, lane, state, body) VALUES (?1, ?2, 'queued', ?3)";
         let row = self.change.insert(sql, params![place, lane, json(&task)])?;
-        match self.has(Mutant::TasksOvertake) {
-            true => self.start(TaskRow {
+        if planted!(self.mutant, TasksOvertake) {
+            self.start(TaskRow {
                 row,
                 place,
                 lane,
                 task,
-            }),
-            false => self.start_next(place, &lane),
+            })
+        } else {
+            self.start_next(place, &lane)
         }
     }
 

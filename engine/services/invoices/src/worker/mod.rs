@@ -22,6 +22,7 @@ use crate::{
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
 use holdfast_paper::Occasion;
+use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{
     CallError, Effect, End, Performer, Pool, PoolSettings, Reader, Service, SqlError, TablesHandle,
@@ -127,7 +128,7 @@ impl Worker {
         };
         let mut tasks = vec![scheduler::spawn(host, &tables, outside)];
         // The review at each change of leader would repair nearly every entry that this planted bug loses.
-        let has_review = !Mutant::SilenceIsBooked.is_in(outside.mutant);
+        let has_review = !planted!(outside.mutant, SilenceIsBooked);
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
             tasks.push(review::spawn(host, &tables, books));
         }
@@ -253,9 +254,7 @@ impl Hands {
             );
         }
         Ok(match (report, task.work) {
-            (Report::Later(_), Work::Webhook { .. })
-                if Mutant::HookNotRetried.is_in(self.mutant) =>
-            {
+            (Report::Later(_), Work::Webhook { .. }) if planted!(self.mutant, HookNotRetried) => {
                 Report::Done
             }
             (report, _) => report,
@@ -266,13 +265,14 @@ impl Hands {
         let Some(books) = &self.books else {
             return Report::NoLedger;
         };
-        let id = match Mutant::EntryIdByAttempt.is_in(self.mutant) {
-            true => &format!("{id}:{}", self.host.now().as_nanos()),
-            false => id,
+        let id = if planted!(self.mutant, EntryIdByAttempt) {
+            &format!("{id}:{}", self.host.now().as_nanos())
+        } else {
+            id
         };
         match books.book(id, entry).await {
             Ok(()) => Report::Done,
-            Err(_) if Mutant::SilenceIsBooked.is_in(self.mutant) => Report::Done,
+            Err(_) if planted!(self.mutant, SilenceIsBooked) => Report::Done,
             Err(NotBooked(why)) => Report::Later(why),
         }
     }

@@ -12,6 +12,7 @@ use crate::{
     types::{Charge, Customer, Summary},
 };
 use holdfast_host::BoxFuture;
+use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError};
 
@@ -106,7 +107,7 @@ pub(super) struct Charging<'a> {
 impl Charging<'_> {
     /// Takes the next step.
     pub async fn run(self) -> Report {
-        let is_planted = Mutant::SilenceIsDeclined.is_in(self.hands.mutant);
+        let is_planted = planted!(self.hands.mutant, SilenceIsDeclined);
         self.step().await.unwrap_or_else(|setback| match setback {
             Setback::Unknown(why) if !is_planted => Report::Later(why),
             Setback::Unknown(why) | Setback::Declined(why) => Report::Failed(why),
@@ -118,7 +119,7 @@ impl Charging<'_> {
         let prepare = || provider.prepare(self.key, self.invoice, self.charge);
         let intent = match &self.charge.intent {
             Some(intent) => intent.clone(),
-            None if Mutant::ChargedInOneStep.is_in(self.hands.mutant) => prepare().await?,
+            None if planted!(self.hands.mutant, ChargedInOneStep) => prepare().await?,
             None => return prepare().await.map(Report::Prepared),
         };
 
@@ -163,7 +164,7 @@ impl Charging<'_> {
     /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
     async fn check(&self) -> Result<Verdict, Setback> {
         let hands = self.hands;
-        if cfg!(debug_assertions) && hands.check_mutant == Some(CheckMutant::Disabled) {
+        if planted!(hands.check_mutant, CheckMutant::Disabled) {
             return Ok(Verdict::Passed);
         }
 

@@ -12,6 +12,7 @@ use holdfast_api::{
     session::session,
     table::Call,
 };
+use holdfast_planted::planted;
 use http::{Response, header};
 use serde::{Deserialize, Serialize};
 
@@ -81,7 +82,8 @@ impl KvApi {
         let store = self.read(consistency).await?;
         // All pages tell the revision of the first, or who watches from there on would miss what came between them.
         let now = first_at.unwrap_or(store.revision());
-        let revision = revision.filter(|_| first_at.is_none() || !store.has(Mutant::PageOfNow));
+        let revision =
+            revision.filter(|_| first_at.is_none() || !planted!(store.mutant, PageOfNow));
         // It may have to look at every key of the store, of which there may be many: not where others wait.
         let found = self
             .backend

@@ -5,8 +5,9 @@ use super::types::{
     TxnRequest, WatchLine,
 };
 use super::{kv, leases};
-use holdfast_api::{launch::Manifest, 
+use holdfast_api::{
     ProblemKind as P, Scope,
+    launch::Manifest,
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter, Path, Place,
         Reply, RequestBody, Service, joined, schema_of,
@@ -18,8 +19,23 @@ holdfast_api::export_service!(DEFINITION);
 
 #[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
-    aliases: &["etcd", "etcdserverpb", "v3electionpb", "v3lockpb", "watch", holdfast_replica::FIRST_MACHINE],
-    request_tasks: &["etcd-gateway", "etcd-keep-alive", "etcd-observe", "etcd-snapshot", "etcd-unlock", "etcd-watch", "watch"],
+    aliases: &[
+        "etcd",
+        "etcdserverpb",
+        "v3electionpb",
+        "v3lockpb",
+        "watch",
+        holdfast_replica::FIRST_MACHINE,
+    ],
+    request_tasks: &[
+        "etcd-gateway",
+        "etcd-keep-alive",
+        "etcd-observe",
+        "etcd-snapshot",
+        "etcd-unlock",
+        "etcd-watch",
+        "watch",
+    ],
     ..Manifest::new(&SERVICE)
 };
 

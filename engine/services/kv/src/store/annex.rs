@@ -42,10 +42,6 @@ impl Kv {
         }
     }
 
-    pub(crate) fn plants(&self, mutant: EtcdMutant) -> bool {
-        mutant.is_in(self.etcd_mutant)
-    }
-
     /// The revision of the last compaction as etcd tells it: -1 before the first.
     pub(crate) fn compacted_at(&self) -> i64 {
         match self.annex.floor {

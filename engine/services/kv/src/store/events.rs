@@ -3,6 +3,7 @@
 use super::{Change, KeyValue, Kv, lookup::Revision, version};
 use crate::{KeyRange, KvError, Mutant};
 use bytes::Bytes;
+use holdfast_planted::planted;
 use std::{
     borrow::Borrow,
     sync::{Arc, OnceLock},
@@ -143,14 +144,14 @@ impl Kv {
                 if !range.contains(&change.borrow().key) {
                     continue;
                 }
-                if told >= limit && self.has(Mutant::RevisionCut) {
+                if told >= limit && planted!(self.mutant, RevisionCut) {
                     return Ok(revision + 1);
                 }
                 told += 1;
                 tell(revision, change);
             }
         }
-        if self.has(Mutant::FutureWatchGoesBack) {
+        if planted!(self.mutant, FutureWatchGoesBack) {
             return Ok(self.revision + 1);
         }
         Ok(from.max(self.revision + 1))

@@ -5,6 +5,7 @@ use super::{
     version::{Facts, weight},
 };
 use crate::{EtcdMutant, KvError, Mutant};
+use holdfast_planted::planted;
 use std::ops::ControlFlow;
 
 /// The overhead in bytes that each version counts beside its key and value.
@@ -113,8 +114,8 @@ impl Kv {
             (versions, bytes) = (versions + 1, bytes + weight);
             older.iter_mut().for_each(|older| older.forget(at, weight));
         };
-        let is_eager =
-            self.has(Mutant::TombstoneCompacted) || self.plants(EtcdMutant::TombstoneSwept);
+        let is_eager = planted!(self.mutant, TombstoneCompacted)
+            || planted!(self.etcd_mutant, EtcdMutant::TombstoneSwept);
         let deletions = before..revision + u64::from(is_eager);
         self.visit_marks(before, |at, marks| {
             if at > revision {

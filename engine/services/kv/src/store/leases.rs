@@ -4,6 +4,7 @@ use super::{Batch, Kv, Look, lookup::NOW};
 use crate::EtcdMutant;
 use bytes::Bytes;
 use holdfast_etcd::Error;
+use holdfast_planted::planted;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
@@ -135,8 +136,9 @@ impl Kv {
 
     /// Revokes a lease unless it was renewed after `stamp`. So an expiry is safe whoever proposes it, and however late it comes.
     pub(crate) fn expire(&mut self, id: i64, stamp: u64) {
-        let is_due =
-            |lease: &Lease| lease.stamp == stamp || self.plants(EtcdMutant::ExpiryIgnoresRenewal);
+        let is_due = |lease: &Lease| {
+            lease.stamp == stamp || planted!(self.etcd_mutant, EtcdMutant::ExpiryIgnoresRenewal)
+        };
         if self.annex.leases.get(id).is_some_and(is_due) {
             self.revoke(id).expect("it was just there");
         }

@@ -13,6 +13,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
+use holdfast_planted::planted;
 
 /// So many steps on single keys stay within every budget of a command.
 const CHEAP_STEPS: usize = 8;
@@ -81,7 +82,7 @@ impl Kv {
                 self.check_lease(put)?;
             }
         }
-        let fails_late = self.plants(EtcdMutant::TxnFailsLate);
+        let fails_late = planted!(self.etcd_mutant, EtcdMutant::TxnFailsLate);
         for step in course.steps.iter().filter(|_| !fails_late) {
             if let Op::Range(range) = step {
                 self.check_readable(range.revision)?;

@@ -7,6 +7,7 @@ use crate::{
 };
 use holdfast_api::{Asked, Consistency, Problem, ProblemKind as P};
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};
+use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -125,7 +126,7 @@ pub(super) async fn create_all(
     asked: &Asked<'_>,
     mut transfers: Vec<Transfer>,
 ) -> Result<Result<Vec<CreateResult<TransferStatus>>, Cause>, Problem> {
-    if Mutant::PartsApart.is_in(ledger(asked)?.mutant) {
+    if planted!(ledger(asked)?.mutant, PartsApart) {
         transfers.iter_mut().for_each(|transfer| transfer.flags = 0);
     }
     let change = Change::Transfers(&transfers);

@@ -21,6 +21,7 @@ use holdfast_api::{
     time::Exact,
 };
 use holdfast_ledger::{Event, History, Ledger, Transfer, TransferStatus};
+use holdfast_planted::planted;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -438,7 +439,7 @@ pub struct ReverseRequest {
 async fn reverse(asked: Asked<'_>, request: ReverseRequest) -> HandlerResult<TransactionReply> {
     let found = transaction(&asked, &request.id, Consistency::Linearizable);
     let (original, events) = found.await?;
-    let is_blind = Mutant::ReversedAgain.is_in(ledger(&asked)?.mutant);
+    let is_blind = planted!(ledger(&asked)?.mutant, ReversedAgain);
     if let Some(by) = original.reversed_by.filter(|_| !is_blind) {
         let known = transaction(&asked, &by, Consistency::Stale);
         return known.await.map(|(reply, _)| reply.into());

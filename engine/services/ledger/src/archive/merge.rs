@@ -6,6 +6,7 @@ use super::{
 };
 use crate::Mutant;
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::{Segments, SegmentsError};
 
 /// The number of indexes that become one.
@@ -63,9 +64,10 @@ impl Merge {
         let mut inputs = Vec::with_capacity(runs.len());
         for run in runs {
             let mut input = Input {
-                shift: match Mutant::PlacesNotMoved.is_in(mutant) {
-                    true => 0,
-                    false => (run.info.base - base) as u32,
+                shift: if planted!(mutant, PlacesNotMoved) {
+                    0
+                } else {
+                    (run.info.base - base) as u32
                 },
                 ..Input::default()
             };

@@ -12,6 +12,7 @@ mod whole;
 use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_ledger::Memory;
+use holdfast_planted::planted;
 use holdfast_raft::Index;
 use holdfast_replica::SegmentFiles;
 use holdfast_segments::{Options, SegmentReader, Segments, SegmentsError, Writer};
@@ -139,13 +140,13 @@ impl Archive {
         }
         for id in history.burnt() {
             note(*id);
-            if !Mutant::BurntIdsForgotten.is_in(self.mutant) {
+            if !planted!(self.mutant, BurntIdsForgotten) {
                 pairs.push((run::key(Kind::Id, 0, *id), place));
             }
             place += 1;
         }
         pairs.sort_unstable();
-        if Mutant::LastOfPartNotFound.is_in(self.mutant) {
+        if planted!(self.mutant, LastOfPartNotFound) {
             pairs.retain(|pair| pair.1 + 1 != place);
         }
         let range = smallest..=largest;

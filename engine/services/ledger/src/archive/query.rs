@@ -8,6 +8,7 @@ use super::{
 use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_ledger::{Event, Found, Memory, Order, Outcome, Query, Side};
+use holdfast_planted::planted;
 use holdfast_segments::{Segments, SegmentsError};
 use std::ops::{ControlFlow, Range, RangeInclusive};
 
@@ -97,7 +98,7 @@ impl Archive {
         id: u128,
         accounts: &Memory,
     ) -> Result<Found, SegmentsError> {
-        if Mutant::OldIdsForgotten.is_in(self.mutant) {
+        if planted!(self.mutant, OldIdsForgotten) {
             return Ok(Found::Nothing);
         }
         let key = key(Kind::Id, 0, id);
@@ -122,7 +123,7 @@ impl Archive {
         disk: &mut dyn Disk,
         pending_id: u128,
     ) -> Result<Option<Outcome>, SegmentsError> {
-        if Mutant::OldEndsForgotten.is_in(self.mutant) {
+        if planted!(self.mutant, OldEndsForgotten) {
             return Ok(None);
         }
         let key = key(Kind::Ended, 0, pending_id);

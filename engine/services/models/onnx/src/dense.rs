@@ -10,6 +10,7 @@ use crate::{
     values,
 };
 use fearless_simd::{Simd, dispatch, f32x16, prelude::*};
+use holdfast_planted::planted;
 use holdfast_tensor::{Data, Tensor};
 use std::ops::Range;
 
@@ -123,7 +124,7 @@ impl Dense {
             budget.reserve(&[rows, self.outputs])?,
             self.outputs.div_ceil(LANES),
         );
-        if rows > 1 && Mutant::SumDependsOnBatch.is_in(self.setting.mutant) {
+        if rows > 1 && planted!(self.setting.mutant, SumDependsOnBatch) {
             let mut y = vec![0.0; count];
             self.multiply_backwards(x, &mut y);
             return Ok(y);

@@ -8,10 +8,3 @@ pub enum Mutant {
     /// Forests and matrix products add in another order when a batch has several rows.
     SumDependsOnBatch,
 }
-
-impl Mutant {
-    /// Returns true if this bug is the planted one.
-    pub(crate) fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
-    }
-}

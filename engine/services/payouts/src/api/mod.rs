@@ -39,6 +39,7 @@ use holdfast_api::{
     table::{Operation, Path, Reply, Service, joined},
     typed_paths,
 };
+use holdfast_planted::planted;
 use holdfast_tables::Reader;
 use http::Method;
 use serde::{Deserialize, Serialize};
@@ -55,7 +56,7 @@ const DEFINITION: Service = Service {
         let payouts = Payouts {
             mutant: planted.get(),
         };
-        if cfg!(debug_assertions) && planted.get() == Some(CheckMutant::Disabled) {
+        if planted!(planted.get(), CheckMutant::Disabled) {
             return services.with(Unchecked(payouts));
         }
         services.with(payouts)

@@ -10,6 +10,7 @@ use crate::{
     types::{Answer, Notice, Payee, Reason, RecallState, Record, Status},
 };
 use holdfast_money::Currency;
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The effect of a fact.
@@ -145,7 +146,7 @@ impl Desk<'_, '_> {
         entry: &AchEntry,
         amount: Option<i64>,
     ) -> Result<Option<Attempt>, SqlError> {
-        if self.has(Mutant::ReturnByAmount) {
+        if planted!(self.mutant, ReturnByAmount) {
             return self.tables().first(
                 select_attempts!("WHERE a.trace IS NOT NULL AND a.amount = ?1 ORDER BY a.id"),
                 [amount],
@@ -194,7 +195,7 @@ impl Desk<'_, '_> {
                 format!("the bank rejects the recall {id} ({})", refused.reason)
             }
             (Some(file), News::Rejected(refused))
-                if refused.cause == Cause::Duplicate && !self.has(Mutant::DuplicateFails) =>
+                if refused.cause == Cause::Duplicate && !planted!(self.mutant, DuplicateFails) =>
             {
                 self.hear_of_file(&file, &News::Received)?;
                 format!(

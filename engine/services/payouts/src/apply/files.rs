@@ -11,6 +11,7 @@ use crate::{
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
 };
 use holdfast_money::Date;
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 use std::collections::BTreeSet;
 
@@ -406,7 +407,7 @@ impl Desk<'_, '_> {
             self.hand_over(&mut file.clone())?;
         }
         let mut count = usize::from(was_under_way);
-        let is_planted = self.has(crate::Mutant::LatestReportWins);
+        let is_planted = planted!(self.mutant, crate::Mutant::LatestReportWins);
         let attempts = self.attempts_in(file)?;
         // A status for a whole file leaves out what the bank has rejected of it, unless that is everything.
         let is_for_all = attempts.iter().all(|it| it.status.is_unpaid())

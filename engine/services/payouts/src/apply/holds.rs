@@ -12,6 +12,7 @@ use crate::{
     store::{self, Attempt, FileRow, Mark, Ordered, kind, select_attempts},
     types::{Outcome, Reason, Status},
 };
+use holdfast_planted::planted;
 use holdfast_tables::SqlError;
 use std::collections::BTreeSet;
 
@@ -83,7 +84,8 @@ impl Desk<'_, '_> {
             return Ok(Admission::Passed);
         }
         let is_closed = reservations.closed.contains(&attempt.id);
-        let is_open = reservations.open.contains(&attempt.id) || self.has(Mutant::SentUnreserved);
+        let is_open =
+            reservations.open.contains(&attempt.id) || planted!(self.mutant, SentUnreserved);
         if !is_closed && !is_open {
             return Ok(Admission::Unverified);
         }

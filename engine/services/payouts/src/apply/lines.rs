@@ -16,6 +16,7 @@ use crate::{
     types::{Account, Record},
 };
 use holdfast_money::Currency;
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The number of unmatched lines of each kind that are looked at again after an answer.
@@ -110,7 +111,7 @@ impl Desk<'_, '_> {
         let Some((account, _)) = self.account_named(&line.account, Some(line.currency))? else {
             return Ok(Effect::Unmatched);
         };
-        if self.has(Mutant::LineAgain) {
+        if planted!(self.mutant, LineAgain) {
             line.id = format!("{}-{}", line.id, self.change.index());
         }
         match self.line(&line.id)? {

@@ -126,13 +126,9 @@ impl<'a, 'b> Desk<'a, 'b> {
         **self.change
     }
 
-    fn has(&self, mutant: Mutant) -> bool {
-        mutant.is_in(self.mutant)
-    }
-
     /// Returns false while a bug is planted: that is for the simulator's checkers to find.
     fn asserts_invariants(&self) -> bool {
-        !cfg!(debug_assertions) || self.mutant.is_none()
+        !holdfast_planted::ENABLED || self.mutant.is_none()
     }
 
     /// Returns the terms of a rail that has been used. Such a rail cannot be deleted.

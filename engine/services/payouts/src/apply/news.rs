@@ -11,6 +11,7 @@ use crate::{
     store::{self, Attempt, Mark, Step, select_attempts},
     types::{Notice, Reason, Record, Scheme, Status},
 };
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The time in which a statement is to show what a bank has reported, and in which a bank is to answer when nothing else says so.
@@ -85,7 +86,7 @@ impl Desk<'_, '_> {
                     cause: Cause::Duplicate,
                     reason,
                 }),
-            ) if !self.has(Mutant::DuplicateFails) => {
+            ) if !planted!(self.mutant, DuplicateFails) => {
                 let is_open = status < Status::Settled;
                 let text = || {
                     format!(
@@ -96,11 +97,11 @@ impl Desk<'_, '_> {
                 is_open.then(text).map(|text| self.find(text)).transpose()?;
             }
             (Status::Settled | Status::Failed, News::Accepted)
-                if self.has(Mutant::LatestReportWins) =>
+                if planted!(self.mutant, LatestReportWins) =>
             {
                 self.set_status(it, Status::Accepted)
             }
-            (Status::Returned, News::Returned(_)) if self.has(Mutant::ReturnAgain) => {
+            (Status::Returned, News::Returned(_)) if planted!(self.mutant, ReturnAgain) => {
                 self.book(
                     &Attempt {
                         code: format!("{}-{}", it.code, self.change.index()),
@@ -365,7 +366,7 @@ impl Desk<'_, '_> {
 
     /// Settles ACH payouts whose day is over: that scheme reports only failures.
     pub(super) fn end_silence(&mut self) -> Applied<Done> {
-        let is_planted = self.has(Mutant::SilenceIsFailure);
+        let is_planted = planted!(self.mutant, SilenceIsFailure);
         let rails = self
             .planner
             .rails

@@ -12,6 +12,7 @@ use crate::{
     types::{Account, Outcome, Rail, Reason, Record, Status},
 };
 use holdfast_money::Date;
+use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
 /// The actor at a node without API keys.
@@ -81,7 +82,7 @@ impl Desk<'_, '_> {
         let is_company = plan.payee.company == Some(true);
         let mut attempt = Attempt {
             id,
-            status: if self.has(Mutant::SentUnreserved) && plan.needs == 0 {
+            status: if planted!(self.mutant, SentUnreserved) && plan.needs == 0 {
                 Status::Approved
             } else {
                 Status::Created
@@ -219,7 +220,7 @@ impl Desk<'_, '_> {
         }
         if attempt.more.maker.as_ref() == Some(actor)
             && actor != ANONYMOUS
-            && !self.has(Mutant::MakerApproves)
+            && !planted!(self.mutant, MakerApproves)
         {
             return Err(conflict(format!(
                 "the key {actor} has made {name}, so another must approve it"
@@ -247,7 +248,7 @@ impl Desk<'_, '_> {
         let name = attempt.code.clone();
         match attempt.status {
             Status::Cancelled => return Ok(false),
-            Status::Batched | Status::Sent if self.has(Mutant::CancelledInFile) => {}
+            Status::Batched | Status::Sent if planted!(self.mutant, CancelledInFile) => {}
             Status::Batched => {
                 return Err(conflict(format!(
                     "{name} is in a file already. `engine payouts resolve-file` can withdraw the whole file"

@@ -14,6 +14,7 @@ use crate::{
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_host::BoxFuture;
+use holdfast_planted::planted;
 use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError, params};
 
@@ -66,7 +67,7 @@ pub(crate) async fn cut(
     if let Some(first) = waiting.first()
         && reservations.open.is_empty()
         && reservations.closed.is_empty()
-        && !Mutant::SentUnreserved.is_in(mutant)
+        && !planted!(mutant, SentUnreserved)
     {
         let detail = format!(
             "the ledger lacks the reservation of {}. Lost entries are booked again when a node becomes leader",
@@ -97,7 +98,7 @@ fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result
 async fn start_due(hands: &Hands) -> Result<bool, Problem> {
     let (now, is_planted) = (
         now(&hands.backend.host),
-        Mutant::SilenceIsFailure.is_in(hands.mutant),
+        planted!(hands.mutant, SilenceIsFailure),
     );
     let (departing, has_tick) = read(&hands.backend, Consistency::Stale, move |tables| {
         let course = Course::read(tables)?;

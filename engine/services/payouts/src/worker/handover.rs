@@ -18,6 +18,7 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::Consistency;
 use holdfast_host::{BoxFuture, Moment};
+use holdfast_planted::planted;
 use holdfast_replica::tasks::{Schedule, Task, TaskResult};
 use rand_chacha::{ChaCha8Rng, rand_core::RngCore};
 use std::{collections::BTreeMap, time::Duration};
@@ -194,7 +195,7 @@ impl Handover<'_> {
             return Err(why);
         }
         self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
-        if Mutant::HandedInOneStep.is_in(self.hands.mutant) {
+        if planted!(self.hands.mutant, HandedInOneStep) {
             self.outbox
                 .rename(&copy, file.name.as_deref().unwrap_or_default())
                 .await?;

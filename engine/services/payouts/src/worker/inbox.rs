@@ -9,6 +9,7 @@ use crate::{
     formats::{self, Heard},
 };
 use holdfast_host::{BoxFuture, Moment};
+use holdfast_planted::planted;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -153,7 +154,7 @@ impl Inbox<'_> {
                 "nothing of it was used: {why}. It lies in the inbox as {target}"
             )],
         });
-        if Mutant::AnswerMovedFirst.is_in(self.hands.mutant) {
+        if planted!(self.hands.mutant, AnswerMovedFirst) {
             self.inbox.rename(&path, &target).await?;
         }
         let answer = self

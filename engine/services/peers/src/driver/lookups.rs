@@ -11,6 +11,7 @@ use crate::{
 use holdfast_kademlia::{
     Event, LookupId, MAX_PEERS, Nanos, Request, item::Found, krpc::ErrorCode, secure_id,
 };
+use holdfast_planted::planted;
 use rand_chacha::ChaCha8Rng;
 use std::net::{IpAddr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
@@ -100,7 +101,7 @@ impl Driver {
 
     /// Stores again what is kept.
     pub(super) fn renew(&mut self, now: Nanos, key: Keep, request: Request) {
-        if Mutant::NeverRenewed.is_in(self.mutant) {
+        if planted!(self.mutant, NeverRenewed) {
             return;
         }
         let pending = Pending {

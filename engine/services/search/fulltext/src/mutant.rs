@@ -46,6 +46,6 @@ impl Mutant {
 
     /// True if this bug is planted.
     pub fn is_in(self, planted: Option<Mutant>) -> bool {
-        cfg!(debug_assertions) && planted == Some(self)
+        holdfast_planted::ENABLED && planted == Some(self)
     }
 }

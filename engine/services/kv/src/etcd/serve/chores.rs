@@ -7,6 +7,7 @@ use crate::{
 };
 use holdfast_etcd::Error;
 use holdfast_host::{BoxFuture, Moment, race::both};
+use holdfast_planted::planted;
 use holdfast_replica::{
     StateFiles,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -138,7 +139,9 @@ impl Task for LeaseExpiry<'_> {
             self.leading_since = match (etcd.leads(), self.leading_since) {
                 (Some(term), Some((known, since))) if term == known => Some((term, since)),
                 (Some(term), _) => Some((term, host.now())),
-                (None, known) => known.filter(|_| etcd.plants(EtcdMutant::ExpiryIgnoresRenewal)),
+                (None, known) => {
+                    known.filter(|_| planted!(etcd.parts.mutant, EtcdMutant::ExpiryIgnoresRenewal))
+                }
             };
             // Nobody could renew without a leader, so clients get some time to find the new one.
             let grace = 2 * etcd.parts.election_timeout;

@@ -11,6 +11,7 @@ use crate::{
 use bytes::{Buf, Bytes};
 use holdfast_api::Scope;
 use holdfast_etcd::{Error, Method, messages::*};
+use holdfast_planted::planted;
 use rand_chacha::rand_core::RngCore;
 use std::time::Duration;
 
@@ -136,15 +137,19 @@ impl Etcd {
 
     /// Starts the clocks of the grants and renewals that are new in `store`. Returns the time.
     pub(super) fn note_leases(&self, store: &Kv) -> Duration {
-        let now = Duration::from_nanos(match self.plants(EtcdMutant::LeaseOnWallClock) {
-            true => self.host.unix_time().as_nanos(),
-            false => self.host.now().as_nanos(),
-        });
+        let now = Duration::from_nanos(
+            if planted!(self.parts.mutant, EtcdMutant::LeaseOnWallClock) {
+                self.host.unix_time().as_nanos()
+            } else {
+                self.host.now().as_nanos()
+            },
+        );
         let (mut lessor, leases) = (locked(&self.lessor), &store.annex.leases);
         let leads = self.parts.pulse.leader() == Some(self.parts.node);
-        match self.plants(EtcdMutant::NewLeaderForgetsLeases) && !leads {
-            true => lessor.overlook(leases),
-            false => lessor.look(leases, now, self.parts.drift_ppm),
+        if planted!(self.parts.mutant, EtcdMutant::NewLeaderForgetsLeases) && !leads {
+            lessor.overlook(leases)
+        } else {
+            lessor.look(leases, now, self.parts.drift_ppm)
         }
         now
     }

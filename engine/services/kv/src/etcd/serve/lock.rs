@@ -16,6 +16,7 @@ use bytes::Bytes;
 use holdfast_etcd::{Code, Error, Message, Method, messages::*};
 use holdfast_host::race::{First, first};
 use holdfast_http::grpc::Deframer;
+use holdfast_planted::planted;
 use std::time::Duration;
 
 /// The seconds of the lease that a candidate gets if it brings none.
@@ -290,7 +291,7 @@ impl Etcd {
             if !store.get(&own.key).is_some_and(is_own) {
                 return Err(Error::SESSION_EXPIRED);
             }
-            let is_hasty = has_waited && self.plants(EtcdMutant::LockWaitsOnce);
+            let is_hasty = has_waited && planted!(self.parts.mutant, EtcdMutant::LockWaitsOnce);
             let revision = store.revision();
             let Some(other) = first_of(&store, &before)?.filter(|_| !is_hasty) else {
                 // This node may be behind, and the lease may have ended meanwhile.

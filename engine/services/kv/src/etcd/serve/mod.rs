@@ -213,10 +213,6 @@ impl Etcd {
         self.parts.pulse.is_extended()
     }
 
-    fn plants(&self, mutant: EtcdMutant) -> bool {
-        mutant.is_in(self.parts.mutant)
-    }
-
     fn has_leader(&self) -> bool {
         self.parts.pulse.leader().is_some()
     }

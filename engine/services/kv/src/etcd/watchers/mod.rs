@@ -15,6 +15,7 @@ use super::{
 use crate::{EtcdMutant, KeyRange, Kv, store::Change};
 use bytes::Bytes;
 use holdfast_etcd::{Error, messages::*};
+use holdfast_planted::planted;
 use index::{Index, Place};
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -199,7 +200,7 @@ impl Watchers {
         }
         let next = match request.start_revision as u64 {
             0 => now + 1,
-            start if EtcdMutant::FutureWatchGetsPast.is_in(self.mutant) => start.min(now + 1),
+            start if planted!(self.mutant, EtcdMutant::FutureWatchGetsPast) => start.min(now + 1),
             start => start,
         };
         let stream = self.streams.get_mut(&number).expect("it is open");
@@ -251,7 +252,7 @@ impl Watchers {
         if self.count == 0 {
             self.revision = now;
         }
-        let is_hasty = EtcdMutant::ProgressAheadOfEvents.is_in(self.mutant);
+        let is_hasty = planted!(self.mutant, EtcdMutant::ProgressAheadOfEvents);
         let stream = self.stream(stream);
         match is_hasty || stream.watchers.is_empty() {
             true => stream.outbox.tell(progress_of(NOBODY), now),
@@ -391,11 +392,10 @@ impl Watchers {
     }
 
     fn read_on(&mut self, (number, id): Place, store: &Kv, left: &mut usize) {
-        let planted = |mutant: EtcdMutant| mutant.is_in(self.mutant);
         let stream = self.streams.get_mut(&number).expect("it is open");
         let watcher = stream.watchers.get_mut(&id).expect("it is behind");
         let floor = store.compact_revision();
-        if watcher.next < floor && !planted(EtcdMutant::SlowWatcherSkips) {
+        if watcher.next < floor && !planted!(self.mutant, EtcdMutant::SlowWatcherSkips) {
             let answer = WatchResponse {
                 compact_revision: floor as i64,
                 ..progress_of(id)
@@ -417,7 +417,7 @@ impl Watchers {
             let told = wanted.map(|change| describe(store, watcher, change, revision, floor));
             let (mut told, fragment) = (told.collect::<Vec<_>>(), watcher.fragment(self.bounds));
             self.told += told.len() as u64;
-            if told.len() > 1 && planted(EtcdMutant::RevisionSplit) {
+            if told.len() > 1 && planted!(self.mutant, EtcdMutant::RevisionSplit) {
                 stream.outbox.add((id, revision), told.drain(..1), fragment);
                 stream.outbox.seal();
             }
@@ -428,7 +428,8 @@ impl Watchers {
                 watcher.is_active = true;
             }
         }
-        let is_repeated = planted(EtcdMutant::CatchUpRepeats) && next > watcher.next + 1;
+        let is_repeated =
+            planted!(self.mutant, EtcdMutant::CatchUpRepeats) && next > watcher.next + 1;
         watcher.next = next - u64::from(is_repeated);
         watcher.is_behind = watcher.next <= self.revision;
         if watcher.is_behind {
@@ -455,8 +456,9 @@ fn describe(store: &Kv, watcher: &Watcher, change: &Change, revision: u64, floor
 
 /// The keys of a watcher that its user must be allowed to read.
 pub fn checked_keys(keys: &KeyRange, mutant: Option<EtcdMutant>) -> KeyRange {
-    match EtcdMutant::WatchChecksFirstKey.is_in(mutant) {
-        true => KeyRange::key(keys.start().clone()),
-        false => keys.clone(),
+    if planted!(mutant, EtcdMutant::WatchChecksFirstKey) {
+        KeyRange::key(keys.start().clone())
+    } else {
+        keys.clone()
     }
 }

@@ -14,6 +14,7 @@ use crate::{
     },
 };
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use std::{
     cmp::Reverse,
     io,
@@ -38,7 +39,8 @@ impl Sieve {
     pub fn new(store: &Kv, span: Span) -> Sieve {
         Sieve {
             floor: store.compact_revision,
-            is_oldest: span.after == 0 || store.plants(EtcdMutant::DeletionMergedAway),
+            is_oldest: span.after == 0
+                || planted!(store.etcd_mutant, EtcdMutant::DeletionMergedAway),
             done: None,
         }
     }
@@ -83,7 +85,7 @@ pub(super) fn flush(
         });
         let content = (marks, changes);
         let history = write_history(store, shelf, sealed.span, content, disk, folder)?;
-        if !store.plants(EtcdMutant::FolderUnsynced) {
+        if !planted!(store.etcd_mutant, EtcdMutant::FolderUnsynced) {
             disk.sync_dir(folder)?;
         }
         let mut runs = shelf.runs();

@@ -3,6 +3,7 @@
 use super::entries::{self, KeyCursor};
 use crate::EtcdMutant;
 use holdfast_host::{Disk, FileId, OpenMode, write_all_at};
+use holdfast_planted::planted;
 use holdfast_sorted::{Cache, SortedFile, Writer};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -228,9 +229,10 @@ impl Draft<'_> {
         let written = emptied.and_then(|()| fill(&mut draft)).and_then(|note| {
             let Draft { disk, writer, .. } = draft;
             writer.finish(note, |at, bytes| write_all_at(disk, file, at, bytes))?;
-            match EtcdMutant::FileUnsynced.is_in(mutant) {
-                true => Ok(()),
-                false => disk.sync(file),
+            if planted!(mutant, EtcdMutant::FileUnsynced) {
+                Ok(())
+            } else {
+                disk.sync(file)
             }
         });
         disk.close(file);

@@ -10,6 +10,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_replica::ReadError;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -29,7 +30,7 @@ struct Saved {
 
 pub(super) fn encode(store: &Kv, older: &Older) -> Vec<u8> {
     let mut leased = store.annex.leases.all_keys();
-    if store.plants(EtcdMutant::LeaseKeysNotSaved) {
+    if planted!(store.etcd_mutant, EtcdMutant::LeaseKeysNotSaved) {
         leased.clear();
     }
     snapshot::naming_files(&Saved {

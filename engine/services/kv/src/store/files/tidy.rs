@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{EtcdMutant, Kv};
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_sorted::Merged;
 use std::{
     collections::BTreeSet,
@@ -219,7 +220,8 @@ fn merge_history(
     });
     let changes = changes.filter(|(at, changes)| {
         let is_present = |change| store.is_shown(change, *at, store.revision);
-        !store.plants(EtcdMutant::ReadableVersionMergedAway) || changes.iter().any(is_present)
+        !planted!(store.etcd_mutant, EtcdMutant::ReadableVersionMergedAway)
+            || changes.iter().any(is_present)
     });
     write_history(
         store,

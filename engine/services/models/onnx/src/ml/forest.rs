@@ -10,6 +10,7 @@ use crate::{
     kernel::{Site, Types, malformed},
     values,
 };
+use holdfast_planted::planted;
 use holdfast_tensor::{DataType, Tensor, Unfit};
 
 /// The trees that are walked in step.
@@ -297,7 +298,7 @@ impl Forest {
             },
             Child::Branch(at) => {
                 let mut branch = draft.branches[at as usize];
-                if branch.test == Test::AtMost && Mutant::StrictSplit.is_in(self.mutant) {
+                if branch.test == Test::AtMost && planted!(self.mutant, StrictSplit) {
                     branch.test = Test::Below;
                 }
                 let (first, last) = self.keys.arc(&branch);
@@ -334,7 +335,7 @@ impl Forest {
         let start = if is_sum { 0.0 } else { f64::NAN };
         let mut scores = vec![start; budget.reserve(&[rows, targets])?];
         let (keys, width) = (self.keys(x, rows, columns), self.features.len().max(1));
-        let is_backwards = rows > 1 && Mutant::SumDependsOnBatch.is_in(self.mutant);
+        let is_backwards = rows > 1 && planted!(self.mutant, SumDependsOnBatch);
         for first in (0..rows).step_by(BLOCK_ROWS) {
             for at in 0..self.groups.len() {
                 let group = &self.groups[if is_backwards {

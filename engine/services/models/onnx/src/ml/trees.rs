@@ -9,6 +9,7 @@ use crate::{
     file::Node,
     kernel::{Built, Kernel, Site, Types, malformed},
 };
+use holdfast_planted::planted;
 use holdfast_tensor::{DataType, Unfit};
 use std::collections::BTreeSet;
 
@@ -266,9 +267,10 @@ pub fn classifier(site: &Site) -> Built {
         other => other == Transform::Probit,
     };
     let sum = f64::from(is_probability);
-    let border = match Mutant::BinaryForestLabelledZero.is_in(site.setting.mutant) {
-        true => f64::INFINITY,
-        false => sum / 2.0,
+    let border = if planted!(site.setting.mutant, BinaryForestLabelledZero) {
+        f64::INFINITY
+    } else {
+        sum / 2.0
     };
     let forest = Forest::new(draft, 1, Aggregate::Sum, site)?;
     let cost = forest.cost();

@@ -7,6 +7,7 @@ use crate::{
     part::layout::{self, Terms},
     source::Scalar,
 };
+use holdfast_planted::planted;
 use serde_json::Value;
 use std::{borrow::Cow, collections::BTreeSet};
 use tantivy::TantivyDocument;
@@ -55,7 +56,7 @@ impl Definition {
             values: TantivyDocument::with_capacity(source.len() * 9 / 4 + 64),
             bytes: source.len(),
         };
-        let gap = if Mutant::ValuesJoined.is_in(mutant) {
+        let gap = if planted!(mutant, ValuesJoined) {
             0
         } else {
             GAP

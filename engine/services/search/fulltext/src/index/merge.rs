@@ -7,6 +7,7 @@ use crate::{
     reading,
 };
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::{Segment, Writer};
 use std::{ops::Range, sync::Arc};
 
@@ -109,7 +110,7 @@ impl Index {
     }
 
     pub fn begin_merge(&mut self, run: Range<usize>, writer: Option<Writer>) -> Merge {
-        let horizon = if Mutant::HistoryMergedAway.is_in(self.mutant) {
+        let horizon = if planted!(self.mutant, HistoryMergedAway) {
             self.head.version
         } else {
             self.head.horizon
@@ -151,7 +152,7 @@ impl Index {
         let run = self.inputs_of(merge).expect("the caller has found them");
         let new = result.map(|(part, file)| {
             let is_lost =
-                |version| version > merge.began && Mutant::DeleteLostInMerge.is_in(self.mutant);
+                |version| version > merge.began && planted!(self.mutant, DeleteLostInMerge);
             let mut deletions = Vec::new();
             for (held, (_, dropped)) in self.parts[run.clone()].iter().zip(&merge.inputs) {
                 let kept = held

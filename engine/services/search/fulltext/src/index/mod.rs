@@ -12,6 +12,7 @@ use crate::{
     part::{Live, Packed, Part},
 };
 use fnv::FnvHashMap;
+use holdfast_planted::planted;
 use holdfast_segments::Segment;
 pub use merge::{Merge, Merged};
 use serde::{Deserialize, Serialize};
@@ -205,7 +206,7 @@ impl Index {
             );
             return Err(ErrorKind::Expired.because(message));
         }
-        let is_stale = version.is_none() && Mutant::ViewKept.is_in(self.mutant);
+        let is_stale = version.is_none() && planted!(self.mutant, ViewKept);
         if let Some(view) = self
             .view
             .as_ref()

@@ -5,6 +5,7 @@ use crate::{
     Action, Document, Effect, Error, ErrorKind, Mutant, Write, WriteOptions, Written,
     definition::Prepared, part::layout, source,
 };
+use holdfast_planted::planted;
 use std::{borrow::Cow, sync::Arc};
 
 /// The longest id.
@@ -140,7 +141,7 @@ impl Index {
             .map_err(refused)?;
         let (version, revision) = (self.advance(now), old.map_or(1, |old| old.revision + 1));
         if let Some(old) =
-            old.filter(|old| old.part.is_some() || !Mutant::BufferNotAsked.is_in(self.mutant))
+            old.filter(|old| old.part.is_some() || !planted!(self.mutant, BufferNotAsked))
         {
             self.delete(id, old, version);
         }
@@ -205,7 +206,7 @@ impl Index {
     }
 
     fn delete(&mut self, id: &str, old: Found, version: u64) {
-        if !Mutant::ViewKept.is_in(self.mutant) {
+        if !planted!(self.mutant, ViewKept) {
             self.forget_view();
         }
         let Some(held) = old.part.map(|place| &mut self.parts[place]) else {

@@ -3,6 +3,7 @@
 use super::View;
 use crate::{Error, Mutant, part::PartField};
 use holdfast_lucene::{End, Fuzzy, Pattern, PatternState, Test};
+use holdfast_planted::planted;
 use levenshtein_automata::{DFA, Distance, LevenshteinAutomatonBuilder, SINK_STATE};
 use std::{
     cell::RefCell,
@@ -215,7 +216,7 @@ impl View {
             .iter()
             .zip(&term.in_parts)
             .map(|((part, live), term)| match term {
-                Some(term) if Mutant::DeletedCounted.is_in(self.mutant) => Ok(term.doc_freq),
+                Some(term) if planted!(self.mutant, DeletedCounted) => Ok(term.doc_freq),
                 Some(term) => live.count_with(part, slot, term),
                 None => Ok(0),
             });

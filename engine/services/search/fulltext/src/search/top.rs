@@ -12,6 +12,7 @@ use crate::{
     part::{Bits, Live, Part},
 };
 use holdfast_lucene::Query;
+use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
 
 /// The bits for the version in the key of [`By::Written`]. With the number of the view, it stays exact in JavaScript.
@@ -217,7 +218,7 @@ impl<'a> Best<'a> {
     fn collect(&mut self, matches: Matches<'_>) {
         let mutant = matches.view.mutant;
         let (ceiling, ties_from) = match self.after {
-            Some((score, _)) if Mutant::TiesSkipped.is_in(mutant) => (score, END),
+            Some((score, _)) if planted!(mutant, TiesSkipped) => (score, END),
             Some((score, written)) => (score, matches.written_after(written)),
             None => (f32::INFINITY, 0),
         };
@@ -242,7 +243,7 @@ impl<'a> Best<'a> {
                     return;
                 }
                 raised = self.floor;
-                cursor.raise(if Mutant::PrunedTooMuch.is_in(mutant) {
+                cursor.raise(if planted!(mutant, PrunedTooMuch) {
                     raised * 1.1
                 } else {
                     raised

@@ -14,6 +14,7 @@ use crate::{
     reading,
 };
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::Segments;
 pub use names::Absent;
 use serde::{Deserialize, Serialize};
@@ -339,7 +340,7 @@ impl Store {
             .pins
             .values()
             .rev()
-            .filter(|_| !Mutant::PinIgnored.is_in(self.options.mutant));
+            .filter(|_| !planted!(self.options.mutant, PinIgnored));
         let mut pinned = BTreeMap::new();
         pinned.extend(
             pins.flat_map(|pin| &pin.versions)

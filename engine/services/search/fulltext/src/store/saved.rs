@@ -9,6 +9,7 @@ use crate::{
 };
 use fnv::FnvHasher;
 use holdfast_host::Disk;
+use holdfast_planted::planted;
 use holdfast_segments::{Manifest, Options, Segments, SegmentsError};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, hash::Hasher};
@@ -125,12 +126,12 @@ impl Store {
 
     /// Makes everything durable, and removes files that are no longer needed.
     pub fn save(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
-        if !Mutant::BufferNotSaved.is_in(self.options.mutant) {
+        if !planted!(self.options.mutant, BufferNotSaved) {
             self.indexes.values_mut().for_each(Index::seal);
         }
         self.write_parts(disk, 0)?;
         let mut indexes: Vec<SavedIndex> = self.indexes.values().map(SavedIndex::of).collect();
-        if Mutant::DeletionsNotSaved.is_in(self.options.mutant) {
+        if planted!(self.options.mutant, DeletionsNotSaved) {
             indexes
                 .iter_mut()
                 .flat_map(|index| &mut index.parts)
