@@ -200,7 +200,7 @@ fn the_page_says_what_it_must() {
     for needed in [
         "<title>raft-kv, fast lane, seed 123</title>",
         "cargo xtask simulate raft-kv --lane fast --seed 123",
-        "<b>linearizability broke</b> at 12.345678 s on &lt;/script&gt;&lt;img",
+        "<b>linearizability broke</b> at 12.345678 s on &#60;/script&#62;&#60;img",
         "Should hold: every answer fits one order of all operations",
         "events left out, too many</dt><dd>12",
         "000000000000007b",
@@ -233,7 +233,7 @@ fn no_text_of_a_run_becomes_markup() {
     assert!(!html.contains("<img"));
     assert!(!html.contains("<!--"));
     // What looks like a placeholder in a value stays as it is.
-    assert!(html.contains("&quot;quoted&quot; &lt;!-- {{plan}}"));
+    assert!(html.contains("&#34;quoted&#34; &#60;!-- {{plan}}"));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::{
     grpc::GrpcServices, lifecycle::Lifecycle, rate::RateLimiter, table::Service,
 };
 use holdfast_host::{BoxFuture, Host, Listener, TaskHandle};
-use holdfast_http::{Addresses, Roots};
+use holdfast_http::{Addresses, tls::Roots};
 use std::{any::Any, error::Error, future::ready, io, net::SocketAddr, path::PathBuf, sync::Arc};
 
 /// What a node knows of a service, whether it runs or not.
@@ -30,6 +30,8 @@ pub struct Manifest {
     pub aliases: &'static [&'static str],
     /// Its tasks that serve one request, stream or connection. A panic in any other task stops the service.
     pub request_tasks: &'static [&'static str],
+    /// The encoded `FileDescriptorSet` of its gRPC services, for reflection.
+    pub grpc_descriptors: &'static [u8],
 }
 
 impl Manifest {
@@ -41,6 +43,7 @@ impl Manifest {
             has_alarm: false,
             aliases: &[],
             request_tasks: &[],
+            grpc_descriptors: &[],
         }
     }
 }

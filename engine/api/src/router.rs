@@ -13,8 +13,6 @@ use std::collections::BTreeMap;
 pub struct Router {
     exact: BTreeMap<&'static str, &'static Path>,
     patterns: Vec<(Vec<Segment>, &'static Path)>,
-    /// What a client that is lost is told.
-    known: String,
 }
 
 /// What the parameters of a template stand for, decoded.
@@ -63,15 +61,11 @@ impl Router {
         let mut router = Router {
             exact: BTreeMap::new(),
             patterns: Vec::new(),
-            known: String::new(),
         };
-        let mut known = Vec::new();
         for path in services.iter().flat_map(|service| service.all_paths()) {
-            known.push(path.template.replace("{+", "{"));
             router.add(path);
         }
         router.patterns.sort_by(|(a, _), (b, _)| a.cmp(b));
-        router.known = format!("known paths: {}", known.join(", "));
         router
     }
 
@@ -124,8 +118,49 @@ impl Router {
             let values = values.into_iter().map(decode);
             return Ok((found, PathValues(values.collect::<Result<_, Problem>>()?)));
         }
-        Err(Problem::new(ProblemKind::UnknownRoute, self.known.as_str()))
+        Err(self.not_found(path))
     }
+
+    /// Returns the 404 for `path`, with the most similar route if one is close.
+    fn not_found(&self, path: &str) -> Problem {
+        let patterns = self.patterns.iter().map(|(_, route)| route);
+        let routes = self.exact.values().chain(patterns);
+        let nearest = routes
+            .filter_map(|route| Some((distance(route.template, path)?, route.template)))
+            .min();
+        let suggestion = nearest.map_or_else(String::new, |(_, template)| {
+            format!(" did you mean `{}`?", template.replace("{+", "{"))
+        });
+        let detail =
+            format!("no route for `{path:.200}`;{suggestion} `/openapi.json` lists all routes");
+        Problem::new(ProblemKind::UnknownRoute, detail)
+    }
+}
+
+/// Returns how much `path` differs from a template, or `None` if they are not similar. The work is bounded by the template.
+fn distance(template: &'static str, path: &str) -> Option<usize> {
+    /// The cost of a missing or extra segment.
+    const SEGMENT: usize = 2;
+    const MAX_DISTANCE: usize = 4;
+
+    let mut actual = path.split('/').filter(|segment| !segment.is_empty());
+    let mut distance = 0;
+    let mut has_literal = false;
+    for expected in template.split('/').skip(1).map(Segment::of) {
+        distance += match (expected, actual.next()) {
+            (_, None) => SEGMENT,
+            (Segment::Literal(expected), Some(actual)) => {
+                let edits = (actual.len().abs_diff(expected.len()) <= MAX_DISTANCE)
+                    .then(|| strsim::damerau_levenshtein(expected, actual))?;
+                has_literal = true;
+                (edits * 2 <= expected.len()).then_some(edits)?
+            }
+            (Segment::One(_), Some(_)) => 0,
+            (Segment::Rest(_), Some(_)) => return has_literal.then_some(distance),
+        };
+    }
+    distance += SEGMENT * actual.take(MAX_DISTANCE).count();
+    (has_literal && distance <= MAX_DISTANCE).then_some(distance)
 }
 
 /// The refusal of a method that `path` does not take.
@@ -225,6 +260,23 @@ mod tests {
             let refused = router.find(path).map(|(path, _)| path.template);
             assert_eq!(refused.expect_err(path).kind, kind, "{path}");
         }
+    }
+
+    #[test]
+    fn a_404_suggests_the_nearest_route() {
+        let router = Router::new(&[&KV]);
+        let detail = |path| router.find(path).map(drop).expect_err(path).detail;
+        for (path, nearest) in [
+            ("/v1/kv/rnage", "/v1/kv/range"),
+            ("/v1/kv/range/", "/v1/kv/range"),
+            ("/v2/kv/key/a/b", "/v1/kv/keys/{key}"),
+        ] {
+            let expected = format!("no route for `{path}`; did you mean `{nearest}`?");
+            assert!(detail(path).starts_with(&expected), "{}", detail(path));
+        }
+        assert!(!detail("/nothing/like/it").contains("did you mean"));
+        let long = "/x".repeat(8000);
+        assert!(detail(&long).len() < 300);
     }
 
     #[test]

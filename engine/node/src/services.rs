@@ -5,33 +5,34 @@ use holdfast_cluster::Catalog;
 use holdfast_tables::{OUTBOX, Services};
 
 macro_rules! services {
-    ($($(#[$feature:meta])? $manifest:expr,)+) => {
-        pub(crate) static MANIFESTS: &[Manifest] = &[$($(#[$feature])? $manifest),+];
+    ($($manifest:expr $(=> $feature:literal)?,)+) => {
+        pub(crate) static MANIFESTS: &[Manifest] = &[$($(#[cfg(feature = $feature)])? $manifest),+];
 
         /// The services that have operations for clients.
-        pub static OFFERED: &[&Service] = &[$($(#[$feature])? { $manifest.service }),+];
+        pub static OFFERED: &[&Service] = &[$($(#[cfg(feature = $feature)])? { $manifest.service }),+];
     };
 }
 
+// Each with the Cargo feature that includes it.
 services! {
     holdfast_kv::api::MANIFEST,
-    #[cfg(feature = "links")] holdfast_links::MANIFEST,
-    #[cfg(feature = "dht")] holdfast_peers::MANIFEST,
-    #[cfg(feature = "dht")] holdfast_discovery::MANIFEST,
-    #[cfg(feature = "blobs")] holdfast_blobs_server::MANIFEST,
-    #[cfg(feature = "gnutella")] holdfast_gnutella_service::MANIFEST,
+    holdfast_links::MANIFEST => "links",
+    holdfast_peers::MANIFEST => "dht",
+    holdfast_discovery::MANIFEST => "dht",
+    holdfast_blobs_server::MANIFEST => "blobs",
+    holdfast_gnutella_service::MANIFEST => "gnutella",
     Manifest::new(&holdfast_keys::api::SERVICE),
-    #[cfg(feature = "clocks")] Manifest::new(&holdfast_clocks::api::SERVICE),
-    #[cfg(feature = "documents")] holdfast_documents::api::MANIFEST,
-    #[cfg(feature = "ledger")] holdfast_ledger_service::MANIFEST,
-    #[cfg(feature = "invoices")] holdfast_invoices::MANIFEST,
-    #[cfg(feature = "payouts")] holdfast_payouts::MANIFEST,
-    #[cfg(feature = "flags")] holdfast_flags_service::api::MANIFEST,
-    #[cfg(feature = "experiments")] holdfast_experiments::MANIFEST,
-    #[cfg(feature = "models")] holdfast_models::MANIFEST,
-    #[cfg(feature = "columns")] holdfast_columns::MANIFEST,
-    #[cfg(feature = "search")] holdfast_search::MANIFEST,
-    #[cfg(feature = "crawl")] holdfast_crawl::MANIFEST,
+    Manifest::new(&holdfast_clocks::api::SERVICE) => "clocks",
+    holdfast_documents::api::MANIFEST => "documents",
+    holdfast_ledger_service::MANIFEST => "ledger",
+    holdfast_invoices::MANIFEST => "invoices",
+    holdfast_payouts::MANIFEST => "payouts",
+    holdfast_flags_service::api::MANIFEST => "flags",
+    holdfast_experiments::MANIFEST => "experiments",
+    holdfast_models::MANIFEST => "models",
+    holdfast_columns::MANIFEST => "columns",
+    holdfast_search::MANIFEST => "search",
+    holdfast_crawl::MANIFEST => "crawl",
     Manifest::new(&records::SERVICE),
     holdfast_cluster::api::MANIFEST,
 }

@@ -2,90 +2,37 @@
 
 mod pictures;
 
-use super::{STYLE, chart, escape, fill};
+use super::chart;
 use crate::comparison::{COLUMNS, Measure, Words, cells};
-use crate::table::grouped;
-use holdfast_record::comparison::{Comparison, Way};
+use askama::Template;
+use holdfast_record::comparison::Comparison;
 
-const TEMPLATE: &str = include_str!("comparison.html");
-const COMPARISON_STYLE: &str = include_str!("comparison.css");
+const STYLES: [&str; 4] = [
+    super::STYLE,
+    super::overview::OVERVIEW_STYLE,
+    chart::STYLE,
+    include_str!("comparison.css"),
+];
+
+#[derive(Template)]
+#[template(path = "comparison.html")]
+struct ComparisonPage<'a> {
+    data: &'a Comparison,
+    reproduce: &'a str,
+}
 
 /// The whole page of a comparison, with the command that makes it again. It has no scripts, and all text is escaped.
 pub fn comparison(comparison: &Comparison, reproduce: &str) -> String {
-    let ways = comparison.ways.iter().enumerate().map(|(series, way)| {
-        format!(
-            "<dt>{}</dt><dd>{}</dd>\n",
-            name(series, way),
-            escape(&way.about)
-        )
-    });
-    let measure = |measure| pictures::measure(comparison, measure).inline();
-    let answered = Words::All.flooded(comparison).questions;
-    let columns = COLUMNS.map(|column| format!("<th class=\"n\">{column}</th>"));
-    let fields = [
-        (
-            "style",
-            [
-                STYLE,
-                super::overview::OVERVIEW_STYLE,
-                chart::STYLE,
-                COMPARISON_STYLE,
-            ]
-            .concat(),
-        ),
-        ("seed", comparison.seed.to_string()),
-        ("reproduce", escape(reproduce)),
-        ("nodes", grouped(comparison.nodes.into())),
-        ("ultrapeers", grouped(comparison.ultrapeers.into())),
-        ("links", grouped(comparison.links)),
-        ("files", grouped(comparison.files)),
-        ("wanted", comparison.wanted.to_string()),
-        ("questions", grouped(comparison.matches.len() as u64)),
-        ("answered", grouped(answered as u64)),
-        ("ways", ways.collect()),
-        ("by-copies", pictures::messages(comparison).inline()),
-        ("messages", measure(Measure::Messages)),
-        ("hops", measure(Measure::Hops)),
-        ("first", measure(Measure::First)),
-        ("enough", measure(Measure::Enough)),
-        ("found", measure(Measure::Found)),
-        ("satisfied", measure(Measure::Satisfied)),
-        ("waiting", pictures::waiting(comparison).inline()),
-        ("upkeep", pictures::upkeep(comparison).inline()),
-        ("columns", columns.concat()),
-        (
-            "rows",
-            Words::EACH.map(|words| rows(comparison, words)).concat(),
-        ),
-    ];
-    fill(TEMPLATE, &fields)
+    ComparisonPage {
+        data: comparison,
+        reproduce,
+    }
+    .to_string()
 }
 
 /// The main picture of a comparison, messages against copies, as an SVG file with a background of its own.
 pub fn messages_svg(comparison: &Comparison) -> String {
     pictures::messages(comparison).file()
-}
-
-fn name(series: usize, way: &Way) -> String {
-    format!("{} {}", chart::icon(series), escape(&way.name))
-}
-
-fn rows(comparison: &Comparison, words: Words) -> String {
-    let rows = comparison.ways.iter().enumerate().map(|(series, way)| {
-        let cells =
-            cells(comparison, way, words).map(|cell| format!("<td class=\"n\">{cell}</td>"));
-        format!(
-            "<tr><td>{}</td>{}</tr>\n",
-            name(series, way),
-            cells.concat()
-        )
-    });
-    format!(
-        "<tbody><tr><th scope=\"rowgroup\" colspan=\"{}\">{}</th></tr>\n{}</tbody>\n",
-        COLUMNS.len() + 1,
-        words.title(comparison),
-        rows.collect::<String>()
-    )
 }
 
 #[cfg(test)]
@@ -100,7 +47,7 @@ mod tests {
         odd.ways[1].about = "<script>".into();
         for text in [comparison(&odd, "<script>"), messages_svg(&odd)] {
             assert!(!text.contains("<script"));
-            assert!(text.contains("&lt;script&gt;{{seed}}"));
+            assert!(text.contains("&#60;script&#62;{{seed}}"));
         }
     }
 

@@ -17,9 +17,10 @@ use crate::{
     story,
     table::{grouped, three_digits},
 };
-use holdfast_record::{SeedRecord, Timeline};
+use askama::{Template, filters::Html};
+use holdfast_record::{Failure, SeedRecord, Timeline};
+use std::{borrow::Borrow, collections::BTreeMap, fmt::Display};
 
-const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 const SCRIPTS: [&str; 4] = [
     include_str!("model.js"),
@@ -41,64 +42,31 @@ pub struct Page<'a> {
 
 /// The whole page: a diagram of what passed between nodes, or the picture of an overlay. All text of the record and the timeline is escaped: none of it can become markup or script.
 pub fn page(page: &Page<'_>) -> String {
-    let Page {
-        record,
-        timeline,
-        reproduce,
-    } = page;
-    let title = format!(
-        "{}, {} lane, seed {}",
-        record.scenario, record.lane, record.seed
-    );
-    if let Some(overlay) = &timeline.portrait {
-        let fields = [
-            ("title", escape(&title)),
-            ("scenario", escape(&record.scenario)),
-            ("lane", escape(&record.lane.to_string())),
-            ("seed", record.seed.to_string()),
-            ("verdict", verdict(record, timeline)),
-            ("reproduce", escape(reproduce)),
-            ("counts", counts(record, timeline)),
-            ("marks", chips(&record.marks)),
-            ("style", [STYLE, portrait::STYLE].concat()),
-            ("pictures", portrait::pictures(overlay)),
-        ];
-        return fill(portrait::TEMPLATE, &fields);
+    match &page.timeline.portrait {
+        Some(overlay) => {
+            let pictures = portrait::pictures(overlay);
+            OverlayPage { page, pictures }.to_string()
+        }
+        None => {
+            let data = columns::encode(page.timeline, page.record.nodes);
+            TimelinePage { page, data }.to_string()
+        }
     }
-    // The data goes in last: what it says is then never searched for placeholders.
-    let fields = [
-        ("title", escape(&title)),
-        ("scenario", escape(&record.scenario)),
-        ("lane", escape(&record.lane.to_string())),
-        ("lane-meaning", lane_meaning(record).to_string()),
-        ("seed", record.seed.to_string()),
-        ("verdict", verdict(record, timeline)),
-        ("reproduce", escape(reproduce)),
-        ("counts", counts(record, timeline)),
-        ("faults", chips(&record.faults)),
-        ("marks", chips(&record.marks)),
-        ("plan", escape(&pretty(&timeline.plan))),
-        ("style", STYLE.to_string()),
-        ("script", SCRIPTS.concat()),
-        ("data", columns::encode(timeline, record.nodes)),
-    ];
-    fill(TEMPLATE, &fields)
 }
 
-/// Replaces `{{name}}` by its value, in one pass: values are never scanned.
-fn fill(template: &str, fields: &[(&str, String)]) -> String {
-    let mut out =
-        String::with_capacity(template.len() + fields.iter().map(|f| f.1.len()).sum::<usize>());
-    let mut rest = template;
-    while let Some((before, after)) = rest.split_once("{{") {
-        let (name, tail) = after.split_once("}}").expect("a closed placeholder");
-        let value = fields.iter().find(|(field, _)| *field == name);
-        out.push_str(before);
-        out.push_str(&value.unwrap_or_else(|| panic!("a value for {name}")).1);
-        rest = tail;
-    }
-    out.push_str(rest);
-    out
+#[derive(Template)]
+#[template(path = "page.html")]
+struct TimelinePage<'a> {
+    page: &'a Page<'a>,
+    /// JSON that is safe inside a `<script>` element.
+    data: String,
+}
+
+#[derive(Template)]
+#[template(path = "portrait.html")]
+struct OverlayPage<'a> {
+    page: &'a Page<'a>,
+    pictures: String,
 }
 
 fn lane_meaning(record: &SeedRecord) -> &'static str {
@@ -110,60 +78,39 @@ fn lane_meaning(record: &SeedRecord) -> &'static str {
     }
 }
 
-fn verdict(record: &SeedRecord, timeline: &Timeline) -> String {
-    let Some(failure) = &record.failure else {
-        return "<div class=\"verdict passed\"><b>Passed.</b> No property broke.</div>".to_string();
-    };
-    // Nodes are counted from 0 and named otherwise.
-    let name = failure.node.map(|node| {
-        let lane = timeline.lanes.get(node as usize);
-        lane.map_or_else(|| format!("node {}", node + 1), String::clone)
-    });
-    let place = name
-        .map(|name| format!(" on {}", escape(&name)))
-        .unwrap_or_default();
-    format!(
-        "<div class=\"verdict failed\"><b>{} broke</b> at {:.6} s{}{}{}<p>What was seen:</p><pre>{}</pre>{}</div>",
-        escape(&failure.property),
-        failure.at_ns as f64 / 1e9,
-        place,
-        property_meaning(&failure.property).map_or_else(String::new, |meaning| format!(
-            "<p>Should hold: {meaning}.</p>"
-        )),
-        told(timeline),
-        escape(&failure.message),
-        side_by_side(&timeline.nodes),
-    )
+#[derive(Template)]
+#[template(path = "verdict.html")]
+struct Verdict<'a> {
+    failure: Option<&'a Failure>,
+    /// The name of the node on which the property failed.
+    node: Option<String>,
+    /// The run in sentences, if there are few.
+    story: Option<String>,
+    /// A row of headings, and the state of each node at the end of the run.
+    nodes: &'a [Vec<String>],
 }
 
-/// The nodes at the end of the run, as a table.
-fn side_by_side(rows: &[Vec<String>]) -> String {
-    let Some((headings, nodes)) = rows.split_first() else {
-        return String::new();
-    };
-    let row = |tag: &str, cells: &[String]| {
-        let cells = cells
-            .iter()
-            .map(|cell| format!("<{tag}>{}</{tag}>", escape(cell)));
-        format!("<tr>{}</tr>", String::from_iter(cells))
-    };
-    let nodes = String::from_iter(nodes.iter().map(|node| row("td", node)));
-    format!(
-        "<p>The nodes when the run ended:</p><table class=\"nodes\">{}{nodes}</table>",
-        row("th", headings)
-    )
-}
-
-/// The run in sentences, if there are few.
-fn told(timeline: &Timeline) -> String {
-    let story = story::story(timeline);
-    match (1..=story::SENTENCES).contains(&story.len()) {
-        true => format!(
-            "<p>What happened:</p><pre>{}</pre>",
-            escape(&story.join("\n"))
-        ),
-        false => String::new(),
+impl<'a> Verdict<'a> {
+    fn of(page: &Page<'a>) -> Verdict<'a> {
+        let timeline = page.timeline;
+        let failure = page.record.failure.as_ref();
+        let node = failure.and_then(|failure| failure.node).map(|node| {
+            let lane = timeline.lanes.get(node as usize);
+            lane.map_or_else(|| format!("node {}", node + 1), String::clone)
+        });
+        let story = failure.map(|_| story::story(timeline));
+        let story = story.filter(|story| (1..=story::SENTENCES).contains(&story.len()));
+        Verdict {
+            failure,
+            node,
+            story: story.map(|story| story.join("\n")),
+            nodes: &timeline.nodes,
+        }
     }
+}
+
+fn seconds(failure: &Failure) -> f64 {
+    failure.at_ns as f64 / 1e9
 }
 
 /// What a property asks for, for who did not write it; `None` for one that is not known here.
@@ -208,7 +155,10 @@ fn property_meaning(property: &str) -> Option<&'static str> {
     })
 }
 
-fn counts(record: &SeedRecord, timeline: &Timeline) -> String {
+fn counts(page: &Page<'_>) -> Vec<(&'static str, String)> {
+    let Page {
+        record, timeline, ..
+    } = page;
     let mut items = vec![
         ("nodes", grouped(u64::from(record.nodes))),
         (
@@ -222,7 +172,7 @@ fn counts(record: &SeedRecord, timeline: &Timeline) -> String {
         ("messages", grouped(record.messages)),
         ("operations answered", grouped(record.operations)),
         ("outcome unknown", grouped(record.unknown)),
-        ("faults", grouped(faults(record))),
+        ("faults", grouped(injected(&record.faults))),
         ("events on this page", grouped(timeline.events.len() as u64)),
         ("trace hash", record.trace_hash.clone()),
     ];
@@ -230,41 +180,29 @@ fn counts(record: &SeedRecord, timeline: &Timeline) -> String {
         items.push(("events left out, too many", grouped(timeline.dropped)));
     }
     items
-        .iter()
-        .map(|(name, value)| {
-            format!(
-                "<div><dt>{}</dt><dd>{}</dd></div>",
-                escape(name),
-                escape(value)
-            )
-        })
-        .collect()
 }
 
-/// How many faults struck; what links did to packets is counted beside them, by the ten thousand.
-fn faults(record: &SeedRecord) -> u64 {
-    let of_plan = record
-        .faults
+/// Counts injected faults, without the far more numerous faults of single packets.
+fn injected(faults: &BTreeMap<String, u64>) -> u64 {
+    let faults = faults
         .iter()
         .filter(|(kind, _)| !kind.starts_with("packet"));
-    of_plan.map(|(_, count)| count).sum()
+    faults.map(|(_, count)| count).sum()
 }
 
-fn chips(counts: &std::collections::BTreeMap<String, u64>) -> String {
-    if counts.is_empty() {
-        return "<span class=\"none\">none</span>".to_string();
-    }
-    counts
-        .iter()
-        .map(|(name, count)| {
-            let class = if *count == 0 { "chip zero" } else { "chip" };
-            format!(
-                "<span class=\"{class}\">{} <b>{}</b></span>",
-                escape(name),
-                grouped(*count)
-            )
-        })
-        .collect()
+#[derive(Template)]
+#[template(path = "chips.html")]
+struct Chips<'a> {
+    counts: &'a BTreeMap<String, u64>,
+}
+
+fn chips(counts: &BTreeMap<String, u64>) -> Chips<'_> {
+    Chips { counts }
+}
+
+/// Formats a count for a template, which may pass it by reference.
+fn number(count: impl Borrow<u64>) -> String {
+    grouped(*count.borrow())
 }
 
 /// The plan indented where it is JSON, as it is where it is not.
@@ -274,17 +212,8 @@ fn pretty(plan: &str) -> String {
         .unwrap_or_else(|_| plan.to_string())
 }
 
-fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\'' => out.push_str("&#39;"),
-            c => out.push(c),
-        }
-    }
-    out
+/// Escapes text for the SVG that is drawn without a template.
+fn escape(text: &str) -> impl Display {
+    let Ok(escaped) = askama::filters::escape(text, Html);
+    escaped
 }

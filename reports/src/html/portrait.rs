@@ -8,7 +8,6 @@ use holdfast_record::{Moment, Portrait, Walk};
 use std::f64::consts::TAU;
 use std::fmt::Write;
 
-pub const TEMPLATE: &str = include_str!("portrait.html");
 pub const STYLE: &str = include_str!("portrait.css");
 
 /// Side of the ring's picture, and its radius.

@@ -19,7 +19,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 /// Cargo's subcommands with their options. `--quick` runs only the first.
-const CARGO_CHECKS: [(&str, &str); 4] = [
+const CARGO_CHECKS: [(&str, &str); 7] = [
     ("fmt", "--all --check"),
     (
         "clippy",
@@ -31,6 +31,15 @@ const CARGO_CHECKS: [(&str, &str); 4] = [
     (
         "check",
         "--package holdfast-node --no-default-features --features kv",
+    ),
+    ("fmt", "--manifest-path xtask/proto/Cargo.toml --check"),
+    (
+        "clippy",
+        "--locked --manifest-path xtask/proto/Cargo.toml -- -D warnings",
+    ),
+    (
+        "run",
+        "--locked --manifest-path xtask/proto/Cargo.toml -- --check",
     ),
 ];
 

@@ -6,6 +6,7 @@ use holdfast_api::{
     Backend, Listeners,
     backend::refusal,
     grpc::{GrpcServices, Reflection},
+    launch::Manifest,
     table::{Access, Service},
 };
 use holdfast_host::race::{First, first};
@@ -170,8 +171,12 @@ impl Health for Readiness {
 }
 
 /// The gRPC services that every node has.
-pub fn grpc_services(readiness: Readiness) -> GrpcServices {
-    let described = Reflection::new().with(FILE_DESCRIPTOR_SET);
+pub fn grpc_services(readiness: Readiness, manifests: &[Manifest]) -> GrpcServices {
+    let descriptors = manifests.iter().map(|manifest| manifest.grpc_descriptors);
+    let described = descriptors.fold(
+        Reflection::new().with(FILE_DESCRIPTOR_SET),
+        Reflection::with,
+    );
     GrpcServices::default()
         .with(Access::Probe, HealthServer::new(readiness))
         .with(Access::Open, ServerReflectionServer::new(described.clone()))

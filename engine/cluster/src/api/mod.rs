@@ -113,7 +113,10 @@ pub fn start(
     let readiness = Readiness::new(&backend, upkeep);
     let backups = Backups::new(config, upkeep);
     let etcd = etcd::start(config, &backend, &backups, (pulse, address), planted);
-    let mut grpc = etcd.add_to(health::grpc_services(readiness.clone()));
+    let mut grpc = etcd.add_to(health::grpc_services(
+        readiness.clone(),
+        upkeep.catalog.manifests,
+    ));
     parts.insert(etcd.clone());
     for begin in services.iter().filter_map(|service| service.begin) {
         begin(Begin {

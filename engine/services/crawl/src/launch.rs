@@ -13,6 +13,7 @@ pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     has_alarm: true,
     aliases: &["urlfrontier"],
+    grpc_descriptors: include_bytes!("../proto/urlfrontier.binpb"),
     ..Manifest::new(&SERVICE)
 };
 

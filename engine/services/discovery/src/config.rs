@@ -34,7 +34,11 @@ pub struct DiscoverySection {
     #[serde(deserialize_with = "units::duration")]
     pub interval: Duration,
     /// How long a node that was told no members looks for them before it gives up.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(
+        rename = "timeout",
+        alias = "patience",
+        deserialize_with = "units::duration"
+    )]
     pub patience: Duration,
 }
 

@@ -34,6 +34,7 @@ holdfast_api::export_service!(DEFINITION);
 pub const MANIFEST: Manifest = Manifest {
     aliases: &["flag", "flagd"],
     request_tasks: &["flagd-stream"],
+    grpc_descriptors: include_bytes!("../proto/flagd.binpb"),
     ..Manifest::new(&SERVICE)
 };
 

@@ -1,6 +1,9 @@
 //! flagd's gRPC services, for its official clients: evaluation (v1 and v2), and sync (v1) for those that evaluate themselves.
-//!
-//! Messages and methods are declared here, since generated ones would need flagd's own files and protoc in every build.
+
+#[allow(clippy::enum_variant_names, reason = "flagd's field names")]
+mod messages {
+    include!("../proto/flagd.rs");
+}
 
 use crate::{
     LiveFlags, LiveSet, Sets,
@@ -18,6 +21,7 @@ use holdfast_host::{
     race::{First, first},
 };
 use http::HeaderMap;
+use messages::{any_flag::Value as AnyValue, *};
 use prost::Message;
 use prost_types::{ListValue, Struct, Value as Any, value::Kind as Of};
 use serde_json::{Map, Value, json};
@@ -34,34 +38,13 @@ use tonic::{Request, Response, Status, body::Body, codegen::Service, server::Nam
 /// Most messages that wait for a slow client.
 const WAITING: usize = 4;
 
-#[derive(Clone, PartialEq, Message)]
-struct Resolve {
-    #[prost(string, tag = "1")]
-    flag_key: String,
-    #[prost(message, optional, tag = "2")]
-    context: Option<Struct>,
-}
-
-/// Replies to `Resolve…`. Those of v1 differ in nothing that is sent.
 macro_rules! resolved {
-    ($($name:ident $kind:ident $type:ty, $of:expr, $read:expr;)*) => { $(
-        #[derive(Clone, PartialEq, Message)]
-        struct $name {
-            #[prost($kind, optional, tag = "1")]
-            value: Option<$type>,
-            #[prost(string, tag = "2")]
-            reason: String,
-            #[prost(string, optional, tag = "3")]
-            variant: Option<String>,
-            #[prost(message, optional, tag = "4")]
-            metadata: Option<Struct>,
-        }
-
+    ($($name:ident, $of:expr, $read:expr;)*) => { $(
         impl Resolved for $name {
             const KIND: Kind = $of;
 
             fn new(answer: &Answer<'_>, metadata: Struct) -> Option<Self> {
-                let read: fn(&Value) -> Option<$type> = $read;
+                let read: fn(&Value) -> Option<_> = $read;
                 let value = match answer.value {
                     Some(value) => Some(read(value)?),
                     None => None,
@@ -86,88 +69,17 @@ trait Resolved: Message + Default + 'static {
 }
 
 resolved! {
-    ResolvedBoolean bool bool, Kind::Boolean, Value::as_bool;
-    ResolvedString string String, Kind::String, |value| value.as_str().map(str::to_owned);
-    ResolvedFloat double f64, Kind::Number, Value::as_f64;
-    ResolvedInt int64 i64, Kind::Number, whole;
-    ResolvedObject message Struct, Kind::Object, |value| value.as_object().map(to_struct);
+    ResolvedBoolean, Kind::Boolean, Value::as_bool;
+    ResolvedString, Kind::String, |value| value.as_str().map(str::to_owned);
+    ResolvedFloat, Kind::Number, Value::as_f64;
+    ResolvedInt, Kind::Number, whole;
+    ResolvedObject, Kind::Object, |value| value.as_object().map(to_struct);
 }
 
 fn whole(value: &Value) -> Option<i64> {
     let is_whole = |number: &f64| number.fract() == 0.0 && number.abs() < i64::MAX as f64;
     let number = value.as_f64().filter(is_whole);
     value.as_i64().or(number.map(|number| number as i64))
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ResolveAll {
-    #[prost(message, optional, tag = "1")]
-    context: Option<Struct>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ResolvedAll {
-    #[prost(btree_map = "string, message", tag = "1")]
-    flags: BTreeMap<String, AnyFlag>,
-    #[prost(message, optional, tag = "2")]
-    metadata: Option<Struct>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct AnyFlag {
-    #[prost(string, tag = "1")]
-    reason: String,
-    #[prost(string, tag = "2")]
-    variant: String,
-    #[prost(oneof = "AnyValue", tags = "3, 4, 5, 6")]
-    value: Option<AnyValue>,
-    #[prost(message, optional, tag = "7")]
-    metadata: Option<Struct>,
-}
-
-#[derive(Clone, PartialEq, prost::Oneof)]
-enum AnyValue {
-    #[prost(bool, tag = "3")]
-    Bool(bool),
-    #[prost(string, tag = "4")]
-    Text(String),
-    #[prost(double, tag = "5")]
-    Number(f64),
-    #[prost(message, tag = "6")]
-    Object(Struct),
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Nothing {}
-
-#[derive(Clone, PartialEq, Message)]
-struct Happened {
-    #[prost(string, tag = "1")]
-    kind: String,
-    #[prost(message, optional, tag = "2")]
-    data: Option<Struct>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct SyncRequest {
-    #[prost(string, tag = "1")]
-    provider_id: String,
-    #[prost(string, tag = "2")]
-    selector: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Definition {
-    #[prost(string, tag = "1")]
-    flag_configuration: String,
-    #[prost(message, optional, tag = "2")]
-    sync_context: Option<Struct>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Metadata {
-    #[prost(message, optional, tag = "2")]
-    metadata: Option<Struct>,
 }
 
 fn to_struct(members: &Map<String, Value>) -> Struct {
@@ -347,10 +259,10 @@ impl<const SERVICE: usize> Face<SERVICE> {
         let flags = set.flags.flags().filter_map(|flag| {
             let answer = set.evaluate(flag.key(), &context, self.flags.time());
             let value = match answer.value? {
-                Value::Bool(value) => AnyValue::Bool(*value),
-                Value::String(text) => AnyValue::Text(text.clone()),
-                Value::Object(members) => AnyValue::Object(to_struct(members)),
-                number => AnyValue::Number(number.as_f64()?),
+                Value::Bool(value) => AnyValue::BoolValue(*value),
+                Value::String(text) => AnyValue::StringValue(text.clone()),
+                Value::Object(members) => AnyValue::ObjectValue(to_struct(members)),
+                number => AnyValue::DoubleValue(number.as_f64()?),
             };
             let told = AnyFlag {
                 reason: answer.reason.as_str().to_owned(),

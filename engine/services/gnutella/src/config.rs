@@ -43,6 +43,7 @@ pub struct GnutellaSection {
     /// Tells others that they cannot call this node, so that they ask for a push.
     pub firewalled: bool,
     /// The folders and files that are shared from the start.
+    #[serde(alias = "directories")]
     pub folders: Vec<PathBuf>,
     /// The time between two scans of the shares.
     #[serde(deserialize_with = "units::duration")]
@@ -57,7 +58,11 @@ pub struct GnutellaSection {
     #[serde(deserialize_with = "units::bytes")]
     pub download_bytes: u64,
     /// A download fails when no source has given anything for this long.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(
+        rename = "download_timeout",
+        alias = "download_patience",
+        deserialize_with = "units::duration"
+    )]
     pub download_patience: Duration,
     /// The bytes of one range of a download. Only tests and simulations set it.
     #[serde(skip)]

@@ -13,6 +13,7 @@ pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     aliases: &["inference", "model"],
     request_tasks: &["model-shadow", "model-stream", "model-stream-request"],
+    grpc_descriptors: holdfast_inference::grpc::DESCRIPTORS,
     ..Manifest::new(&SERVICE)
 };
 

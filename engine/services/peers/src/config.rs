@@ -53,7 +53,11 @@ pub struct DhtSection {
     #[serde(deserialize_with = "units::duration")]
     pub save_interval: Duration,
     /// How long a lookup may take.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(
+        rename = "lookup_timeout",
+        alias = "patience",
+        deserialize_with = "units::duration"
+    )]
     pub patience: Duration,
 }
 

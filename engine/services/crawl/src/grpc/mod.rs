@@ -1,6 +1,8 @@
 //! URLFrontier's gRPC interface, by which StormCrawler and others use the frontier. This file has the calls that change it.
 
-mod messages;
+mod messages {
+    include!("../../proto/urlfrontier.rs");
+}
 mod reads;
 
 use crate::{
@@ -254,15 +256,15 @@ impl Frontier {
         self.set(request.crawl, request.key, setting).await
     }
 
-    async fn set_limit(&self, request: QueueNumber) -> Result<Nothing, Problem> {
+    async fn set_limit(&self, request: QueueLimit) -> Result<Nothing, Problem> {
         self.check_local(request.local)?;
-        let setting = Setting::Limit(request.number.into());
+        let setting = Setting::Limit(request.limit.into());
         self.set(request.crawl, request.key, setting).await
     }
 
-    async fn set_delay(&self, request: QueueNumber) -> Result<Nothing, Problem> {
+    async fn set_delay(&self, request: QueueDelay) -> Result<Nothing, Problem> {
         self.check_local(request.local)?;
-        let delay = in_millis(request.number);
+        let delay = in_millis(request.seconds);
         if !request.key.is_empty() {
             return self
                 .set(request.crawl, request.key, Setting::Delay(delay))

@@ -1,4 +1,7 @@
 //! The types that a field can have, in protobuf and in JSON, and the macros that declare messages.
+//!
+//! These messages are not generated from `.proto` files: one declaration also yields the JSON of etcd's gateway, and the check for
+//! unknown members, neither of which prost provides.
 
 use base64::{
     Engine,

@@ -1,12 +1,16 @@
 //! The messages of the gRPC service `inference.GRPCInferenceService`.
-//!
-//! They are declared by hand, since generated ones would need protoc in every build.
 
-mod infer;
-mod manage;
+mod messages {
+    include!("../proto/inference.rs");
+}
 
-pub use infer::*;
-pub use manage::*;
+pub use messages::{
+    infer_parameter::ParameterChoice,
+    model_repository_parameter::ParameterChoice as RepositoryChoice, *,
+};
+
+/// The encoded `FileDescriptorSet` of the service, for reflection.
+pub const DESCRIPTORS: &[u8] = include_bytes!("../proto/inference.binpb");
 
 use crate::{
     Malformed, Output, Parameter, Reply, Request, Wanted, layout,

@@ -9,6 +9,7 @@ mod lines;
 mod matching;
 mod news;
 mod orders;
+mod planted;
 mod records;
 mod restore;
 

@@ -79,6 +79,9 @@ impl Desk<'_, '_> {
     }
 
     fn learn(&mut self, it: &mut Attempt, news: &News) -> Result<(), SqlError> {
+        if self.apply_planted_bug(it, news)? {
+            return Ok(());
+        }
         match (it.status, news) {
             (
                 status,
@@ -95,20 +98,6 @@ impl Desk<'_, '_> {
                     )
                 };
                 is_open.then(text).map(|text| self.find(text)).transpose()?;
-            }
-            (Status::Settled | Status::Failed, News::Accepted)
-                if planted!(self.mutant, LatestReportWins) =>
-            {
-                self.set_status(it, Status::Accepted)
-            }
-            (Status::Returned, News::Returned(_)) if planted!(self.mutant, ReturnAgain) => {
-                self.book(
-                    &Attempt {
-                        code: format!("{}-{}", it.code, self.change.index()),
-                        ..it.clone()
-                    },
-                    Step::Return,
-                )?;
             }
             (status, _) if status < Status::Settled => self.advance(it, news)?,
             (Status::Settled, News::Credited) => it.mark(Mark::Confirmed),

@@ -1,4 +1,7 @@
 //! The tokens of JSON.
+//!
+//! `serde_json` cannot resume at a chunk boundary or after a malformed row, and rejects Python's `NaN`. It still decodes escapes and
+//! skips nested values.
 
 use serde::de::IgnoredAny;
 use std::borrow::Cow;

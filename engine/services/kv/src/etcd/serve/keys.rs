@@ -14,7 +14,6 @@ use crate::{
 use bytes::Bytes;
 use holdfast_api::ProblemKind;
 use holdfast_etcd::{Error, Message, Method, messages::*};
-use holdfast_planted::planted;
 use holdfast_replica::{Consistency, StateFiles};
 use std::sync::Arc;
 
@@ -66,7 +65,9 @@ impl Etcd {
         let is_local = op.all(&mut |step| matches!(step, Op::Range(range) if range.serializable));
         // Comparisons alone are linearizable, too.
         let has_range = !op.all(&mut |_| false);
-        let consistency = if is_local && has_range || holdfast_planted::ENABLED && self.parts.mutant == Some(bug) {
+        let consistency = if is_local && has_range
+            || holdfast_planted::ENABLED && self.parts.mutant == Some(bug)
+        {
             Consistency::Stale
         } else {
             Consistency::Linearizable
