@@ -264,7 +264,7 @@ mod tests {
 
     #[test]
     fn a_404_suggests_the_nearest_route() {
-        let router = Router::new(&[&KV]);
+        let router = Router::new(&[&KEYS]);
         let detail = |path| router.find(path).map(drop).expect_err(path).detail;
         for (path, nearest) in [
             ("/v1/kv/rnage", "/v1/kv/range"),

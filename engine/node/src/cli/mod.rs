@@ -214,6 +214,12 @@ impl Asked {
         let matches = command.try_get_matches_from_mut(&given);
         let matches = matches.unwrap_or_else(|error| error.exit());
         match operations::given(&matches, OFFERED) {
+            #[cfg(not(feature = "links"))]
+            None => Asked::Command(
+                Arguments::from_arg_matches(&matches)
+                    .unwrap_or_else(|error| error.format(&mut command).exit()),
+            ),
+            #[cfg(feature = "links")]
             None => Asked::Command(holdfast_links_cli::completed(command, &matches, given)),
             Some(Err(fault)) => {
                 let (group, verb) = matches.subcommand().expect("an operation was named");
