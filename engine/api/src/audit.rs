@@ -1,15 +1,14 @@
-//! Who changed what: a record of every change that was asked for, carried out or refused.
+//! Audit logging: records every requested change, whether it was applied or rejected.
 //!
-//! There are two records, for two questions. *What is the state made of?* A change of a service that keeps tables
-//! is written into the table `audit` by the transaction that carries it out, with who asked for it: that record is
-//! replicated, the same on every node, kept with the state, and read at `/v1/audit`. *What was asked of this node?*
-//! Everything with an effect that a client asks of any service, a change of leadership among it, carried out or
-//! refused, is told to the tracing target [`LogAudit::TARGET`] by the node that was asked; how long that is kept is
-//! the operator's affair.
+//! There are two records. The `audit` table explains the current state: each change to a table-backed service is
+//! written to it, with its actor, by the transaction that applies the change. It is replicated, identical on every
+//! node, stored with the state, and served at `/v1/audit`. The audit log shows the requests that one node received: the
+//! node logs every mutating request to any service, including leadership transfers and rejected requests, to the
+//! tracing target [`LogAudit::TARGET`]. Retention of that log is up to the operator.
 //!
-//! Changes of the key-value store are in the second record only. They come ten thousand a second, are applied in
-//! memory, and would each cost a row on every node's disk, and push everything else out of a table that is bounded.
-//! What of them is durable is the store's own history: the revisions of each key up to the last compaction.
+//! Changes to the key-value store appear only in the audit log. They arrive at ten thousand per second and are applied
+//! in memory; each would cost a row on every node's disk and evict other entries from the bounded table. Their durable
+//! record is the store's own history: the revisions of each key since the last compaction.
 
 use crate::{auth::Actor, time::rfc3339};
 use holdfast_host::UnixTime;
@@ -19,35 +18,35 @@ use std::{
     time::Duration,
 };
 
-/// One change that was asked for.
+/// An audit record of one requested change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// When, by the node's wall clock.
+    /// The time of the request, by the node's wall clock.
     pub time: UnixTime,
-    /// The name of the request, which its answer told the client.
+    /// The request id, which is also returned to the client.
     pub request: &'a str,
-    /// Who asked; [`Actor::Anonymous`] also when the key was none that is taken.
+    /// The authenticated client; [`Actor::Anonymous`] also if the API key was rejected.
     pub actor: Actor,
-    /// From where.
+    /// The client's address.
     pub remote: SocketAddr,
-    /// For what: an operation's id in the OpenAPI document.
+    /// The operation id from the OpenAPI document.
     pub operation: &'static str,
-    /// Of what: the request's path.
+    /// The request path.
     pub resource: &'a str,
-    /// How it was answered. `None` when the client went away before that: whether the change happened is not known.
+    /// The response status. `None` if the client disconnected first, in which case the outcome is unknown.
     pub status: Option<u16>,
-    /// How long it took.
+    /// The duration of the request.
     pub took: Duration,
 }
 
-/// Where records go.
+/// A sink for audit records.
 pub trait Audit: Send + Sync + 'static {
-    /// Takes a record. It is called when a request ends, however it ends, and must not wait: a sink that writes
-    /// elsewhere queues, within a bound of its own.
+    /// Records a request when it ends, whatever the outcome. Must not block: a sink that does I/O needs its own bounded
+    /// queue.
     fn record(&self, record: &Record<'_>);
 }
 
-/// Counts records, and logs them as events of the target `audit`.
+/// Counts records and logs them to the tracing target `audit`.
 #[derive(Debug, Default)]
 pub struct LogAudit {
     is_silent: bool,
@@ -55,15 +54,15 @@ pub struct LogAudit {
 }
 
 impl LogAudit {
-    /// The target of its events.
+    /// The tracing target of audit events.
     pub const TARGET: &'static str = "audit";
 
-    /// One that logs.
+    /// Creates a sink that counts and logs records.
     pub fn logging() -> LogAudit {
         LogAudit::default()
     }
 
-    /// One that only counts.
+    /// Creates a sink that only counts records.
     pub fn counting() -> LogAudit {
         LogAudit {
             is_silent: true,
@@ -71,7 +70,7 @@ impl LogAudit {
         }
     }
 
-    /// How many records there have been.
+    /// Returns the number of records so far.
     pub fn records(&self) -> u64 {
         self.records.load(Ordering::Relaxed)
     }
@@ -91,7 +90,7 @@ impl Audit for LogAudit {
             remote = %record.remote,
             operation = record.operation,
             resource = record.resource,
-            // 0 where there was no answer: a field of one type is easier to search.
+            // 0 if there was no response: a field with a single type is easier to query.
             status = record.status.unwrap_or(0),
             took_us = record.took.as_micros() as u64,
             "change"

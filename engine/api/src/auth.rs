@@ -1,22 +1,22 @@
-//! Who may ask for what: API keys and their scopes.
+//! Authentication and authorization: API keys and their scopes.
 //!
-//! A client sends its [`ApiKey`] with every request: as `Authorization: Bearer <key>` (RFC 6750) or `X-Api-Key: <key>`, as the
-//! password of `Authorization: Basic`, or as `Authorization: ApiKey <key>`, where base64 of `id:key` is taken, too.
-//! The [`Authenticator`] looks the key's id up in its [`KeyStore`]s, compares hashes, and says who asks
-//! ([`Identity`]); an operation then asks for its [`Scope`]. Keys travel as they are: between machines, over TLS.
+//! A client sends its [`ApiKey`] with every request: as `Authorization: Bearer <key>` (RFC 6750) or `X-Api-Key: <key>`,
+//! as the password of `Authorization: Basic`, or as `Authorization: ApiKey <key>`, which also accepts `id:key` in
+//! base64. The [`Authenticator`] looks up the key's id in its [`KeyStore`]s, compares hashes, and returns an
+//! [`Identity`]; the operation then checks its required [`Scope`]. Keys are sent in plain text, so use TLS between
+//! machines.
 //!
-//! There are two kinds of keys. Those that the configuration lists ([`ConfiguredKeys`]) are taken by the nodes whose
-//! configuration it is; with them a cluster can be spoken to at all, and they end with a restart without them. All others
-//! are made, listed and revoked through `/v1/keys`, kept in the replicated tables, and taken by every
-//! node. A key made so has no scope that its creator has not. It may outlive its creator: who revokes a key looks at what
-//! it made (`created_by`), too.
+//! There are two kinds of keys. Keys in the configuration ([`ConfiguredKeys`]) are accepted only by nodes with that
+//! configuration; they provide initial access to a cluster and are removed by restarting without them. All other keys
+//! are created, listed and revoked through `/v1/keys`, stored in the replicated tables, and accepted by every node.
+//! Such a key cannot have a scope that its creator lacks. It can outlive its creator, so when revoking a key, also
+//! review the keys it created (`created_by`).
 //!
-//! A revoked key is refused at once by the node that was asked to revoke it, and by every other within
-//! `auth.cache_ttl` after that node has applied the command. A watch that the
-//! key opened ends within a second of that. A node that is cut off from the others learns of nothing, but can do nothing with the
-//! key either than answer stale reads.
+//! A revoked key is rejected immediately by the node that handled the revocation, and by every other node within
+//! `auth.cache_ttl` of applying the command. A watch opened with the key ends within a further second. A partitioned
+//! node does not learn of the revocation, but it can only serve stale reads.
 //!
-//! The nodes of a cluster authenticate each other in another way: see [`PeerNetwork`](crate::PeerNetwork).
+//! Cluster nodes authenticate each other differently: see [`PeerNetwork`](crate::PeerNetwork).
 
 mod store;
 
@@ -34,26 +34,26 @@ use std::{
     },
 };
 
-/// The header that carries a key where `Authorization` is taken by something else.
+/// The header for the API key when `Authorization` is used for something else.
 pub const API_KEY_HEADER: &str = "x-api-key";
-/// The parameter that carries a key where a client can send no headers.
+/// The query parameter for the API key, for clients that cannot send headers.
 const KEY: &str = "key";
 
-/// Says who asks.
+/// Authenticates requests.
 pub struct Authenticator {
     host: Host,
-    /// Asked one after the other. `None`: nobody has to say who they are, and everybody may do everything.
+    /// The key stores, queried in order. `None` disables authentication and allows everything.
     stores: Option<Vec<Arc<dyn KeyStore>>>,
-    /// Set while a node without keys must not be open to everybody.
+    /// Set while a node without API keys must deny anonymous access.
     is_locked: Arc<AtomicBool>,
 }
 
-/// Who asks.
+/// The originator of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Actor {
-    /// Nobody said.
+    /// An unauthenticated client.
     Anonymous,
-    /// Who has this key.
+    /// The holder of this API key.
     Key(KeyId),
 }
 
@@ -66,19 +66,19 @@ impl fmt::Display for Actor {
     }
 }
 
-/// Who asks, and what they may.
+/// A client's identity and permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Who.
+    /// The originator of the request.
     pub actor: Actor,
-    /// What. `None`: everything, since nobody has to say who they are.
+    /// The key with its grants. `None` allows everything, because authentication is disabled.
     grants: Option<Arc<StoredKey>>,
-    /// Nobody has to say who they are, but the node is [locked](Authenticator::locked_by).
+    /// Whether authentication is disabled but the node is [locked](Authenticator::locked_by).
     is_locked_out: bool,
 }
 
 impl Identity {
-    /// The node itself, which may do everything.
+    /// Returns the node's own identity, which has all permissions.
     pub fn of_the_node() -> Identity {
         Identity {
             actor: Actor::Anonymous,
@@ -90,32 +90,32 @@ impl Identity {
     fn check_lock(&self, scope: Scope) -> Result<(), Problem> {
         match self.is_locked_out && scope != Scope::STATUS_READ {
             true => Err(invalid(
-                "etcd's authentication is on, so this interface needs an API key, too, and the node has none. Set auth.mode = \
-                 \"keys\" (`engine keys new` makes a key), or run `etcdctl auth disable`",
+                "etcd authentication is enabled, so this API also requires an API key, but the node has none. Set \
+                 auth.mode = \"keys\" (`engine keys new` generates a key), or run `etcdctl auth disable`",
             )),
             false => Ok(()),
         }
     }
 
-    /// Refuses (403) who was not granted `scope`.
+    /// Fails with 403 unless the client has `scope`.
     pub fn check(&self, scope: Scope) -> Result<(), Problem> {
         self.check_lock(scope)?;
         match &self.grants {
             Some(key) if !key.grants.cover(scope) => Err(insufficient(
                 scope.as_str(),
-                format!("this asks for the scope {scope}, which the key was not granted"),
+                format!("the API key lacks the required scope {scope}"),
             )),
             _ => Ok(()),
         }
     }
 
-    /// Refuses (403) a client that has `scope` for no key at all. The operation must then call
+    /// Fails with 403 unless the client has `scope` for at least some keys. The operation must then call
     /// [`check_keys`](Identity::check_keys).
     pub(crate) fn check_any_key(&self, scope: Scope) -> Result<(), Problem> {
         self.check_keys(scope, |_| true)
     }
 
-    /// Refuses (403) a client unless it has `scope` for all keys, or for a prefix that `has_all` accepts.
+    /// Fails with 403 unless the client has `scope` for all keys, or for a prefix that `has_all` accepts.
     pub fn check_keys(&self, scope: Scope, has_all: impl Fn(&[u8]) -> bool) -> Result<(), Problem> {
         let Some(key) = &self.grants else {
             return self.check_lock(scope);
@@ -129,16 +129,16 @@ impl Identity {
         }
         let prefixes = prefixes().collect::<Vec<_>>().join("`, `");
         let detail =
-            format!("the API key has the scope {scope} only for keys that begin with `{prefixes}`");
+            format!("the API key has the scope {scope} only for keys with the prefix `{prefixes}`");
         Err(insufficient(scope.as_str(), detail))
     }
 
-    /// Refuses (403) who may not do all that `grant` stands for, and so must not let others do it.
+    /// Fails with 403 unless the client holds all of `grant`, which is required to delegate it.
     pub fn check_grant(&self, grant: &Grant) -> Result<(), Problem> {
         match &self.grants {
             Some(key) if !key.grants.include(grant) => Err(insufficient(
                 grant.as_str(),
-                format!("a key cannot grant {grant}, which it was not granted itself"),
+                format!("the API key cannot grant {grant}: it does not have this scope itself"),
             )),
             _ => Ok(()),
         }
@@ -146,7 +146,7 @@ impl Identity {
 }
 
 impl Authenticator {
-    /// Lets everybody do everything.
+    /// Creates an authenticator that allows every request.
     pub fn open(host: &Host) -> Authenticator {
         Authenticator {
             host: host.clone(),
@@ -155,7 +155,7 @@ impl Authenticator {
         }
     }
 
-    /// Takes keys that one of `stores` knows.
+    /// Creates an authenticator that accepts keys from any of `stores`.
     pub fn with_stores(host: &Host, stores: Vec<Arc<dyn KeyStore>>) -> Authenticator {
         Authenticator {
             host: host.clone(),
@@ -164,7 +164,8 @@ impl Authenticator {
         }
     }
 
-    /// While `is_locked` is set, a node without keys tells only its status. etcd's users would otherwise be passed by.
+    /// Restricts a node without API keys to status requests while `is_locked` is set. Otherwise this API would bypass
+    /// etcd authentication.
     #[must_use]
     pub fn locked_by(self, is_locked: Arc<AtomicBool>) -> Authenticator {
         Authenticator { is_locked, ..self }
@@ -175,10 +176,10 @@ impl Authenticator {
         self.stores.is_some()
     }
 
-    /// Who asks, by the key among a request's headers.
+    /// Authenticates a request by the API key in its headers.
     ///
     /// # Errors
-    /// 401 when there is no key or none that is taken, 400 when there are two, 503 when a store does not answer.
+    /// 401 if the key is missing or rejected, 400 if there is more than one, 503 if a store is unavailable.
     pub async fn identify(&self, headers: &HeaderMap) -> Result<Identity, Problem> {
         let Some(stores) = &self.stores else {
             return Ok(Identity {
@@ -202,10 +203,10 @@ impl Authenticator {
                 });
             }
         }
-        Err(invalid("no such API key"))
+        Err(invalid("unknown API key"))
     }
 
-    /// Something about a key has changed by what this node did: the next request with it is judged anew.
+    /// Invalidates a cached key after this node has changed it, so that the next request looks it up again.
     pub fn forget(&self, id: KeyId) {
         for store in self.stores.iter().flatten() {
             store.forget(id);
@@ -213,9 +214,9 @@ impl Authenticator {
     }
 
     fn check_key(&self, key: &ApiKey, stored: &StoredKey) -> Result<(), Problem> {
-        // Who does not have the secret is not told whether there is a key of this id.
+        // Do not reveal whether the id exists to a client that lacks the secret.
         if !stored.hash.is_of(key) {
-            return Err(invalid("no such API key"));
+            return Err(invalid("unknown API key"));
         }
         if stored.is_revoked {
             return Err(invalid("the API key was revoked"));
@@ -229,8 +230,8 @@ impl Authenticator {
     }
 }
 
-/// Takes the API key out of the query of a GET request, and puts it into its headers. Browsers' WebSockets and event streams can
-/// send none, nor can some client libraries.
+/// Moves the API key from the query of a GET request into its headers. Browser WebSockets, event streams and some
+/// client libraries cannot send headers.
 pub fn take_from_query<B>(request: &mut Request<B>) {
     if request.method() != Method::GET {
         return;
@@ -242,7 +243,8 @@ pub fn take_from_query<B>(request: &mut Request<B>) {
     }
 }
 
-/// The target without the API key, and the header that says the same. Some routes have a parameter `key` of their own.
+/// Returns the target without the API key, and the equivalent header. Some routes have their own `key` parameter, which
+/// is preserved.
 fn without_key(uri: &Uri) -> Option<(Uri, HeaderValue)> {
     let key_in = |part: &str| {
         let (_, value) = part.split_once('=').filter(|(name, _)| *name == KEY)?;
@@ -260,7 +262,7 @@ fn without_key(uri: &Uri) -> Option<(Uri, HeaderValue)> {
     Some((uri.parse().ok()?, header))
 }
 
-/// The key that a request carries.
+/// Extracts the API key from the request headers.
 fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
     let bearer = headers
         .get_all(header::AUTHORIZATION)
@@ -274,8 +276,8 @@ fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
     let Some((is_bearer, value)) = given.next() else {
         return Err(Problem::new(
             ProblemKind::Unauthenticated,
-            "this asks for an API key: send `Authorization: Bearer <key>` or `X-Api-Key: <key>`; clients that can send no \
-             headers put it into the parameter `key` of a GET request",
+            "an API key is required: send `Authorization: Bearer <key>` or `X-Api-Key: <key>`; clients that cannot \
+             send headers can use the query parameter `key` in GET requests",
         )
         .with_header(
             header::WWW_AUTHENTICATE,
@@ -283,7 +285,7 @@ fn presented(headers: &HeaderMap) -> Result<ApiKey, Problem> {
         ));
     };
     if given.next().is_some() {
-        return Err(Problem::bad_request("give one API key, once"));
+        return Err(Problem::bad_request("more than one API key in the request; send exactly one"));
     }
     let text = value.to_str().unwrap_or("");
     match is_bearer {
@@ -297,9 +299,9 @@ fn parse(text: &str) -> Result<ApiKey, Problem> {
         .map_err(|error: MalformedKey| invalid(error.to_string()))
 }
 
-/// Reads the key in the header `Authorization`. Clients of other systems send it as a password, or in base64 behind an id.
+/// Parses the key in the `Authorization` header. Third-party clients send it as a password, or as `id:key` in base64.
 fn authorized(text: &str) -> Result<ApiKey, Problem> {
-    // Unleash's client libraries have no scheme.
+    // Unleash client libraries send the key without a scheme.
     match text.parse() {
         Err(MalformedKey::Form) => {}
         key => return key.map_err(|error: MalformedKey| invalid(error.to_string())),
@@ -315,7 +317,7 @@ fn authorized(text: &str) -> Result<ApiKey, Problem> {
         ("bearer", _) | ("apikey", None) => parse(credentials),
         ("basic" | "apikey", Some((_, key))) => parse(key),
         _ => Err(invalid(
-            "the header Authorization must be `Bearer <key>`, `ApiKey <key>`, or `Basic` with the key as the password",
+            "the Authorization header must be `Bearer <key>`, `ApiKey <key>`, or `Basic` with the key as the password",
         )),
     }
 }

@@ -15,10 +15,10 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// The result of a command of service `V`: its outcome or refusal.
+/// The result of a command of service `V`: its outcome or error.
 pub type Carried<V> = Proposed<Result<<V as Service>::Outcome, <V as Service>::Refusal>>;
 
-/// Refusals that any read of tables may answer with.
+/// The errors that any table read can return.
 pub const READ: &[ProblemKind] = &[
     ProblemKind::NoLeader,
     ProblemKind::Overloaded,
@@ -27,7 +27,7 @@ pub const READ: &[ProblemKind] = &[
     ProblemKind::TooLarge,
     ProblemKind::Internal,
 ];
-/// Refusals that any command for tables may answer with.
+/// The errors that any table command can return.
 pub const COMMAND: &[ProblemKind] = &[
     ProblemKind::NoLeader,
     ProblemKind::Overloaded,
@@ -38,18 +38,18 @@ pub const COMMAND: &[ProblemKind] = &[
     ProblemKind::Internal,
 ];
 
-/// Limits on request bodies and on long answers.
+/// Limits on request bodies and streamed responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The largest value, bytes.
+    /// The maximum size of a value, in bytes.
     pub value_bytes: u64,
-    /// The largest of the other bodies, bytes.
+    /// The maximum size of any other body, in bytes.
     pub body_bytes: u64,
-    /// The time within which a body must arrive.
+    /// The timeout for receiving a request body.
     pub body_timeout: Duration,
-    /// An answer is broken off when its client reads nothing for this long.
+    /// A response is aborted if the client reads nothing for this long.
     pub write_timeout: Duration,
-    /// The pause between heartbeats of a watch or event stream.
+    /// The heartbeat interval of watches and event streams.
     pub progress: Duration,
 }
 
@@ -57,13 +57,13 @@ pub struct Limits {
 pub struct Backend {
     /// The node's host.
     pub host: Host,
-    /// The tables that the cluster keeps.
+    /// The replicated tables.
     pub tables: TablesHandle,
     /// Checks API keys.
     pub authenticator: Authenticator,
-    /// The scopes that a key can be given.
+    /// The scopes that can be granted to a key.
     pub scopes: Vec<Scope>,
-    /// Limits on request bodies and on long answers.
+    /// Limits on request bodies and streamed responses.
     pub limits: Limits,
     /// Open watches, event streams and downloads.
     pub listeners: Listeners,
@@ -71,7 +71,7 @@ pub struct Backend {
     pub metrics: Arc<Metrics>,
     /// Logs every requested change.
     pub audit_log: LogAudit,
-    /// The error that has stopped the replica for good, if one has.
+    /// The fatal error that stopped the replica, if any.
     pub failed: watch::Receiver<Option<String>>,
 }
 
@@ -100,7 +100,7 @@ impl Backend {
         proposed.map_err(|error| self.not_carried_out(error))
     }
 
-    /// Counts a proposal. Refuses it when the replica has failed for good.
+    /// Counts a proposal, or rejects it if the replica has failed permanently.
     pub fn begin_proposal(&self) -> Result<(), Problem> {
         if let Some(failure) = self.failure() {
             return Err(Problem::new(ProblemKind::Unavailable, failure));
@@ -109,12 +109,12 @@ impl Backend {
         Ok(())
     }
 
-    /// The error that has stopped the replica for good, if one has.
+    /// Returns the fatal error that stopped the replica, if any.
     pub fn failure(&self) -> Option<String> {
         self.failed.borrow().clone()
     }
 
-    /// Turns the error of a command for the tables into a refusal.
+    /// Converts the error of a table command into a problem.
     pub fn not_carried_out(&self, error: CallError) -> Problem {
         match error {
             CallError::Request(error) => self.not_proposed(error),
@@ -122,7 +122,7 @@ impl Backend {
         }
     }
 
-    /// Turns the error of a command into a refusal: `outcome-unknown` when it may have been carried out all the same.
+    /// Converts the error of a command into a problem: `outcome-unknown` if the command may still have been applied.
     pub fn not_proposed(&self, error: RequestError) -> Problem {
         let is_unknown = matches!(
             error,
@@ -140,29 +140,29 @@ impl Backend {
 fn failed(error: &CallError) -> Problem {
     let kind = match error {
         CallError::KeyReused => ProblemKind::IdempotencyKeyReused,
-        // While the nodes of a cluster run different programs.
+        // These occur while the cluster runs mixed versions.
         CallError::Unknown | CallError::NotUpgraded => ProblemKind::Unavailable,
         CallError::Statement(_) => ProblemKind::Internal,
         CallError::Request(_) | CallError::Database(_) => ProblemKind::Unavailable,
     };
     if kind == ProblemKind::Internal {
-        tracing::error!(%error, "a command was not carried out");
+        tracing::error!(%error, "command failed");
     }
     Problem::new(kind, error.to_string())
 }
 
-/// Turns the error of a read into a refusal.
+/// Converts the error of a read into a problem.
 pub fn unread(error: RequestError) -> Problem {
     match error {
         RequestError::Rejected(Rejection::TimedOut) => Problem::new(
             ProblemKind::ReadTimeout,
-            "no quorum confirmed in time that this node's state is current",
+            "timed out waiting for a quorum to confirm that this node's state is current",
         ),
         other => refusal(other),
     }
 }
 
-/// Turns the replica's error into a refusal.
+/// Converts a replica error into a problem.
 pub fn refusal(error: RequestError) -> Problem {
     let kind = match error {
         RequestError::Rejected(
@@ -176,7 +176,7 @@ pub fn refusal(error: RequestError) -> Problem {
     Problem::new(kind, error.to_string())
 }
 
-/// State that single services need for their operations, found by its type.
+/// Per-service state for request handlers, keyed by type.
 #[derive(Default)]
 pub struct Parts(BTreeMap<TypeId, Box<dyn Any + Send + Sync>>);
 
@@ -186,7 +186,7 @@ impl Parts {
         self.0.insert(TypeId::of::<T>(), Box::new(part));
     }
 
-    /// The state of this type.
+    /// Returns the state of this type.
     pub fn get<T: Any>(&self) -> Option<&T> {
         self.0.get(&TypeId::of::<T>())?.downcast_ref()
     }
@@ -197,7 +197,7 @@ impl Parts {
         part.downcast().ok().map(|part| *part)
     }
 
-    /// The state of this type, mutable.
+    /// Returns a mutable reference to the state of this type.
     pub fn get_mut<T: Any>(&mut self) -> Option<&mut T> {
         self.0.get_mut(&TypeId::of::<T>())?.downcast_mut()
     }

@@ -1,4 +1,4 @@
-//! The parts of a node that a service uses when it starts there.
+//! The node components that a service uses at startup.
 
 use crate::{Backend, Parts, grpc::GrpcServices};
 use holdfast_replica::Gossip;
@@ -8,26 +8,26 @@ use std::{
     sync::Arc,
 };
 
-/// A node, as a service finds it when it begins there.
+/// The context in which a service starts on a node.
 pub struct Begin<'a> {
     /// The host, the tables, keys and limits.
     pub backend: &'a Arc<Backend>,
-    /// News between nodes that may get lost.
+    /// Best-effort messaging between nodes.
     pub gossip: Gossip,
-    /// The bugs that a simulator has planted.
+    /// The bugs planted by the simulator.
     pub planted: &'a Planted,
-    /// The state that operations share. A service adds its own, background tasks included: they end with the node.
+    /// State shared by request handlers. A service adds its own, including background tasks, which stop with the node.
     pub parts: &'a mut Parts,
     /// The node's gRPC services. A service adds its own.
     pub grpc: &'a mut GrpcServices,
 }
 
-/// Bugs that a simulator plants in services: at most one of each type.
+/// Bugs that the simulator plants in services, at most one of each type.
 #[derive(Clone, Default)]
 pub struct Planted(BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>);
 
 impl Planted {
-    /// The same with one more, if there is one.
+    /// Adds `mutant`, if it is `Some`.
     #[must_use]
     pub fn with<M: Any + Send + Sync>(mut self, mutant: Option<M>) -> Planted {
         if let Some(mutant) = mutant {
@@ -36,7 +36,7 @@ impl Planted {
         self
     }
 
-    /// The planted bug of this type.
+    /// Returns the planted bug of this type, if any.
     pub fn get<M: Any + Copy>(&self) -> Option<M> {
         self.0.get(&TypeId::of::<M>())?.downcast_ref().copied()
     }

@@ -11,45 +11,45 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Most bytes that are taken in of a body that nobody reads.
+/// The maximum number of bytes drained from an unread request body.
 const DRAIN_BYTES: usize = 16 << 20;
-/// How long they may take.
+/// The timeout for draining a body.
 const DRAIN_TIME: Duration = Duration::from_secs(2);
-/// Most bytes of a response that are handed over at once: a client's pace is told by how it takes them.
+/// The maximum size of a response chunk. A client's progress is measured by the chunks it reads.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// What a response carries.
+/// A response body.
 pub enum ReplyBody {
-    /// What is left of it, known beforehand; `None` once sent.
+    /// The unsent part of an in-memory body; `None` once it is all sent.
     Full(Option<Bytes>),
-    /// Pieces as they come, until the sender is dropped.
+    /// A stream of chunks that ends when the sender is dropped.
     Stream(mpsc::Receiver<Bytes>),
-    /// The same, where the client is to see, by a connection that breaks off, that it has not got everything.
+    /// A stream of chunks in which an error aborts the connection, so that the client can detect truncation.
     Fallible(mpsc::Receiver<Result<Bytes, BrokenOff>>),
-    /// The answer to a gRPC call, trailers included.
+    /// A gRPC response, including trailers.
     Grpc(tonic::body::Body),
-    /// Another body, which ends early when the future does.
+    /// A wrapped body that ends early when the future completes.
     Until(Box<ReplyBody>, BoxFuture<'static, ()>),
-    /// A WebSocket on which both sides speak, in place of a body. Only for requests that ask for one.
+    /// A bidirectional WebSocket in place of a body. Only valid for upgrade requests.
     Socket(Talk),
 }
 
-/// Speaks with a client over a WebSocket until one of them goes.
+/// A WebSocket handler, which runs until either side disconnects.
 pub type Talk = Box<dyn FnOnce(Socket) -> BoxFuture<'static, ()> + Send>;
 
-/// A response that cannot be sent to its end.
+/// The error for a response that cannot be completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the response broke off")]
+#[error("the response was aborted")]
 pub struct BrokenOff;
 
 impl ReplyBody {
-    /// A body that is known beforehand.
+    /// Creates an in-memory body.
     pub fn full(bytes: impl Into<Bytes>) -> Self {
         let bytes = bytes.into();
         ReplyBody::Full((!bytes.is_empty()).then_some(bytes))
     }
 
-    /// The same, which ends early when `end` does. What is there already stays as it is.
+    /// Makes the body end early when `end` completes. An in-memory body is unaffected.
     #[must_use]
     pub fn until(self, end: impl Future<Output = ()> + Send + 'static) -> ReplyBody {
         match self {
@@ -117,14 +117,14 @@ impl Body for ReplyBody {
 /// A request's body.
 pub struct Upload {
     body: Incoming,
-    /// The client waits to be asked for it (`Expect: 100-continue`), and has not been.
+    /// Whether the client sent `Expect: 100-continue` and is still waiting for the interim response.
     is_held_back: bool,
-    /// It did not come in time.
+    /// Whether reading the body timed out.
     is_late: bool,
 }
 
 impl Upload {
-    /// The body that came with `headers`.
+    /// Wraps the body of the request with `headers`.
     pub fn new(headers: &HeaderMap, body: Incoming) -> Self {
         let expects = headers.get(header::EXPECT);
         Upload {
@@ -135,14 +135,14 @@ impl Upload {
         }
     }
 
-    /// Reads all of it: at most `limit` bytes, which must arrive within `patience`.
+    /// Reads the whole body: at most `limit` bytes, within the timeout `patience`.
     pub async fn read(
         &mut self,
         host: &Host,
         limit: usize,
         patience: Duration,
     ) -> Result<Bytes, Problem> {
-        // The announced length is refused before a byte of it is read.
+        // Reject an excessive declared length before reading anything.
         if self.body.size_hint().lower() > limit as u64 {
             return Err(too_large(limit));
         }
@@ -155,18 +155,18 @@ impl Upload {
             Err(_) => {
                 self.is_late = true;
                 let seconds = patience.as_secs_f64();
-                let detail = format!("the body did not arrive within {seconds} s");
+                let detail = format!("timed out reading the request body after {seconds} s");
                 Err(Problem::new(ProblemKind::RequestTimeout, detail))
             }
         }
     }
 
-    /// The length that the client has announced; 0 without one.
+    /// Returns the declared content length, or 0 if there is none.
     pub fn announced(&self) -> u64 {
         self.body.size_hint().lower()
     }
 
-    /// Reads all of a body whose length is announced. Each mebibyte of it must arrive within `patience`.
+    /// Reads a whole body of declared length. The timeout `patience` applies to each mebibyte.
     pub async fn read_long(
         &mut self,
         host: &Host,
@@ -193,8 +193,8 @@ impl Upload {
         Ok(all.into())
     }
 
-    /// The next piece of it, which must come within `patience`; `None` at the end. What all pieces together may be is
-    /// for the caller to bound; `limit` is what an announced length is refused above.
+    /// Reads the next chunk within the timeout `patience`; returns `None` at the end. `limit` applies only to the
+    /// declared length: the caller must bound the total size.
     pub async fn piece(
         &mut self,
         host: &Host,
@@ -208,7 +208,7 @@ impl Upload {
         loop {
             let Ok(frame) = host.timeout(patience, self.body.frame()).await else {
                 self.is_late = true;
-                let detail = "the body does not arrive as fast as it must";
+                let detail = "the request body is arriving too slowly";
                 return Err(Problem::new(ProblemKind::RequestTimeout, detail));
             };
             match frame {
@@ -226,8 +226,8 @@ impl Upload {
         }
     }
 
-    /// Takes in what the client still sends, within bounds, before it is answered. To close a connection on which bytes
-    /// arrive is to reset it, and a client that is still sending would never see why it was refused.
+    /// Discards the rest of the body, within limits, before the response is sent. Closing a connection with incoming
+    /// data resets it, and a client that is still sending would never see the error.
     pub async fn drain(mut self, host: &Host) {
         if self.is_held_back || self.is_late || self.body.is_end_stream() {
             return;
@@ -242,7 +242,7 @@ impl Upload {
                 }
             }
         };
-        // Whoever is slower than that is answered all the same.
+        // A slower client still gets the response.
         let _ = host.timeout(DRAIN_TIME, drained).await;
     }
 }

@@ -36,7 +36,7 @@ impl Call<'_> {
         self.body.read(&self.backend.host, limit, patience).await
     }
 
-    /// The actor and operation for the audit log, and the idempotency key by which a retry is recognised.
+    /// Returns the actor and operation for the audit log, and the idempotency key that identifies retries.
     ///
     /// # Errors
     /// 400 when the `Idempotency-Key` is malformed.
@@ -55,7 +55,7 @@ impl Call<'_> {
         })
     }
 
-    /// Adds the `Link` to the next page, if there is one.
+    /// Adds a `Link` header for the next page, if there is one.
     pub fn paged(
         &self,
         mut response: Response<ReplyBody>,
@@ -72,11 +72,11 @@ impl Call<'_> {
 /// Decodes a JSON object.
 ///
 /// # Errors
-/// 400 when it is not a JSON object, or has other members than `T`.
+/// 400 if the body is not a JSON object, or its fields do not match `T`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
-    // Some editors begin a file with the mark of its encoding.
+    // Some editors start a file with a byte order mark.
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    // The decoder would take an array for an object, its elements in the order of the members.
+    // serde would accept an array for a struct, matching elements to fields by position.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(Problem::bad_request("the body must be a JSON object"));
     }
@@ -93,28 +93,28 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     ended.map_err(|(place, error)| unexpected(bytes, &place, &error))
 }
 
-/// The refusal of a body that could not be decoded at `place`.
+/// Returns the problem for a body that failed to decode at the path `place`.
 fn unexpected(bytes: &[u8], place: &str, error: &serde_json::Error) -> Problem {
     let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
     let told = in_words_of_json(&error.to_string(), is_json);
-    // In a list, the column alone does not tell which of many it is.
+    // Inside an array, the column alone does not identify the element.
     let place = match place.contains('[') {
         true => format!("{place}: "),
         false => String::new(),
     };
     Problem::bad_request(format!(
-        "the body is not the JSON expected here: {place}{told}"
+        "invalid JSON body: {place}{told}"
     ))
 }
 
-/// Rewrites serde's message in the words of JSON, without names of Rust types.
+/// Rewrites a serde error in JSON terms, without Rust type names.
 pub(crate) fn in_words_of_json(told: &str, is_json: bool) -> String {
     // An object for an enum must have exactly one member, the variant's name.
     if is_json && let Some(place) = told.strip_prefix("expected value") {
-        return format!("an object must have one member that says what it is{place}");
+        return format!("expected an object with exactly one field that names its type{place}");
     }
     if let Some((_, place)) = told.split_once(" found in flattened data") {
-        return format!("a member is missing that says what is compared with{place}");
+        return format!("missing the field with the value to compare against{place}");
     }
     let mut words = told.split(' ').map(str::to_owned).collect::<Vec<_>>();
     for at in 1..words.len() {
@@ -135,19 +135,19 @@ pub(crate) fn in_words_of_json(told: &str, is_json: bool) -> String {
     words.join(" ")
 }
 
-/// A JSON response.
+/// Serializes `body` into a JSON response.
 pub fn json_reply(body: &impl Serialize) -> Response<ReplyBody> {
     json_response(serde_json::to_vec(body).expect("replies encode"))
 }
 
-/// A response with bytes that are JSON already.
+/// Creates a response from already serialized JSON.
 pub fn json_response(bytes: impl Into<Bytes>) -> Response<ReplyBody> {
     let mut response = Response::new(ReplyBody::full(bytes));
     response.headers_mut().insert(header::CONTENT_TYPE, JSON);
     response
 }
 
-/// Marks a response as that of an earlier request with the same `Idempotency-Key`.
+/// Marks a response as a replay of an earlier request with the same `Idempotency-Key`.
 pub fn note_replay(response: &mut Response<ReplyBody>, is_replayed: bool) {
     if is_replayed {
         let name = HeaderName::from_static(REPLAYED_HEADER);
@@ -156,7 +156,7 @@ pub fn note_replay(response: &mut Response<ReplyBody>, is_replayed: bool) {
     }
 }
 
-/// Cuts a page to its limit. Returns the cursor of the next page, if there is one.
+/// Truncates a page to `limit`. Returns the cursor of the next page, if there is one.
 pub fn cut<T, P: Position>(
     items: &mut Vec<T>,
     limit: usize,
@@ -168,7 +168,7 @@ pub fn cut<T, P: Position>(
     Some(position(last).to_cursor())
 }
 
-/// The parameter `consistency` of a query.
+/// Parses the `consistency` query parameter.
 ///
 /// # Errors
 /// 400 when it is neither `linearizable` nor `stale`.
@@ -215,7 +215,7 @@ mod tests {
             ),
             (
                 r#"{"steps": [{}]}"#,
-                "an object must have one member that says what it is at line 1",
+                "expected an object with exactly one field that names its type at line 1",
             ),
             (r#"{"steps": [{"put": 3}]}"#, "expected an object at line 1"),
             (

@@ -1,22 +1,22 @@
-//! Conditional requests (RFC 9110, §13): entity tags, and what `If-Match` and `If-None-Match` make of them.
+//! Conditional requests (RFC 9110, §13): entity tags, `If-Match` and `If-None-Match`.
 
 use crate::{Problem, ProblemKind};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 
-/// Most tags in one condition.
+/// The maximum number of tags in one condition.
 const MAX_TAGS: usize = 32;
 
 /// An entity tag (RFC 9110, §8.8.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntityTag {
-    /// It only says that two representations mean the same, not that they are the same.
+    /// Whether the tag is weak, meaning that it indicates only semantic equivalence.
     pub is_weak: bool,
-    /// What stands between the quotes: visible ASCII without quotes, and bytes above it.
+    /// The text between the quotes: visible ASCII other than quotes, and non-ASCII bytes.
     pub opaque: Vec<u8>,
 }
 
 impl EntityTag {
-    /// The strong tag of a version that has a number.
+    /// Returns the strong tag for a version number.
     pub fn of_version(version: u64) -> EntityTag {
         EntityTag {
             is_weak: false,
@@ -24,62 +24,62 @@ impl EntityTag {
         }
     }
 
-    /// The version whose strong tag it is; `None` when it is no tag of ours.
+    /// Returns the version number, or `None` if this is not the strong tag of a version.
     pub fn version(&self) -> Option<u64> {
         let text = std::str::from_utf8(&self.opaque).ok()?;
         let version = text.parse().ok()?;
         (!self.is_weak && *self == EntityTag::of_version(version)).then_some(version)
     }
 
-    /// As a header's value.
+    /// Returns the tag as a header value.
     pub fn to_value(&self) -> HeaderValue {
         let weak: &[u8] = if self.is_weak { b"W/" } else { b"" };
         let bytes = [weak, b"\"", &self.opaque, b"\""].concat();
         HeaderValue::from_bytes(&bytes).expect("what is in a tag may stand in a header")
     }
 
-    /// Whether both stand for the same bytes (§8.8.3.2).
+    /// Whether the tags match by strong comparison (§8.8.3.2).
     fn is_strongly(&self, other: &EntityTag) -> bool {
         !self.is_weak && self == other
     }
 
-    /// Whether both stand for the same meaning.
+    /// Whether the tags match by weak comparison.
     fn is_weakly(&self, other: &EntityTag) -> bool {
         self.opaque == other.opaque
     }
 }
 
-/// Which representations a condition names.
+/// The representations that a condition matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Tags {
-    /// `*`: whichever there is.
+    /// `*`: any current representation.
     Any,
-    /// One of these.
+    /// Any of these tags.
     These(Vec<EntityTag>),
 }
 
-/// What a request asks to hold before it is carried out.
+/// The preconditions of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conditions {
-    /// `If-Match`: what is there is one of these.
+    /// `If-Match`: the current representation must match one of these.
     pub if_match: Option<Tags>,
-    /// `If-None-Match`: what is there is none of these.
+    /// `If-None-Match`: the current representation must match none of these.
     pub if_none_match: Option<Tags>,
 }
 
-/// What becomes of a request with [`Conditions`].
+/// The result of evaluating [`Conditions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is carried out.
+    /// The request proceeds.
     Proceed,
-    /// The client has what it would be sent: 304 to a read.
+    /// The client's copy is current: a read returns 304.
     NotModified,
-    /// It is refused: 412.
+    /// A precondition failed: 412.
     Failed,
 }
 
 impl Conditions {
-    /// Reads a request's headers.
+    /// Parses the preconditions in a request's headers.
     ///
     /// # Errors
     /// 400 when a header is neither `*` nor a list of tags, or a list is too long.
@@ -90,18 +90,18 @@ impl Conditions {
         })
     }
 
-    /// Refuses (428) what would overwrite something without saying what it expects to be there.
+    /// Fails with 428 unless the request has `If-Match`, to prevent blind overwrites.
     pub fn require_match(&self) -> Result<(), Problem> {
         match self.if_match {
             Some(_) => Ok(()),
             None => Err(Problem::new(
                 ProblemKind::PreconditionRequired,
-                "say with If-Match which version is meant to be changed: the ETag that was read, or * for any",
+                "the If-Match header is required: send the ETag of the version to change, or * for any version",
             )),
         }
     }
 
-    /// What becomes of a read, or of a change of something that is locked meanwhile, when `current` is there (§13.2.2).
+    /// Evaluates the conditions against `current` (§13.2.2), for a read or for a change to a locked resource.
     pub fn judge(&self, current: Option<&EntityTag>) -> Verdict {
         let names = |tags: &Tags, same: fn(&EntityTag, &EntityTag) -> bool| match (tags, current) {
             (_, None) => false,
@@ -125,7 +125,7 @@ fn tags(headers: &HeaderMap, name: HeaderName) -> Result<Option<Tags>, Problem> 
     if values.is_empty() {
         return Ok(None);
     }
-    // Lines of one header are one list (§5.3).
+    // Repeated header lines form one list (§5.3).
     let text = values.join(&b","[..]);
     if text.trim_ascii() == b"*" {
         return Ok(Some(Tags::Any));
@@ -137,7 +137,7 @@ fn tags(headers: &HeaderMap, name: HeaderName) -> Result<Option<Tags>, Problem> 
             "If-None-Match"
         };
         Problem::bad_request(format!(
-            "the header {header} must be `*` or at most {MAX_TAGS} ETags such as \"12\", with commas between them"
+            "the header {header} must be `*` or a comma-separated list of at most {MAX_TAGS} ETags such as \"12\""
         ))
     };
     let tags = list(&text).filter(|tags| !tags.is_empty());
@@ -145,7 +145,7 @@ fn tags(headers: &HeaderMap, name: HeaderName) -> Result<Option<Tags>, Problem> 
         .ok_or_else(malformed)
 }
 
-/// Tags with commas between them; elements may be empty (§5.6.1.2).
+/// Parses a comma-separated list of tags. Elements may be empty (§5.6.1.2).
 fn list(mut text: &[u8]) -> Option<Vec<EntityTag>> {
     let mut tags = Vec::new();
     loop {

@@ -1,19 +1,19 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How much a read asks for; in URLs `linearizable` or `stale`.
+/// The consistency level of a read: `linearizable` or `stale` in URLs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Consistency {
-    /// Sees every write that was acknowledged before the read began, through whichever node.
+    /// Sees every write that any node acknowledged before the read began.
     #[default]
     Linearizable,
-    /// Sees some earlier state: that of the node asked. Fast, and available without a leader.
+    /// Sees the local state of the node, which may be out of date. Fast, and available without a leader.
     Stale,
 }
 
 impl Consistency {
-    /// As it stands in URLs.
+    /// Returns the name used in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
             Consistency::Linearizable => "linearizable",

@@ -3,39 +3,39 @@ use holdfast_replica::{DiskHandle, Rejection, RequestError};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The longest time that a request waits while the group starts.
+/// The maximum time that a request waits for the group to start.
 const STARTING: Duration = Duration::from_secs(5);
 
-/// Reaches a node's replica of a group whose state is on the disk, also while it starts. Clones reach the same one.
+/// A handle to the local replica of a disk-backed Raft group, usable while the group starts. Clones share the replica.
 #[derive(Clone)]
 pub struct DiskGroup(watch::Receiver<Option<Result<DiskHandle, String>>>);
 
 impl DiskGroup {
-    /// `begun` becomes the replica's handle once the group has begun, or the reason why it cannot be used.
+    /// Creates a handle. `begun` receives the replica once the group has started, or the error that makes it unusable.
     pub fn new(begun: watch::Receiver<Option<Result<DiskHandle, String>>>) -> Self {
         DiskGroup(begun)
     }
 
-    /// The reason why the group cannot be used, if there is one.
+    /// Returns the error that makes the group unusable, if any.
     pub fn fault(&self) -> Option<String> {
         self.0.borrow().clone()?.err()
     }
 
-    /// The replica, if the group has begun. It may have no leader.
+    /// Returns the replica if the group has started. It may have no leader.
     pub fn begun(&self) -> Option<DiskHandle> {
         self.0.borrow().clone()?.ok()
     }
 
-    /// Waits until the group has begun. Returns `None` if it cannot be used.
+    /// Waits until the group has started. Returns `None` if it is unusable.
     pub async fn started(&self) -> Option<DiskHandle> {
         self.0.clone().wait_for(Option::is_some).await.ok()?;
         self.begun()
     }
 
-    /// Waits until the group has begun and has a leader.
+    /// Waits until the group has started and has a leader.
     ///
     /// # Errors
-    /// [`Rejection::NoLeader`] if that takes too long, [`RequestError::Stopped`] if the group cannot be used.
+    /// [`Rejection::NoLeader`] on timeout, [`RequestError::Stopped`] if the group is unusable.
     pub async fn replica(&self, host: &Host) -> Result<DiskHandle, RequestError> {
         let mut begun = self.0.clone();
         let begun = host.timeout(STARTING, async {

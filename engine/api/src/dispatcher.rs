@@ -20,24 +20,24 @@ use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
 
-/// Answers requests by the route table: checks origin, rate limit, key and scope, runs the operation, and records changes
-/// in the audit log.
+/// Dispatches requests by the route table: checks origin, rate limit, key and scope, runs the operation, and records
+/// changes in the audit log.
 pub struct Dispatcher {
     /// The parts of the node that all operations use.
     pub backend: Arc<Backend>,
-    /// State of single services.
+    /// Per-service state.
     pub parts: Parts,
     /// Finds the operation for a path.
     pub router: Router,
     /// The gRPC services.
     pub grpc: GrpcServices,
-    /// The sites whose pages may call the node.
+    /// The origins allowed to call the node from a browser.
     pub origins: Origins,
     /// The rate limit, if there is one.
     pub rate: Option<RateLimiter>,
-    /// A second recipient of audit records, beside the log.
+    /// An additional sink for audit records, besides the log.
     pub audit: Option<Arc<dyn Audit>>,
-    /// Makes request ids.
+    /// Generates request ids.
     pub request_ids: RequestIds,
 }
 
@@ -72,11 +72,11 @@ impl Dispatcher {
         };
         let answer = self.isolate((operation.run)(call)).await?;
         if let Err(problem) = &answer {
-            // A mistake of the program is one on any route, and no reason to stop.
+            // Any route may return an internal error, which must not trip this assertion.
             debug_assert!(
                 problem.kind == ProblemKind::Internal
                     || operation.refusals().any(|kind| kind == problem.kind),
-                "{} is not said to refuse with {}",
+                "{} does not declare the error {}",
                 operation.id,
                 problem.kind.slug()
             );
@@ -84,7 +84,7 @@ impl Dispatcher {
         answer
     }
 
-    /// Carries out a gRPC call.
+    /// Handles a gRPC call.
     async fn call(
         &self,
         body: Incoming,
@@ -93,11 +93,11 @@ impl Dispatcher {
         let head = witness.head;
         self.origins.check(head)?;
         if head.version != Version::HTTP_2 {
-            return Err(Problem::bad_request("gRPC needs HTTP/2"));
+            return Err(Problem::bad_request("gRPC requires HTTP/2"));
         }
         let found = self.grpc.find(head.uri.path())?;
         let identity = self.admit(found.access, witness).await?;
-        // Its handler is not told who calls, and so cannot keep to a prefix.
+        // The handler does not receive the caller's identity, so it cannot enforce a key prefix.
         if let (Some(identity), Access::Scope(scope)) = (identity, found.access) {
             identity.check(scope)?;
         }
@@ -106,7 +106,7 @@ impl Dispatcher {
             .await
     }
 
-    /// Passes a gRPC call on to a service that identifies its clients by itself.
+    /// Forwards a gRPC call to a service that does its own authentication.
     async fn pass_on(
         &self,
         handler: &dyn Handler,
@@ -122,7 +122,8 @@ impl Dispatcher {
         self.isolate(handler.handle(request, remote)).await
     }
 
-    /// Runs a handler. A panic fails only this request; its message may hold other clients' data, so only the log has it.
+    /// Runs a handler. A panic fails only this request. The panic message may contain other clients' data, so it is
+    /// only logged.
     async fn isolate<F: Future + Unpin>(&self, handler: F) -> Result<F::Output, Problem> {
         self.backend.host.isolate(handler).await.map_err(|_| {
             let detail = "the request handler panicked: see the node's log. A change may or may not have been applied";
@@ -130,7 +131,7 @@ impl Dispatcher {
         })
     }
 
-    /// Checks the rate limit, then the key, then the scope. A client that has a key is counted by it, others by their
+    /// Checks the rate limit, then the key, then the scope. Authenticated clients are rate-limited by key, others by
     /// address.
     async fn admit(
         &self,
@@ -233,7 +234,7 @@ impl Handler for Dispatcher {
             }
             headers.insert(REQUEST_ID, witness.request.clone());
             if self.backend.listeners.are_closing() && head.version <= Version::HTTP_11 {
-                // The node stops: the next request is one for another.
+                // The node is shutting down, so the client should send its next request to another node.
                 headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
             self.origins.allow(&head, headers);
@@ -244,10 +245,10 @@ impl Handler for Dispatcher {
     }
 }
 
-/// How often the key of an open stream is looked at again.
+/// The interval at which the API key of an open stream is revalidated.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Completes when the key among these headers is not taken any more.
+/// Completes when the API key in these headers is no longer valid.
 async fn refused(backend: Arc<Backend>, headers: HeaderMap) {
     loop {
         backend.host.sleep(LOOK).await;
@@ -259,8 +260,8 @@ async fn refused(backend: Arc<Backend>, headers: HeaderMap) {
     }
 }
 
-/// A request in progress. Writes the audit record of a change when it is dropped, so also when the client has gone and
-/// the request's future was dropped.
+/// An in-flight request. Writes the audit record of a change on drop, which also covers requests cancelled by a client
+/// disconnect.
 struct Witness<'a> {
     dispatcher: &'a Dispatcher,
     head: &'a request::Parts,
@@ -296,7 +297,7 @@ impl Drop for Witness<'_> {
     }
 }
 
-/// Answers a HEAD request: what the body's length would be, and no body. HTTP/1 would leave it out by itself, HTTP/2
+/// Replaces the body of a HEAD response with its `Content-Length`. HTTP/1 would omit the body automatically, but HTTP/2
 /// would not.
 fn leave_body_out(response: &mut Response<ReplyBody>) {
     let body = std::mem::replace(response.body_mut(), ReplyBody::Full(None));

@@ -1,4 +1,4 @@
-//! Server-sent events (WHATWG HTML, §9.2): progress that a client is told of as it happens.
+//! Server-sent events (WHATWG HTML, §9.2), for streaming progress to a client.
 
 use crate::{Problem, ReplyBody};
 use bytes::Bytes;
@@ -10,24 +10,24 @@ use http::{HeaderMap, HeaderValue, Response, header};
 use std::{borrow::Cow, future::Future, pin::pin, str::FromStr, time::Duration};
 use tokio::sync::mpsc;
 
-/// Where a client that lost its stream goes on.
+/// The header with which a reconnecting client resumes a stream.
 pub const LAST_EVENT_ID_HEADER: &str = "last-event-id";
-/// The media type of a stream.
+/// The media type of an event stream.
 pub const EVENT_STREAM: HeaderValue = HeaderValue::from_static("text/event-stream");
 
-/// A comment, which says that the node is there.
+/// An empty comment, used as a heartbeat.
 pub const SIGN_OF_LIFE: Bytes = Bytes::from_static(b":\n\n");
 
 /// One event, written by [`Event::write`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Event<'a> {
-    /// What kind it is; a `message` when nothing is said. On one line.
+    /// The event type, `message` by default. Must be a single line.
     pub name: Option<&'a str>,
-    /// Where a client that loses the stream after this event goes on. On one line.
+    /// The position from which a client resumes after this event. Must be a single line.
     pub id: Option<&'a str>,
-    /// How long a client waits before it comes back after losing the stream, from now on.
+    /// Sets the client's reconnection delay.
     pub retry: Option<Duration>,
-    /// What happened.
+    /// The payload.
     pub data: &'a str,
 }
 
@@ -35,7 +35,7 @@ impl Event<'_> {
     /// Appends the event.
     ///
     /// # Panics
-    /// When a name or an id has a line break, or an id a NUL: a client would take the rest for something else.
+    /// Panics if the name or id contains a line break or NUL, which a client would misparse.
     pub fn write(&self, out: &mut Vec<u8>) {
         for (field, value) in [("event", self.name), ("id", self.id)] {
             let Some(value) = value else { continue };
@@ -45,7 +45,7 @@ impl Event<'_> {
         if let Some(retry) = self.retry {
             write_field("retry", &retry.as_millis().to_string(), out);
         }
-        // A line break ends a field, whichever of the three it is.
+        // CR, LF and CRLF all terminate a field.
         let data = match self.data.contains('\r') {
             true => Cow::Owned(self.data.replace("\r\n", "\n").replace('\r', "\n")),
             false => Cow::Borrowed(self.data),
@@ -64,45 +64,44 @@ fn write_field(name: &str, value: &str, out: &mut Vec<u8>) {
     out.push(b'\n');
 }
 
-/// Whether a client asks for events rather than for something else.
+/// Whether the `Accept` header asks for an event stream.
 pub fn wants_events(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(header::ACCEPT).iter();
     let mut texts = accepted.filter_map(|value| value.to_str().ok());
     texts.any(|text| text.contains("text/event-stream"))
 }
 
-/// The id of the last event that a client saw, if it says so.
+/// Parses the `Last-Event-ID` header, if present.
 ///
 /// # Errors
-/// 400 when it is no id of this stream.
+/// 400 if it is not a valid id for this stream.
 pub fn last_event_id<T: FromStr>(headers: &HeaderMap) -> Result<Option<T>, Problem> {
     let Some(last) = headers.get(LAST_EVENT_ID_HEADER) else {
         return Ok(None);
     };
     let last = last.to_str().ok().and_then(|text| text.parse().ok());
     last.map(Some).ok_or_else(|| {
-        Problem::bad_request("the header Last-Event-ID must be the id of an event of this stream")
+        Problem::bad_request("invalid Last-Event-ID header: expected the id of an event from this stream")
     })
 }
 
-/// The client went away, or takes nothing any more.
+/// The error for a client that disconnected or stopped reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the client has gone")]
+#[error("the client disconnected")]
 pub struct Gone;
 
-/// How an event stream behaves.
+/// The options of an event stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamOptions {
-    /// A comment is sent when nothing was for so long: a sign of life, for the client and for what is in between.
+    /// The idle time after which a comment is sent as a keep-alive for the client and proxies.
     pub heartbeat: Duration,
-    /// How long the client may take nothing before it has gone.
+    /// The write timeout, after which a client that is not reading counts as disconnected.
     pub patience: Duration,
-    /// Most pieces that wait for a slow client.
+    /// The maximum number of chunks buffered for a slow client.
     pub waiting: usize,
 }
 
-/// Opens an event stream. Returns where its pieces go, of which so many may wait for a slow client, and the response that carries
-/// them.
+/// Opens an event stream. Returns a sender that buffers up to `waiting` chunks, and the response.
 pub fn open(waiting: usize) -> (mpsc::Sender<Bytes>, Response<ReplyBody>) {
     let (pieces, body) = mpsc::channel(waiting.max(1));
     let mut response = Response::new(ReplyBody::Stream(body));
@@ -121,7 +120,7 @@ pub struct EventSender {
 }
 
 impl EventSender {
-    /// A stream, and the response that carries it.
+    /// Creates a stream and its response.
     pub fn new(host: &Host, options: StreamOptions) -> (EventSender, Response<ReplyBody>) {
         let (pieces, response) = open(options.waiting);
         let sender = EventSender {
@@ -133,20 +132,20 @@ impl EventSender {
         (sender, response)
     }
 
-    /// Sends an event, as soon as the client has room for it.
+    /// Sends an event, waiting for buffer space if necessary.
     ///
     /// # Errors
-    /// [`Gone`] when it has none for too long, or has gone.
+    /// [`Gone`] if the write times out or the client has disconnected.
     pub async fn send(&mut self, event: Event<'_>) -> Result<(), Gone> {
         let mut bytes = Vec::new();
         event.write(&mut bytes);
         self.send_bytes(bytes.into()).await
     }
 
-    /// Waits for `what`, and gives signs of life meanwhile.
+    /// Awaits `what`, sending heartbeats in the meantime.
     ///
     /// # Errors
-    /// [`Gone`] when the client goes before that; `what` is dropped.
+    /// [`Gone`] if the client disconnects first; `what` is dropped.
     pub async fn wait_for<F: Future>(&mut self, what: F) -> Result<F::Output, Gone> {
         let mut what = pin!(what);
         loop {

@@ -1,7 +1,7 @@
 //! gRPC on the client port: routing, keys and scopes, deadlines.
 //!
-//! A service made by tonic is added to [`GrpcServices`] with the scope that it asks for. Calls pass the same checks as those of
-//! the HTTP interface; what is refused gets gRPC's own status.
+//! A tonic service is added to [`GrpcServices`] with its required scope. Calls pass the same checks as HTTP requests,
+//! and rejections are returned as gRPC statuses.
 
 mod methods;
 mod reflection;
@@ -25,7 +25,7 @@ pub struct GrpcServices(
     BTreeMap<&'static str, Arc<dyn Handler>>,
 );
 
-/// A service that was found, with the access that it asks for.
+/// A matched service and the access that it requires.
 pub(crate) struct Found<'a> {
     pub access: Access,
     run: &'a Run,
@@ -55,8 +55,8 @@ impl GrpcServices {
         self
     }
 
-    /// Adds a service whose calls a function answers, with [`unary`], [`stream`] or [`duplex`]. A name such as
-    /// `Service/Method` gives one method an access of its own.
+    /// Adds a service implemented by a function that uses [`unary`], [`stream`] or [`duplex`]. A name of the form
+    /// `Service/Method` sets the access for a single method.
     #[must_use]
     pub fn with_calls(
         mut self,
@@ -68,8 +68,8 @@ impl GrpcServices {
         self
     }
 
-    /// Adds a service that has its own way to identify clients. The dispatcher checks only the origin and the rate limit; the
-    /// handler checks keys, keeps deadlines and writes the audit log.
+    /// Adds a service that does its own authentication. The dispatcher checks only the origin and the rate limit; the
+    /// handler checks keys, enforces deadlines and writes the audit log.
     #[must_use]
     pub fn with_handler(mut self, name: &'static str, handler: Arc<dyn Handler>) -> Self {
         self.1.insert(name, handler);
@@ -85,7 +85,7 @@ impl GrpcServices {
     /// Finds the service of a call.
     ///
     /// # Errors
-    /// When there is none of this name.
+    /// Fails if no service has this name.
     pub(crate) fn find(&self, path: &str) -> Result<Found<'_>, Problem> {
         let name = path.split('/').nth(1).unwrap_or_default();
         let own = self.0.get(path.trim_start_matches('/'));
@@ -103,7 +103,7 @@ impl GrpcServices {
                     .copied()
                     .filter(|name| !name.contains('/'))
                     .collect();
-                let detail = format!("no gRPC service `{name}`; there are {}", known.join(", "));
+                let detail = format!("gRPC service `{name}` not found (available: {})", known.join(", "));
                 Problem::new(ProblemKind::UnknownRoute, detail)
             })
     }
@@ -116,21 +116,21 @@ pub fn is_call(headers: &HeaderMap) -> bool {
 }
 
 impl Found<'_> {
-    /// Carries out a call, within the time that its client gives it.
+    /// Runs a call, enforcing the client's deadline.
     pub async fn call(&self, host: &Host, request: Request<Incoming>) -> Response<ReplyBody> {
         let deadline = timeout(request.headers());
         let answer = (self.run)(request.map(Body::new));
         let response = match deadline {
             None => answer.await,
             Some(time) => host.timeout(time, answer).await.unwrap_or_else(|_| {
-                Status::new(Code::DeadlineExceeded, "the deadline has passed").into_http()
+                Status::new(Code::DeadlineExceeded, "deadline exceeded").into_http()
             }),
         };
         response.map(ReplyBody::Grpc)
     }
 }
 
-/// The header `grpc-timeout`: up to eight digits and a unit.
+/// Parses the `grpc-timeout` header: up to eight digits and a unit.
 pub fn timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
@@ -146,12 +146,12 @@ pub fn timeout(headers: &HeaderMap) -> Option<Duration> {
     })
 }
 
-/// Turns a refusal into gRPC's form: status 200, and the code in a header.
+/// Converts a problem into a gRPC response: HTTP status 200, with the gRPC code in a header.
 pub(crate) fn refused(problem: &Problem) -> Response<ReplyBody> {
     status(problem).into_http().map(ReplyBody::Grpc)
 }
 
-/// Returns the gRPC status for a refusal.
+/// Returns the gRPC status for a problem.
 pub fn status(problem: &Problem) -> Status {
     use ProblemKind as P;
     let code = match problem.kind {

@@ -1,9 +1,9 @@
-//! Retries that are recognised: the `Idempotency-Key` header (draft-ietf-httpapi-idempotency-key-header-06).
+//! Idempotent retries with the `Idempotency-Key` header (draft-ietf-httpapi-idempotency-key-header-06).
 //!
-//! A client that does not know what became of a request asks again with the same key. What is decided here is pure:
-//! [`admit`] says from what was remembered whether the request is carried out, answered as before, or refused. What is
-//! remembered is kept by the service, in the same transaction as the change itself, under the actor and the key: two
-//! clients may choose the same.
+//! A client that does not know the outcome of a request retries it with the same key. This module is pure: given the
+//! stored record, [`admit`] decides whether to execute the request, replay its response, or reject it. The service
+//! stores the record in the same transaction as the change, keyed by actor and idempotency key, because two clients may
+//! choose the same key.
 
 use crate::{Problem, ProblemKind};
 use http::{HeaderMap, Method};
@@ -12,21 +12,21 @@ use serde::{Deserialize, Serialize};
 
 /// The header's name.
 pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
-/// On an answer that was given before: the request had been carried out under its key.
+/// The header that marks a replayed response to a request already executed with this key.
 pub const REPLAYED_HEADER: &str = "idempotent-replayed";
-/// Longest key.
+/// The maximum key length.
 const MAX_LETTERS: usize = 255;
 
-/// What a client calls a request, so that it can be repeated.
+/// A client-chosen request identifier that makes retries safe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IdempotencyKey(String);
 
 impl IdempotencyKey {
-    /// The key among a request's headers, if there is one: a string of structured fields (RFC 9651, §3.3.3). Without
-    /// quotes it is taken too, as many clients send it.
+    /// Parses the key from a request's headers, if present. It is a structured-field string (RFC 9651, §3.3.3); an
+    /// unquoted value is also accepted, because many clients send one.
     ///
     /// # Errors
-    /// 400 when there are two, or it is empty, too long or malformed.
+    /// 400 if the header is repeated, empty, too long or malformed.
     pub fn of(headers: &HeaderMap) -> Result<Option<IdempotencyKey>, Problem> {
         let mut values = headers.get_all(IDEMPOTENCY_KEY_HEADER).iter();
         let Some(value) = values.next() else {
@@ -36,23 +36,23 @@ impl IdempotencyKey {
         match parsed.filter(|_| values.next().is_none()) {
             Some(key) => Ok(Some(IdempotencyKey(key))),
             None => Err(Problem::bad_request(format!(
-                "the header Idempotency-Key must be one string of 1 to {MAX_LETTERS} printable ASCII characters in \
-                 quotes, such as \"8e03978e-40d5-43dd-bc93-6894a57f9324\""
+                "the Idempotency-Key header must be a single quoted string of 1 to {MAX_LETTERS} printable ASCII \
+                 characters, such as \"8e03978e-40d5-43dd-bc93-6894a57f9324\""
             ))),
         }
     }
 
-    /// The same, where a request without a key is refused (400).
+    /// Parses the key from a request's headers, and fails with 400 if it is missing.
     pub fn required(headers: &HeaderMap) -> Result<IdempotencyKey, Problem> {
         IdempotencyKey::of(headers)?.ok_or_else(|| {
             Problem::new(
                 ProblemKind::IdempotencyKeyMissing,
-                "this asks for the header Idempotency-Key, so that a retry is not carried out twice",
+                "the Idempotency-Key header is required, so that a retry is not applied twice",
             )
         })
     }
 
-    /// The key without quotes.
+    /// Returns the key without quotes.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -80,12 +80,12 @@ fn parse(text: &str) -> Option<String> {
     (1..=MAX_LETTERS).contains(&key.len()).then_some(key)
 }
 
-/// What tells one request from another: SHA-256 over method, target and body.
+/// A request fingerprint: the SHA-256 of method, target and body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint([u8; 32]);
 
 impl Fingerprint {
-    /// That of a request. Each part is preceded by its length, so that no two requests are the same bytes.
+    /// Computes the fingerprint of a request. Each part is length-prefixed, so that the encoding is unambiguous.
     pub fn of(method: &Method, target: &str, body: &[u8]) -> Fingerprint {
         let mut context = Context::new(&SHA256);
         for part in [method.as_str().as_bytes(), target.as_bytes(), body] {
@@ -96,43 +96,43 @@ impl Fingerprint {
         Fingerprint(digest.as_ref().try_into().expect("SHA-256 has 32 bytes"))
     }
 
-    /// Its first 64 bits: enough to tell apart what one client calls by one name.
+    /// Returns the first 64 bits, which suffice to distinguish one client's requests with the same key.
     pub fn short(&self) -> u64 {
         u64::from_le_bytes(*self.0.first_chunk().expect("32 bytes"))
     }
 }
 
-/// What is remembered of a request that had a key.
+/// The stored record of a request with an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Remembered {
-    /// Which it was.
+    /// The request's fingerprint.
     pub fingerprint: Fingerprint,
-    /// How it was answered; `None` while it is carried out.
+    /// The response; `None` while the request is in progress.
     pub answer: Option<SavedAnswer>,
 }
 
-/// An answer to be given again.
+/// A response saved for replay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedAnswer {
     /// The HTTP status.
     pub status: u16,
-    /// The body, JSON.
+    /// The JSON body.
     pub body: Vec<u8>,
 }
 
-/// What becomes of a request that has a key.
+/// The decision for a request with an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission<'a> {
-    /// It is carried out, and remembered.
+    /// Execute the request and record it.
     CarryOut,
-    /// It is answered as it was before.
+    /// Return the saved response.
     Replay(&'a SavedAnswer),
 }
 
-/// Decides by what is remembered under the request's key.
+/// Decides how to handle a request, given the record stored under its key.
 ///
 /// # Errors
-/// 422 when the key was another request's, 409 when this one is being carried out (§2.6 of the draft).
+/// 422 if the key was used for a different request, 409 if this request is still in progress (§2.6 of the draft).
 pub fn admit(
     remembered: Option<&Remembered>,
     fingerprint: Fingerprint,
@@ -141,11 +141,11 @@ pub fn admit(
         None => Ok(Admission::CarryOut),
         Some(other) if other.fingerprint != fingerprint => Err(Problem::new(
             ProblemKind::IdempotencyKeyReused,
-            "this Idempotency-Key was used for another request; this one was not carried out",
+            "this Idempotency-Key was already used for a different request; this request was not applied",
         )),
         Some(Remembered { answer: None, .. }) => Err(Problem::new(
             ProblemKind::IdempotencyInProgress,
-            "the request with this Idempotency-Key is being carried out; ask again later",
+            "a request with this Idempotency-Key is still in progress; retry later",
         )),
         Some(Remembered {
             answer: Some(answer),

@@ -5,27 +5,27 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, fmt, str::FromStr};
 
-/// What every key begins with: secret scanners find keys that were published by it.
+/// The prefix of every key, by which secret scanners can detect leaked keys.
 pub(crate) const PREFIX: &str = "hf_";
-/// Crockford's base 32, in lower case: no letter that is taken for a digit, and a double click marks all of a key.
+/// Crockford's base 32 in lower case: no letter can be mistaken for a digit, and a double click selects the whole key.
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
-/// Letters of an id: 60 bits. That two of a million keys have the same has odds of one in two million; a configuration
-/// that lists both is refused.
+/// The length of an id in characters (60 bits). The chance of a collision among a million keys is one in two million; a
+/// configuration with duplicate ids is rejected.
 const ID_LETTERS: usize = 12;
-/// Letters of a secret: 256 bits, and 4 that are zero.
+/// The length of a secret in characters: 256 bits, padded with 4 zero bits.
 const SECRET_LETTERS: usize = 52;
-/// Letters of the checksum: CRC-32C, and 3 bits that are zero.
+/// The length of the checksum in characters: CRC-32C, padded with 3 zero bits.
 const SUM_LETTERS: usize = 7;
-/// Letters of a key.
+/// The length of a key in characters.
 const KEY_LETTERS: usize = PREFIX.len() + ID_LETTERS + 1 + SECRET_LETTERS + SUM_LETTERS;
 
-/// The part of an API key that is no secret, and names it.
+/// The public part of an API key, which identifies it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct KeyId([u8; ID_LETTERS]);
 
 impl KeyId {
-    /// As it is written.
+    /// Returns the id as text.
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).expect("its letters are ASCII")
     }
@@ -43,9 +43,9 @@ impl fmt::Debug for KeyId {
     }
 }
 
-/// What is not a key's id.
+/// The error for an invalid key id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a key's id has {ID_LETTERS} letters and digits, as `engine keys new` prints it")]
+#[error("invalid key id: expected {ID_LETTERS} letters and digits, as printed by `engine keys new`")]
 pub struct MalformedId;
 
 impl FromStr for KeyId {
@@ -87,8 +87,8 @@ impl TryFrom<String> for KeyId {
 
 /// An API key: `hf_<id>_<secret and checksum>`.
 ///
-/// Who has it is whoever it was given to, so it is shown once, when it is made, and a node remembers only its
-/// [`KeyHash`]. The checksum tells a misspelt key from an unknown one, and spares the stores a look-up for noise.
+/// A key is a bearer credential, so it is shown only once, at creation, and nodes store only its [`KeyHash`]. The
+/// checksum distinguishes a mistyped key from an unknown one, and avoids store lookups for garbage.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ApiKey {
     id: KeyId,
@@ -96,11 +96,11 @@ pub struct ApiKey {
 }
 
 impl ApiKey {
-    /// The first letters of every key.
+    /// The prefix of every key.
     pub const PREFIX: &str = PREFIX;
 
-    /// A key that nobody has yet. `rng` must be a host's: in production that is a cipher's stream (ChaCha) whose
-    /// 256-bit seed the operating system drew.
+    /// Generates a new key. `rng` must come from a host: in production that is a ChaCha stream with a 256-bit seed from
+    /// the operating system.
     pub fn generate(rng: &mut impl RngCore) -> ApiKey {
         let mut bytes = [0; 40];
         rng.fill_bytes(&mut bytes);
@@ -115,38 +115,38 @@ impl ApiKey {
         }
     }
 
-    /// The part that is no secret.
+    /// Returns the public id.
     pub fn id(&self) -> KeyId {
         self.id
     }
 
-    /// All of it. Handle with care: whoever reads it can do what its owner can.
+    /// Returns the full key, including the secret. Anyone who reads it gains its owner's access.
     pub fn reveal(&self) -> &str {
         &self.text
     }
 
-    /// What a node keeps of it.
+    /// Returns the hash that nodes store.
     pub fn hash(&self) -> KeyHash {
         let hash = digest(&SHA256, self.text.as_bytes());
         KeyHash(hash.as_ref().try_into().expect("SHA-256 has 32 bytes"))
     }
 }
 
-/// Without the secret: debug output ends in logs.
+/// Omits the secret, because debug output ends up in logs.
 impl fmt::Debug for ApiKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ApiKey({PREFIX}{}_...)", self.id)
     }
 }
 
-/// What is not a key.
+/// The error for an invalid API key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedKey {
-    /// It does not look like one.
-    #[error("an API key has {KEY_LETTERS} characters and begins with {PREFIX}")]
+    /// The text does not have the format of a key.
+    #[error("invalid API key: expected {KEY_LETTERS} characters starting with {PREFIX}")]
     Form,
-    /// Its checksum is not its own: a letter is missing or wrong.
-    #[error("the API key was misspelt or cut: its checksum is not its own")]
+    /// The checksum does not match: a character is missing or wrong.
+    #[error("invalid API key: checksum mismatch (mistyped or truncated)")]
     Checksum,
 }
 
@@ -174,20 +174,20 @@ impl FromStr for ApiKey {
     }
 }
 
-/// What a node keeps of a key: SHA-256 over its text, written `sha256:` and 64 hexadecimal digits.
+/// The stored form of a key: the SHA-256 of its text, written as `sha256:` and 64 hexadecimal digits.
 ///
-/// A fast hash is enough here, and a slow one (as for passwords) would be a way to keep a node busy: the secret is 256
-/// bits drawn at random, which nobody guesses however fast they can try. For the same reason there is no salt.
+/// A fast hash is sufficient because the secret is 256 random bits, which cannot be brute-forced; for the same reason
+/// there is no salt. A slow password hash would open a denial-of-service vector.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct KeyHash([u8; 32]);
 
 impl KeyHash {
-    /// Whether it is that of `key`. Takes the same time whatever it is compared with.
+    /// Whether this is the hash of `key`. The comparison takes constant time.
     pub fn is_of(&self, key: &ApiKey) -> bool {
         let other = key.hash();
         let pairs = self.0.iter().zip(&other.0);
-        // The barrier keeps the compiler from leaving at the first byte that differs.
+        // The barrier stops the compiler from exiting early at the first differing byte.
         let differing = pairs.fold(0, |all, (a, b)| std::hint::black_box(all | (a ^ b)));
         differing == 0
     }
@@ -205,10 +205,10 @@ impl fmt::Debug for KeyHash {
     }
 }
 
-/// What is not the hash of a key.
+/// The error for an invalid key hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a key's hash is `sha256:` and 64 hexadecimal digits in lower case, as `engine keys new` prints it"
+    "invalid key hash: expected `sha256:` and 64 lower-case hexadecimal digits, as printed by `engine keys new`"
 )]
 pub struct MalformedHash;
 
@@ -242,7 +242,7 @@ fn checksum(text: &str) -> String {
     encode(&crc32c::crc32c(text.as_bytes()).to_be_bytes(), SUM_LETTERS)
 }
 
-/// The first `letters` of `bytes` in base 32, most significant bit first; bits that are missing are zero.
+/// Encodes `bytes` as `letters` base-32 characters, most significant bit first, padding with zero bits.
 fn encode(bytes: &[u8], letters: usize) -> String {
     let bit = |at: usize| bytes.get(at / 8).map_or(0, |byte| byte >> (7 - at % 8) & 1);
     let letter = |at: usize| {

@@ -1,4 +1,4 @@
-//! Groups that the first write founds, so that their services cost nothing until they are used.
+//! Raft groups that are created on first write, so that their services cost nothing until they are used.
 
 use crate::{
     Backend, Consistency, DiskGroup, Problem, ProblemKind,
@@ -11,35 +11,35 @@ use holdfast_tables::{CallError, Caller, Reader, Service, SqlError, Tables, Tabl
 use std::{any::Any, sync::Arc, time::Duration};
 use tokio::sync::watch;
 
-/// A request that was certainly not carried out is made again so often, with this pause.
+/// The retry count and interval for a request that was definitely not applied.
 const RETRIES: (u32, Duration) = (30, Duration::from_millis(100));
 
-/// Gives a cluster a group when it is first needed.
+/// Creates a Raft group in the cluster on first use.
 pub trait Founder: Send + Sync {
-    /// Tells whether the cluster has the group.
+    /// Returns whether the group exists.
     fn is_founded(&self) -> BoxFuture<'_, Result<bool, Problem>>;
 
-    /// Founds the group, unless the cluster has it.
+    /// Creates the group if it does not exist.
     fn found(&self) -> BoxFuture<'_, Result<(), Problem>>;
 }
 
-/// Reaches a group that may not be founded yet. Clones reach the same one.
+/// A handle to a Raft group that may not exist yet. Clones refer to the same group.
 #[derive(Clone)]
 pub struct LateGroup {
-    /// The node's replica, once there is one.
+    /// The local replica, once it exists.
     pub group: DiskGroup,
-    /// Founds the group.
+    /// Creates the group.
     pub founder: Arc<dyn Founder>,
 }
 
 impl LateGroup {
-    /// Refuses if the node's replica cannot be used.
+    /// Fails if the local replica is unusable.
     pub fn check(&self) -> Result<(), Problem> {
         let refusal = |fault| Err(Problem::new(ProblemKind::Unavailable, fault));
         self.group.fault().map_or(Ok(()), refusal)
     }
 
-    /// Calls into the machine, which holds up commands. `None`: the group is not founded.
+    /// Runs `call` on the state machine, blocking commands meanwhile. Returns `None` if the group does not exist.
     pub async fn call<T: Send + 'static>(
         &self,
         host: &Host,
@@ -60,7 +60,7 @@ impl LateGroup {
         patiently(host, ask).await.map(Some).map_err(unread)
     }
 
-    /// Reads the tables of a group that keeps some. Before it is founded there are none, and the answer is the default one.
+    /// Reads the tables of a table-backed group. Returns the default value if the group does not exist yet.
     pub async fn read_tables<T: Default + Send + 'static>(
         &self,
         backend: &Backend,
@@ -83,7 +83,7 @@ impl LateGroup {
         Ok(found.unwrap_or_default())
     }
 
-    /// Replicates a command of a service of those tables. Founds the group if need be.
+    /// Replicates a command of one of the group's services. Creates the group if necessary.
     pub async fn propose_to<V: Service>(
         &self,
         backend: &Backend,
@@ -99,7 +99,7 @@ impl LateGroup {
         proposed.map_err(|error| backend.not_carried_out(error))
     }
 
-    /// Replicates a command, and returns its outcome. Founds the group if need be.
+    /// Replicates a command and returns its outcome. Creates the group if necessary.
     pub async fn propose(&self, backend: &Backend, payload: Bytes) -> Result<Bytes, Problem> {
         backend.begin_proposal()?;
         self.founder.found().await?;
@@ -109,7 +109,7 @@ impl LateGroup {
     }
 }
 
-/// Asks again for as long as an election takes, since the clients of other systems retry without a pause, or not at all.
+/// Retries for the duration of an election, because third-party clients retry either without backoff or not at all.
 async fn patiently<T, F: Future<Output = Result<T, RequestError>>>(
     host: &Host,
     mut ask: impl FnMut() -> F,

@@ -1,8 +1,9 @@
-//! How a node configures and starts a service without knowing which one it is.
+//! The generic interface through which a node configures and starts a service.
 //!
-//! A service's [`Manifest`] is constant. Its [`Launcher`] is made from its configuration, and the node calls it in this order:
-//! [`validate`](Launcher::validate), [`load`](Launcher::load), [`bind`](Launcher::bind), then, once the node has joined its
-//! cluster, [`start`](Launcher::start). A running service is monitored and stopped through [`Lifecycle`].
+//! A service's [`Manifest`] is constant. Its [`Launcher`] is built from its configuration, and the node calls it in
+//! this order: [`validate`](Launcher::validate), [`load`](Launcher::load), [`bind`](Launcher::bind), then, once the
+//! node has joined its cluster, [`start`](Launcher::start). A running service is monitored and stopped through
+//! [`Lifecycle`].
 //!
 //! This module is the engine's wiring, not a stable interface.
 
@@ -18,15 +19,15 @@ use holdfast_host::{BoxFuture, Host, Listener, TaskHandle};
 use holdfast_http::{Addresses, Roots};
 use std::{any::Any, error::Error, future::ready, io, net::SocketAddr, path::PathBuf, sync::Arc};
 
-/// What a node knows of a service, whether it runs or not.
+/// The static description of a service, available even if it is not running.
 pub struct Manifest {
     /// Its routes, tables and console page.
     pub service: &'static Service,
-    /// Its own Raft group, which is a part of every backup.
+    /// Its own Raft group, which is included in every backup.
     pub group: Option<&'static GroupSpec>,
     /// Whether its health check can raise the alarm `<name>-stuck`.
     pub has_alarm: bool,
-    /// First words of its task names, table schemas and gRPC packages that differ from its name.
+    /// The prefixes of its task names, table schemas and gRPC packages, where they differ from its name.
     pub aliases: &'static [&'static str],
     /// Its tasks that serve one request, stream or connection. A panic in any other task stops the service.
     pub request_tasks: &'static [&'static str],
@@ -45,7 +46,7 @@ impl Manifest {
     }
 }
 
-/// One step of a service's start.
+/// One step of a service's startup.
 pub type Step<'a> = BoxFuture<'a, Result<(), LaunchError>>;
 
 /// Starts a service. Usually implemented by its configuration section.
@@ -55,7 +56,8 @@ pub trait Launcher: Send + Sync {
         None
     }
 
-    /// Reads the files that the configuration names. It changes nothing, because `engine serve --check` calls it too.
+    /// Reads the files that the configuration refers to. Must have no side effects, because `engine serve --check` also
+    /// calls it.
     fn load<'a>(&'a self, _setup: &'a mut Setup) -> Step<'a> {
         Box::pin(ready(Ok(())))
     }
@@ -76,7 +78,7 @@ pub trait Launcher: Send + Sync {
     }
 }
 
-/// Why a service did not start.
+/// The error for a service that failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
     /// One of its addresses cannot be bound.
@@ -101,7 +103,7 @@ impl LaunchError {
     }
 }
 
-/// The node's configuration, as far as services depend on it.
+/// The node settings that services depend on.
 #[derive(Clone)]
 pub struct NodeSettings {
     /// The data directory.
@@ -154,7 +156,7 @@ impl NodeSettings {
     }
 }
 
-/// Where services may connect to. It is among the [resources](Setup::resources) of a node that has `[links]`.
+/// The policy for outbound connections. It is in the [resources](Setup::resources) of a node that configures `[links]`.
 #[derive(Clone)]
 pub struct Outbound {
     /// The permitted addresses.
@@ -163,20 +165,20 @@ pub struct Outbound {
     pub roots: Roots,
 }
 
-/// A node that has not joined its cluster yet.
+/// The startup state of a node that has not joined its cluster yet.
 pub struct Setup {
     /// The node's host.
     pub host: Host,
     /// The node's configuration.
     pub node: NodeSettings,
-    /// A simulator's planted bugs and overrides.
+    /// The simulator's planted bugs and overrides.
     pub planted: Planted,
-    /// Values that one step leaves for a later one, or a bridge for a service.
+    /// Values passed from one step to a later one, or from a bridge to a service.
     pub resources: Parts,
 }
 
 impl Setup {
-    /// Binds the address that the configuration has under `key`.
+    /// Binds `address`, which is configured under `key`.
     pub async fn listen(
         &self,
         key: &'static str,
@@ -191,7 +193,7 @@ impl Setup {
     }
 }
 
-/// A node that has joined its cluster, and serves no clients yet.
+/// The startup state of a node that has joined its cluster but is not serving clients yet.
 pub struct StartContext {
     /// The state of the earlier steps.
     pub setup: Setup,

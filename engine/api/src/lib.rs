@@ -1,10 +1,10 @@
 //! The interface between services and their clients.
 //!
-//! [`Server`] answers HTTP requests over a [`Host`](holdfast_host::Host), and [`Dispatcher`] finds and runs the operation. A
-//! service declares each operation once, with [`operations!`]; route, OpenAPI entry, scope, audit entry and client call follow
-//! from the declaration. All services share the conventions: refusals are [`Problem`] documents (RFC 9457), lists come in
-//! [pages](page), an [`Idempotency-Key`](idempotency) marks a retry, an [entity tag](conditional) a version, and [`Scope`]s
-//! say who may do what.
+//! [`Server`] serves HTTP on a [`Host`](holdfast_host::Host), and [`Dispatcher`] finds and runs the operation. A
+//! service declares each operation once, with [`operations!`]; the route, OpenAPI entry, scope, audit entry and client
+//! call are derived from the declaration. All services share these conventions: errors are [`Problem`] documents (RFC
+//! 9457), lists are [paginated](page), an [`Idempotency-Key`](idempotency) identifies a retry, an
+//! [entity tag](conditional) identifies a version, and [`Scope`]s control access.
 
 pub mod audit;
 pub mod auth;

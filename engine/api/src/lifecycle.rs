@@ -1,4 +1,4 @@
-//! The hooks through which a node monitors and stops a running service, without knowing which one it is.
+//! The generic hooks through which a node monitors and stops a running service.
 
 use crate::metrics::Page;
 use holdfast_host::{BoxFuture, Host};
@@ -14,7 +14,7 @@ pub trait Lifecycle: Send + Sync {
         Box::pin(ready(()))
     }
 
-    /// Closes the service's own listeners and waits for its requests, while the node does the same.
+    /// Closes the service's own listeners and waits for in-flight requests, while the node drains its own.
     fn drain(&self, _timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(ready(()))
     }
@@ -44,7 +44,7 @@ impl<'a> HealthCheck<'a> {
         }
     }
 
-    /// Raises an alarm for each text, which gives the problem and its remedy.
+    /// Raises one alarm per message. Each message states the problem and its remedy.
     pub fn raise(&mut self, details: impl IntoIterator<Item = String>) {
         self.alarms.extend(details);
     }
@@ -54,13 +54,13 @@ impl<'a> HealthCheck<'a> {
         self.page.as_deref_mut()
     }
 
-    /// Runs a read that needs the disk. Returns `None` if the disk is stalled or the read times out, so that the alarm about
-    /// that is still reported.
+    /// Runs a read that needs the disk. Returns `None` if the disk is stalled or the read times out, so that the disk
+    /// alarm can still be reported.
     pub async fn read_disk<T>(&self, read: BoxFuture<'_, T>) -> Option<T> {
         self.host.timeout(self.disk_timeout?, read).await.ok()
     }
 
-    /// Returns the texts of the raised alarms.
+    /// Returns the messages of the raised alarms.
     pub fn into_alarms(self) -> Vec<String> {
         self.alarms
     }

@@ -5,7 +5,7 @@ use std::sync::{
 };
 use tokio::sync::watch;
 
-/// Counts the open watches, event streams and downloads of a node, and limits them.
+/// Counts and limits a node's open streams: watches, event streams and downloads.
 pub struct Listeners {
     open: Arc<AtomicUsize>,
     limit: usize,
@@ -13,7 +13,7 @@ pub struct Listeners {
 }
 
 impl Listeners {
-    /// Allows `limit` at a time.
+    /// Allows up to `limit` concurrent streams.
     pub fn new(limit: usize) -> Listeners {
         Listeners {
             open: Arc::default(),
@@ -22,45 +22,45 @@ impl Listeners {
         }
     }
 
-    /// The number that are open.
+    /// Returns the number of open streams.
     pub fn open(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
-    /// The live counter of open ones.
+    /// Returns the shared counter of open streams.
     pub fn counter(&self) -> Arc<AtomicUsize> {
         self.open.clone()
     }
 
-    /// Ends all of them and refuses new ones.
+    /// Closes all streams and rejects new ones.
     pub fn close(&self) {
         self.closing.send_replace(true);
     }
 
-    /// Whether all must end.
+    /// Whether streams are being closed.
     pub fn are_closing(&self) -> bool {
         *self.closing.borrow()
     }
 
-    /// Becomes `true` when all must end.
+    /// Returns a receiver that becomes `true` when streams must close.
     pub fn closing(&self) -> watch::Receiver<bool> {
         self.closing.subscribe()
     }
 
-    /// Admits one more.
+    /// Reserves a slot for a new stream.
     ///
     /// # Errors
-    /// 503 when the node is stopping, or there are as many as are allowed.
+    /// 503 if the node is stopping or the limit is reached.
     pub fn admit(&self) -> Result<Listener, Problem> {
         if self.are_closing() {
             let detail = "the node is stopping";
             return Err(Problem::new(ProblemKind::Unavailable, detail));
         }
-        // Counted before it is looked at: two at once must not both take the last place.
+        // Increment before checking, so that two concurrent requests cannot both take the last slot.
         let listener = Listener(self.open.clone());
         if self.open.fetch_add(1, Ordering::Relaxed) >= self.limit {
             let detail = format!(
-                "{} watches are open, the most allowed (limits.watches)",
+                "too many open watches: the limit is {} (limits.watches)",
                 self.limit
             );
             return Err(Problem::new(ProblemKind::Overloaded, detail).with("limit", self.limit));
@@ -69,7 +69,7 @@ impl Listeners {
     }
 }
 
-/// A place among the [`Listeners`]. Dropping it frees the place.
+/// A slot in [`Listeners`], released on drop.
 pub struct Listener(Arc<AtomicUsize>);
 
 impl Drop for Listener {

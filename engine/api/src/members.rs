@@ -1,4 +1,4 @@
-//! Decodes requests whose members stand in the path and the query. Text is parsed as the type expects.
+//! Decodes requests from path and query parameters. Each value is parsed according to the field's type.
 
 use crate::{Problem, Query, query::unknown_parameter};
 use bytes::Bytes;
@@ -9,17 +9,17 @@ use serde::{
 };
 use std::fmt;
 
-/// Decodes a request from `named`, the path's parameters, and the query.
+/// Decodes a request from the path parameters `named` and the query.
 ///
 /// # Errors
-/// 400 when a member is malformed, missing or unknown.
+/// 400 if a field is malformed, missing or unknown.
 pub fn decode<T: DeserializeOwned>(
     named: Vec<(String, Bytes)>,
     query: Query,
 ) -> Result<T, Problem> {
     let named = named
         .into_iter()
-        .map(|(name, value)| Member::new(name, value, "the path's"));
+        .map(|(name, value)| Member::new(name, value, "path parameter"));
     let asked = query
         .into_parameters()
         .map(|(name, value)| Member::new(name, value, "query parameter"));
@@ -30,7 +30,7 @@ pub fn decode<T: DeserializeOwned>(
     T::deserialize(members).map_err(|Malformed(detail)| Problem::bad_request(detail))
 }
 
-/// A message that says what is wrong with a request.
+/// The error message for a malformed request.
 #[derive(Debug)]
 struct Malformed(String);
 
@@ -48,11 +48,11 @@ impl de::Error for Malformed {
     }
 }
 
-/// All members of a request.
+/// All fields of a request.
 struct Members {
-    /// Those in the path.
+    /// The path parameters.
     named: Vec<Member>,
-    /// Those in the query.
+    /// The query parameters.
     asked: Vec<Member>,
 }
 
@@ -90,7 +90,7 @@ impl<'de> Deserializer<'de> for Members {
     }
 }
 
-/// A member's text, and where it stands.
+/// A field's text and its location in the request.
 struct Member {
     name: String,
     text: String,
@@ -102,7 +102,7 @@ impl Member {
         match String::from_utf8(value.to_vec()) {
             Ok(text) => Ok(Member { name, text, place }),
             Err(_) => Err(Problem::bad_request(format!(
-                "{place} `{name}` is not UTF-8"
+                "{place} `{name}` is not valid UTF-8"
             ))),
         }
     }
@@ -122,7 +122,7 @@ impl<'de> IntoDeserializer<'de, Malformed> for Member {
     }
 }
 
-/// Reads numbers from text.
+/// Implements the methods that parse numbers from text.
 macro_rules! numbers {
     ($($method:ident $visit:ident $what:literal),* $(,)?) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Malformed> {
@@ -241,9 +241,9 @@ mod tests {
             ),
             (
                 "limti=3",
-                "unknown query parameter `limti`; this path takes limit, only",
+                "unknown query parameter `limti` (supported: limit, only)",
             ),
-            ("only=%ff", "is not UTF-8"),
+            ("only=%ff", "is not valid UTF-8"),
             ("id=8", "unknown query parameter `id`"),
         ] {
             let refused = read(query).expect_err(query);

@@ -12,22 +12,22 @@ use std::{
     time::Duration,
 };
 
-/// What the HTTP side of a node counts. Labels come from fixed sets, so that no client can grow it.
+/// A node's HTTP metrics. Label values come from fixed sets, so clients cannot increase the cardinality.
 #[derive(Debug, Default)]
 pub struct Metrics {
     /// Requests by route and status.
     requests: Mutex<BTreeMap<(&'static str, u16), u64>>,
     latencies: Mutex<BTreeMap<&'static str, std::sync::Arc<Latencies>>>,
-    /// Commands that were given to the replica.
+    /// Commands proposed to the replica.
     pub proposals: AtomicU64,
-    /// Commands whose outcome stayed unknown.
+    /// Commands with an unknown outcome.
     pub proposals_unknown: AtomicU64,
-    /// Events that were sent to watchers.
+    /// Events sent to watchers.
     pub watch_events: AtomicU64,
 }
 
 impl Metrics {
-    /// Counts an answered request.
+    /// Records a completed request.
     pub fn answered(&self, route: &'static str, status: u16, took: Duration) {
         *self
             .requests
@@ -45,12 +45,12 @@ impl Metrics {
         latencies.observe(took);
     }
 
-    /// Writes what was counted.
+    /// Writes the metrics to `page`.
     pub fn write(&self, page: &mut Page) {
         page.family(
             "holdfast_http_requests_total",
             Kind::Counter,
-            "HTTP requests answered.",
+            "HTTP requests completed.",
         );
         for ((route, status), count) in self
             .requests
@@ -64,7 +64,7 @@ impl Metrics {
         page.family(
             "holdfast_http_request_duration_seconds",
             Kind::Histogram,
-            "Time from a request's head to its response's head.",
+            "Time from receiving the request headers to sending the response headers.",
         );
         for (route, latencies) in self
             .latencies
@@ -77,12 +77,12 @@ impl Metrics {
         let counters = [
             (
                 "holdfast_proposals_total",
-                "Commands given to the replica.",
+                "Commands proposed to the replica.",
                 &self.proposals,
             ),
             (
                 "holdfast_proposals_unknown_total",
-                "Commands whose outcome stayed unknown.",
+                "Commands with an unknown outcome.",
                 &self.proposals_unknown,
             ),
             (
@@ -97,12 +97,12 @@ impl Metrics {
     }
 }
 
-/// Prometheus' kinds of metric.
+/// The Prometheus metric types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Only rises while the process lives.
+    /// A value that only increases until the process restarts.
     Counter,
-    /// Goes either way.
+    /// A value that can increase or decrease.
     Gauge,
     /// Cumulative buckets.
     Histogram,
@@ -116,12 +116,12 @@ pub struct Page {
 }
 
 impl Page {
-    /// An empty page.
+    /// Creates an empty page.
     pub fn new() -> Self {
         Page::default()
     }
 
-    /// Begins a metric; the samples that follow are its own.
+    /// Starts a metric family, to which the following samples belong.
     pub fn family(&mut self, name: &'static str, kind: Kind, help: &str) {
         let kind = match kind {
             Kind::Counter => "counter",
@@ -133,30 +133,30 @@ impl Page {
         self.line(format_args!("# TYPE {name} {kind}"));
     }
 
-    /// One sample of the metric that was begun last.
+    /// Writes a sample of the current family.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: f64) {
         let family = self.family;
         self.line(format_args!("{family}{} {value}", Labels(labels)));
     }
 
-    /// A counter without labels.
+    /// Writes a counter without labels.
     pub fn counter(&mut self, name: &'static str, help: &str, value: f64) {
         self.family(name, Kind::Counter, help);
         self.sample(&[], value);
     }
 
-    /// A gauge without labels.
+    /// Writes a gauge without labels.
     pub fn gauge(&mut self, name: &'static str, help: &str, value: f64) {
         self.family(name, Kind::Gauge, help);
         self.sample(&[], value);
     }
 
-    /// One histogram of the metric that was begun last, under a label with this value.
+    /// Writes a histogram of the current family with one label.
     pub fn histogram(&mut self, label: &str, value: &str, latencies: &Latencies) {
         self.histogram_with(&[(label, value)], latencies);
     }
 
-    /// The same under several labels.
+    /// Writes a histogram of the current family with several labels.
     pub fn histogram_with(&mut self, labels: &[(&str, &str)], latencies: &Latencies) {
         let family = self.family;
         let mut count = 0;
@@ -175,7 +175,7 @@ impl Page {
         writeln!(self.text, "{line}").expect("a string takes what is written");
     }
 
-    /// The text.
+    /// Returns the text of the page.
     pub fn into_text(self) -> String {
         self.text
     }

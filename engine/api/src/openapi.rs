@@ -1,4 +1,4 @@
-//! The OpenAPI 3.1 document, written from the route table.
+//! The OpenAPI 3.1 document, generated from the route table.
 //!
 //! Schemas are derived from the types of requests and replies.
 
@@ -14,18 +14,17 @@ use schemars::{
 use serde_json::{Map, Value, json};
 use std::{borrow::Cow, collections::BTreeMap};
 
-/// The version of the specification that the document keeps to.
+/// The OpenAPI version that the document conforms to.
 const OPENAPI: &str = "3.1.1";
 
-const ABOUT: &str = "Holdfast's REST interface.\n\n\
-    Every refusal is a problem document (RFC 9457), whose `type` names its kind. Parameters and members that are not \
-    known are refused. HEAD is taken wherever GET is, `/v1/kv/watch` apart. \
-    `x-audited` marks what the node tells its audit log.";
+const ABOUT: &str = "Holdfast's REST API.\n\nEvery error is a problem document (RFC 9457), whose `type` identifies its kind. Unknown \
+ parameters and fields are rejected. HEAD is supported wherever GET is, except on `/v1/kv/watch`. `x-audited` marks \
+ operations that are recorded in the audit log.";
 
-/// The document that describes these services.
+/// Generates the document for these services.
 ///
 /// # Panics
-/// When a type's schema is called `Problem`.
+/// Panics if a type's schema is named `Problem`.
 pub fn document(services: &[&Service]) -> Value {
     let mut derive = Derive::new();
     let mut schemas = Map::new();
@@ -39,7 +38,7 @@ pub fn document(services: &[&Service]) -> Value {
     }
     for (name, schema) in derive.finish() {
         let before = schemas.insert(name.clone(), schema);
-        assert!(before.is_none(), "two schemas are called {name}");
+        assert!(before.is_none(), "duplicate schema name {name}");
     }
     let tags = services
         .iter()
@@ -59,7 +58,7 @@ pub fn document(services: &[&Service]) -> Value {
             "schemas": schemas,
             "responses": {
                 "Problem": {
-                    "description": "It was refused.",
+                    "description": "The request failed.",
                     "content": {"application/problem+json": {"schema": reference("Problem")}},
                 },
             },
@@ -80,7 +79,7 @@ pub fn document(services: &[&Service]) -> Value {
     })
 }
 
-/// The same document for a node that authenticates nobody: nobody needs a key.
+/// Makes the API key optional in `document`, for a node with authentication disabled.
 pub fn open_to_all(mut document: Value) -> Value {
     let paths = document["paths"].as_object_mut();
     let items = paths.into_iter().flat_map(|paths| paths.values_mut());
@@ -96,8 +95,8 @@ pub fn open_to_all(mut document: Value) -> Value {
     document
 }
 
-/// The derived schemas. What is asked may leave out members that have a default, what is answered has them: where a type
-/// is both, what is asked counts.
+/// The schema generators. Fields with a default are optional in requests but always present in responses. A type used
+/// in both gets its request schema.
 struct Derive {
     asked: SchemaGenerator,
     answered: SchemaGenerator,
@@ -126,14 +125,14 @@ impl Derive {
             let known = known.as_ref().map(|known| &known["description"]);
             debug_assert!(
                 known.is_none_or(|known| *known == schema["description"]),
-                "two types are called {name}"
+                "duplicate type name {name}"
             );
         }
         schemas.values_mut().for_each(join_lines);
         schemas
     }
 
-    /// Splits the schema of a request into parameters and the members of the body.
+    /// Splits the schema of a request into parameters and body fields.
     fn split(&mut self, path: &Path, operation: &Operation, asks: SchemaOf) -> Asked {
         let mut schema: Value = asks(&mut self.asked).to_value();
         let required: Vec<Value> = schema["required"].as_array().cloned().unwrap_or_default();
@@ -147,7 +146,7 @@ impl Derive {
                 continue;
             }
             join_lines(&mut member);
-            // What is absent is not there; there is no null in a query.
+            // A query has no null: an absent value is simply omitted.
             if let Some(types) = member["type"].as_array().cloned()
                 && let [one, Value::String(null)] = &types[..]
                 && null == "null"
@@ -176,7 +175,7 @@ impl Derive {
     }
 }
 
-/// Makes one line of each paragraph of the descriptions in a schema, which are wrapped as the source is.
+/// Unwraps each paragraph of a schema's descriptions, which inherit the line breaks of the source.
 fn join_lines(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
@@ -194,7 +193,7 @@ fn join_lines(schema: &mut Value) {
 /// The request of a typed operation.
 struct Asked {
     parameters: Vec<Value>,
-    /// The schema of the body, where it holds less than everything that is asked.
+    /// The schema of the body, if some request fields are parameters instead.
     rest: Option<Value>,
 }
 
@@ -238,8 +237,8 @@ fn operation(service: &Service, path: &Path, operation: &Operation, derive: &mut
             None => content(body.content, &mut derive.asked),
         };
         item["requestBody"] = json!({
-            "description": format!("{} At most as many bytes as `{limit}` says.", body.about),
-            // A value may be empty, and then there need be no body.
+            "description": format!("{} The size is limited by `{limit}`.", body.about),
+            // A value may be empty, in which case the body can be omitted.
             "required": !matches!(body.content, Content::Bytes),
             "content": content,
         });
@@ -293,7 +292,7 @@ fn responses(operation: &Operation, derive: &mut Derive) -> Value {
     let mut responses = Map::new();
     responses.insert(reply.status.to_string(), success);
     if reply.caching == Caching::ByTag {
-        let described = json!({"description": "The client has it: its `ETag` is among those of `If-None-Match`."});
+        let described = json!({"description": "Not modified: the `ETag` matches `If-None-Match`."});
         responses.insert("304".to_owned(), described);
     }
     let mut refusals = BTreeMap::<u16, Vec<ProblemKind>>::new();
@@ -354,24 +353,24 @@ fn problem_schema() -> Value {
     let kinds = ProblemKind::ALL.map(ProblemKind::urn).to_vec();
     json!({
         "type": "object",
-        "description": "Why a request was refused (RFC 9457). Further members depend on the kind.",
+        "description": "An error response (RFC 9457). Additional fields depend on the type.",
         "properties": {
-            "type": {"enum": kinds, "description": "What kind of refusal it is."},
-            "title": {"type": "string", "description": "What the kind means."},
+            "type": {"enum": kinds, "description": "The problem type."},
+            "title": {"type": "string", "description": "A summary of the problem type."},
             "status": {"type": "integer", "minimum": 400, "maximum": 599, "description": "The HTTP status."},
-            "detail": {"type": "string", "description": "What happened here."},
-            "field": {"type": "string", "description": "Which member of the request is wrong."},
-            "scope": {"type": "string", "description": "Which scope the key lacks."},
-            "limit": {"type": "integer", "description": "How much or how many there may be."},
+            "detail": {"type": "string", "description": "An explanation of this occurrence."},
+            "field": {"type": "string", "description": "The invalid request field."},
+            "scope": {"type": "string", "description": "The scope that the API key lacks."},
+            "limit": {"type": "integer", "description": "The limit that was exceeded."},
             "revision": {"type": "integer", "description": "The store's revision."},
-            "index": {"type": "integer", "description": "Where in the log a new session opens."},
-            "retry_after_ms": {"type": "integer", "description": "When to ask again, milliseconds."},
+            "index": {"type": "integer", "description": "The log index at which to open a new session."},
+            "retry_after_ms": {"type": "integer", "description": "The time to wait before retrying, in milliseconds."},
         },
         "required": ["type", "title", "status", "detail"],
     })
 }
 
-/// The document as an answer.
+/// The response type of the OpenAPI document.
 pub struct OpenApi;
 
 impl JsonSchema for OpenApi {
@@ -382,7 +381,7 @@ impl JsonSchema for OpenApi {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "type": "object",
-            "description": "A document that the OpenAPI Specification 3.1 describes.",
+            "description": "An OpenAPI 3.1 document.",
             "properties": {
                 "openapi": {"type": "string"},
                 "info": {"type": "object"},

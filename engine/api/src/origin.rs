@@ -1,6 +1,6 @@
-//! Decides which web pages may call a node. A browser that reaches a node must not ask in the name of whatever page it shows. A page
-//! can send a form or plain text anywhere, but JSON, PUT and DELETE only where the node allows it (CORS); and what it sends to
-//! change something says where the page is from.
+//! Cross-origin checks, which stop arbitrary web pages from calling a node through a user's browser. A page can send
+//! forms and plain text anywhere, but JSON, PUT and DELETE only where the node allows it (CORS). Its mutating requests
+//! also carry its origin.
 
 use crate::{Problem, ProblemKind, ReplyBody};
 use http::{
@@ -8,24 +8,24 @@ use http::{
 };
 use std::net::IpAddr;
 
-/// Seconds for which a browser may remember the answer to a preflight.
+/// The number of seconds for which a browser may cache a preflight response.
 const REMEMBERED: HeaderValue = HeaderValue::from_static("600");
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, PUT, POST, DELETE");
 
-/// The sites whose pages may call the node.
+/// The origins allowed to call the node from a browser.
 #[derive(Clone, Debug)]
 pub struct Origins {
     /// The node's own scheme: `http://` or `https://`.
     pub scheme: &'static str,
-    /// Further origins, such as `https://app.example.com`, or `*` for all.
+    /// Additional origins, such as `https://app.example.com`, or `*` for all.
     pub allowed: Vec<String>,
 }
 
 impl Origins {
-    /// Checks where the page is from that makes a request.
+    /// Checks the `Origin` header of a request.
     ///
     /// # Errors
-    /// 403 when its pages may not call the node.
+    /// 403 if the origin is not allowed.
     pub fn check(&self, head: &Parts) -> Result<(), Problem> {
         let mut origins = head.headers.get_all(header::ORIGIN).iter();
         let Some(origin) = origins.next() else {
@@ -37,11 +37,11 @@ impl Origins {
             return Ok(());
         }
         let detail =
-            format!("a page of {origin} may not ask this node: http.origins does not list it");
+            format!("origin {origin} is not allowed: it is not listed in http.origins");
         Err(Problem::new(ProblemKind::ForeignOrigin, detail))
     }
 
-    /// The origin of the page that makes a request, if it is one of those that may.
+    /// Returns the request's origin if it is in the allow list.
     fn listed(&self, head: &Parts) -> Option<HeaderValue> {
         let mut origins = head.headers.get_all(header::ORIGIN).iter();
         let origin = origins.next().filter(|_| origins.next().is_none())?;
@@ -51,7 +51,7 @@ impl Origins {
         is_allowed.then(|| origin.clone())
     }
 
-    /// Lets the page that made a request read the response, if it is one of those that may.
+    /// Adds the CORS response headers if the request's origin is in the allow list.
     pub fn allow(&self, head: &Parts, response: &mut HeaderMap) {
         let Some(origin) = self.listed(head) else {
             return;
@@ -62,7 +62,7 @@ impl Origins {
         response.append(header::VARY, HeaderValue::from_static("Origin"));
     }
 
-    /// Answers a browser that asks whether a page may make a request (a preflight).
+    /// Responds to a CORS preflight request. Returns `None` for any other request.
     pub fn preflight(&self, head: &Parts) -> Option<Result<Response<ReplyBody>, Problem>> {
         let asks = head
             .headers
@@ -86,16 +86,17 @@ impl Origins {
     }
 }
 
-/// Whether a page is the node's own, which is clear only where it was reached by an address.
+/// Whether `origin` is the node's own. This can be established only if the node was reached by IP address or as
+/// `localhost`.
 fn is_own(head: &Parts, scheme: &str, origin: &str) -> bool {
     let named = origin.strip_prefix(scheme).and_then(|o| o.parse().ok());
     named.is_some_and(|named: Authority| {
-        // A name may be made to lead here by whoever owns it, an address may not.
+        // The owner of a domain can point it at this node (DNS rebinding); that is not possible with an address.
         asked_at(head).as_ref() == Some(&named) && is_address(&named)
     })
 }
 
-/// At which address the client reached this node.
+/// Returns the authority that the client used to reach this node.
 fn asked_at(head: &Parts) -> Option<Authority> {
     let in_target = head.uri.authority().cloned();
     in_target.or_else(|| head.headers.get(header::HOST)?.to_str().ok()?.parse().ok())
@@ -107,7 +108,7 @@ fn is_address(authority: &Authority) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok()
 }
 
-/// Refuses a body that does not claim to be JSON.
+/// Rejects a body whose content type is not JSON.
 pub fn check_json(head: &Parts) -> Result<(), Problem> {
     let given = head.headers.get(header::CONTENT_TYPE);
     let given = given.map_or("", |given| given.to_str().unwrap_or(""));

@@ -1,4 +1,4 @@
-//! Lists that are read page by page: `limit` and `cursor` in the query, `next` in the answer, and a `Link` to it.
+//! Pagination: `limit` and `cursor` in the query, `next` in the response, and a `Link` header for the next page.
 
 use crate::{Consistency, Problem, ProblemKind, Query};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
@@ -6,20 +6,20 @@ use http::{HeaderValue, Uri};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The version of the form of cursors; one of another version is refused, and its list is begun anew.
+/// The cursor format version. A cursor of another version is rejected, and the client must restart the listing.
 const VERSION: u8 = 1;
-/// Longest cursor, letters: one that holds the longest key of the key-value store.
+/// The maximum cursor length in characters, enough for the longest key of the key-value store.
 const MAX_LETTERS: usize = 96 << 10;
 
-/// Where a page begins: what a cursor holds.
+/// The start position of a page, as encoded in a cursor.
 ///
-/// Clients pass cursors back as they are. They are neither secret nor signed: whoever makes one up reads no more than
-/// they may read anyway, and the checksum is there for those that were cut or misspelt.
+/// Cursors are opaque to clients, but neither secret nor signed: a forged cursor grants no additional access. The
+/// checksum only detects truncated or mistyped cursors.
 pub trait Position: Serialize + DeserializeOwned {
-    /// Tells the cursors of one list from those of all others.
+    /// The tag that distinguishes this list's cursors from those of other lists.
     const LIST: u8;
 
-    /// The cursor: base64url over version, list, the position in postcard, and CRC-32C.
+    /// Encodes the cursor: version, list tag, the position in postcard, and CRC-32C, all in base64url.
     fn to_cursor(&self) -> String {
         let bytes = postcard::to_extend(self, vec![VERSION, Self::LIST]);
         let mut bytes = bytes.expect("a position encodes");
@@ -27,20 +27,20 @@ pub trait Position: Serialize + DeserializeOwned {
         BASE64.encode(bytes)
     }
 
-    /// The position that a cursor holds.
+    /// Decodes the position in a cursor.
     ///
     /// # Errors
-    /// 400 when it is none of this list's.
+    /// 400 if the cursor is not valid for this list.
     fn of_cursor(text: &str) -> Result<Self, Problem> {
         decode(Self::LIST, text).ok_or_else(invalid_cursor)
     }
 }
 
-/// The refusal of a cursor that is none, or leads out of its list.
+/// Returns the problem for a cursor that is malformed or points outside its list.
 pub fn invalid_cursor() -> Problem {
     Problem::new(
         ProblemKind::InvalidCursor,
-        "the cursor is not one that this list gave; begin the list anew, without it",
+        "invalid cursor for this list; restart the listing without it",
     )
 }
 
@@ -64,13 +64,13 @@ fn decode<P: DeserializeOwned>(list: u8, text: &str) -> Option<P> {
 pub struct Page<T> {
     /// The items.
     pub items: Vec<T>,
-    /// The cursor of the next page. A page may be short or empty although there is a next one.
+    /// The cursor of the next page. A page may be short or empty even if more pages follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
 impl<T> Page<T> {
-    /// Makes an answer of items and the next cursor.
+    /// Builds a response from the items and the next cursor.
     pub fn answer((items, next): (Vec<T>, Option<String>)) -> crate::Answer<Page<T>> {
         crate::Answer::from(Page {
             items,
@@ -80,30 +80,30 @@ impl<T> Page<T> {
     }
 }
 
-/// The query of a paged list.
+/// The query of a paginated list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ListRequest {
-    /// At most so many items; 0 for as many as the node allows.
+    /// The maximum number of items; 0 means the node's limit.
     pub limit: u64,
-    /// Go on from there: the `next` of the page before.
+    /// The cursor to continue from: `next` of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     pub consistency: Consistency,
 }
 
 impl ListRequest {
-    /// The page, of a list that gives `most` items at once.
+    /// Returns the requested page, limited to `most` items.
     ///
     /// # Errors
-    /// 400 when the cursor is none of this list's.
+    /// 400 if the cursor is not valid for this list.
     pub fn page<P: Position>(&self, most: usize) -> Result<PageRequest<P>, Problem> {
         PageRequest::new(self.limit, self.cursor.as_deref(), most)
     }
 }
 
-/// Declares the request of a list with members of its own, beside which it has those of a [`ListRequest`].
+/// Declares a list request that has its own fields in addition to those of [`ListRequest`].
 #[macro_export]
 macro_rules! list_request {
     ($(#[$about:meta])* pub struct $name:ident {
@@ -114,19 +114,20 @@ macro_rules! list_request {
         #[serde(deny_unknown_fields)]
         pub struct $name {
             $($(#[$about_member])* pub $member: $type,)*
-            /// At most so many items; 0 for as many as the node allows.
+            /// The maximum number of items; 0 means the node's limit.
             #[serde(default)]
             pub limit: u64,
-            /// Go on from there: the `next` of the page before.
+            /// The cursor to continue from: `next` of the previous page.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub cursor: Option<String>,
-            /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+            /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local
+            /// state.
             #[serde(default)]
             pub consistency: $crate::Consistency,
         }
 
         impl $name {
-            /// The request without its own members.
+            /// Returns only the common list fields.
             pub fn list(&self) -> $crate::page::ListRequest {
                 $crate::page::ListRequest {
                     limit: self.limit,
@@ -135,10 +136,10 @@ macro_rules! list_request {
                 }
             }
 
-            /// The page, of a list that gives `most` items at once.
+            /// Returns the requested page, limited to `most` items.
             ///
             /// # Errors
-            /// 400 when the cursor is none of this list's.
+            /// 400 if the cursor is not valid for this list.
             pub fn page<P: $crate::page::Position>(
                 &self,
                 most: usize,
@@ -149,20 +150,20 @@ macro_rules! list_request {
     };
 }
 
-/// Which page a query asks for.
+/// The page that a query requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageRequest<P> {
-    /// How many items at most.
+    /// The maximum number of items.
     pub limit: usize,
-    /// From where on; from the beginning when it is `None`.
+    /// The start position; `None` for the first page.
     pub from: Option<P>,
 }
 
 impl<P: Position> PageRequest<P> {
-    /// Takes `limit` and `cursor` of a query. Without a limit, or with 0, there are as many items as are allowed.
+    /// Takes `limit` and `cursor` from a query. A missing or zero limit means the maximum, `most`.
     ///
     /// # Errors
-    /// 400 when one of them is malformed.
+    /// 400 if either is malformed.
     pub fn take(query: &mut Query, most: usize) -> Result<Self, Problem> {
         let limit = query.number::<u64>("limit")?.unwrap_or(0);
         let cursor = query.text("cursor")?;
@@ -180,7 +181,7 @@ impl<P: Position> PageRequest<P> {
     }
 }
 
-/// The `Link` header (RFC 8288) that leads from the page at `uri` to the one at `cursor`.
+/// Returns the `Link` header (RFC 8288) from the page at `uri` to the page at `cursor`.
 pub fn next_link(uri: &Uri, cursor: &str) -> HeaderValue {
     let query = uri.query().unwrap_or_default();
     let kept = query

@@ -1,5 +1,5 @@
-//! A network whose streams are encrypted, and lead only to members of the cluster. Replicas use it in place of the host's, and
-//! know nothing of TLS.
+//! A network with encrypted, mutually authenticated streams between cluster members. Replicas use it in place of the
+//! host's network and are unaware of TLS.
 
 use crate::tls::peek;
 use holdfast_host::{
@@ -24,19 +24,20 @@ use tokio_rustls::{
     rustls::{CertificateError, Error},
 };
 
-/// The first byte of a TLS handshake. Frames between replicas begin with another one.
+/// The first byte of a TLS handshake. Frames between replicas never start with it.
 const HANDSHAKE: u8 = 0x16;
-/// After this long, the log tells again of a failed handshake with the same machine.
+/// The minimum interval between log messages about failed handshakes with the same peer.
 const TELL_AGAIN: Duration = Duration::from_secs(30);
-/// Most machines for which that time is kept.
+/// The maximum number of peers tracked for that log throttling.
 const MAX_TOLD: usize = 256;
 
-/// The policy for peers that do not encrypt.
+/// The policy for peers that do not use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainPeers {
-    /// They are turned away, and not called.
+    /// Plaintext connections are neither accepted nor opened.
     Refused,
-    /// They take part, so that a running cluster can begin to encrypt node by node. Nobody is kept out meanwhile.
+    /// Plaintext peers are accepted, so that a running cluster can enable TLS node by node. Peers are not authenticated
+    /// meanwhile.
     Allowed,
 }
 
@@ -48,14 +49,14 @@ struct Shared {
     host: Host,
     plain: PlainPeers,
     mutual: Mutex<Mutual>,
-    /// Counts the changes of `mutual`.
+    /// Incremented whenever `mutual` changes.
     generation: AtomicU64,
     failed: AtomicU64,
     told: Mutex<BTreeMap<(IpAddr, &'static str), Moment>>,
 }
 
 impl PeerNetwork {
-    /// Secures the streams of `host`.
+    /// Wraps the streams of `host` in TLS.
     pub fn new(host: &Host, mutual: Mutual, plain: PlainPeers) -> PeerNetwork {
         PeerNetwork(Arc::new(Shared {
             host: host.clone(),
@@ -67,7 +68,7 @@ impl PeerNetwork {
         }))
     }
 
-    /// The host with this network.
+    /// Returns a host that uses this network.
     pub fn host(&self) -> Host {
         Host {
             network: Arc::new(self.clone()),
@@ -75,18 +76,18 @@ impl PeerNetwork {
         }
     }
 
-    /// Uses other keys from now on. Open connections end if their other end is not trusted any more.
+    /// Replaces the keys. Open connections are closed if their peer is no longer trusted.
     pub fn renew(&self, mutual: Mutual) {
         *self.0.mutual.lock().expect("no panic under this lock") = mutual;
         self.0.generation.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// The number of connections that were turned away, or led to somebody who is not trusted.
+    /// Returns the number of connections that were rejected or reached an untrusted peer.
     pub fn failed(&self) -> u64 {
         self.0.failed.load(Ordering::Relaxed)
     }
 
-    /// The keys in use, and a generation that is not newer than they are.
+    /// Returns the current keys and a generation that is no newer than they are.
     fn current(&self) -> (u64, Mutual) {
         let generation = self.0.generation.load(Ordering::SeqCst);
         let mutual = self.0.mutual.lock().expect("no panic under this lock");
@@ -151,15 +152,15 @@ impl PeerNetwork {
         told.retain(|_, at| now.since(*at) < TELL_AGAIN);
         if told.len() < MAX_TOLD && !told.contains_key(&(peer.ip(), why)) {
             told.insert((peer.ip(), why), now);
-            tracing::warn!(%peer, %error, "no connection with a peer: {why}");
+            tracing::warn!(%peer, %error, "peer connection failed: {why}");
         }
     }
 }
 
-const PLAIN: &str = "it does not encrypt. Give it this cluster's [peer_tls]. While members are changed one by one, \
-                     peer_tls.required = false lets it in";
-const HUNG_UP: &str = "it hung up in the handshake. If it has no [peer_tls], give it this cluster's. While members are changed \
-                       one by one, peer_tls.required = false lets it in";
+const PLAIN: &str = "the peer does not use TLS. Configure this cluster's [peer_tls] on it. During a rolling change, set peer_tls.required \
+ = false to accept it";
+const HUNG_UP: &str = "the peer closed the connection during the TLS handshake. If it has no [peer_tls], configure this cluster's on it. \
+ During a rolling change, set peer_tls.required = false to accept it";
 
 fn of_tls(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
@@ -172,18 +173,20 @@ fn explain(error: &Error) -> &'static str {
             | CertificateError::ExpiredContext { .. }
             | CertificateError::NotValidYet
             | CertificateError::NotValidYetContext { .. },
-        ) => "its certificate is not valid now. Renew it, or set the clocks right",
+        ) => "the peer's certificate has expired or is not yet valid. Renew it, or correct the clocks",
         Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => {
-            "its key is not trusted here. Members need the same cluster key, or certificates that peer_tls.ca vouches for"
+            "the peer's key is not trusted. Members need the same cluster key, or certificates signed by peer_tls.ca"
         }
         Error::InvalidCertificate(_) => {
-            "its certificate does not fit. Members need a server's certificate, with peer_tls.name in it if that is set"
+            "the peer's certificate is not acceptable. Members need a server certificate, which must include \
+             peer_tls.name if that is set"
         }
-        Error::AlertReceived(_) => "it refuses this node's key or certificate. Its log says why",
+        Error::AlertReceived(_) => "the peer rejected this node's key or certificate. See its log for the reason",
         _ => {
-            "it speaks another protocol. Is this its port for peers, and do both nodes use a cluster key, or both certificates?"
+            "the peer uses a different protocol. Check that this is its peer port, and that both nodes use a cluster \
+             key or both use certificates"
         }
     }
 }
@@ -216,7 +219,8 @@ struct PeerListener {
 }
 
 impl ListenerSocket for PeerListener {
-    /// The handshake is part of the stream's first read, so that a silent caller holds up no other.
+    /// Accepts a connection. The handshake runs on the stream's first read, so that an unresponsive peer does not block
+    /// others.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.inner.accept().await?;
@@ -239,10 +243,10 @@ struct PeerStream {
 }
 
 enum State {
-    /// The lock is never taken: it makes the future `Sync`.
+    /// The handshake in progress. The mutex is never locked; it only makes the future `Sync`.
     Shaking(Mutex<BoxFuture<'static, io::Result<State>>>),
     Plain(Stream),
-    /// With the generation of the keys by which the other end was checked last.
+    /// A TLS stream, and the key generation against which the peer was last verified.
     Secured(Box<TlsStream<Stream>>, u64),
     Ended,
 }
@@ -252,7 +256,7 @@ trait Duplex: AsyncRead + AsyncWrite + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Unpin> Duplex for S {}
 
 impl PeerStream {
-    /// The stream to use, once the other end is known to be trusted.
+    /// Returns the underlying stream once the peer has been verified.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut dyn Duplex>>> {
         if let State::Shaking(shaking) = &mut self.state {
             let shaking = shaking.get_mut().expect("it is never taken");

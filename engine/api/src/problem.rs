@@ -8,83 +8,83 @@ use std::fmt;
 
 const TYPE_PREFIX: &str = "urn:holdfast:problem:";
 
-/// What kind of refusal a [`Problem`] is; the last part of its `type` URN.
+/// The type of a [`Problem`], identified by the last part of its `type` URN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProblemKind {
-    /// The request is not one: 400.
+    /// The request is invalid: 400.
     BadRequest,
-    /// It is not said, or not proved, who asks: 401.
+    /// The credentials are missing or invalid: 401.
     Unauthenticated,
-    /// Who asks may not: 403.
+    /// The client lacks the required scope: 403.
     InsufficientScope,
-    /// Who asks has asked too often lately: 429.
+    /// The client exceeded its rate limit: 429.
     RateLimited,
-    /// The cursor is none of this list's: 400.
+    /// The cursor is not valid for this list: 400.
     InvalidCursor,
-    /// There is no `Idempotency-Key`: 400.
+    /// The `Idempotency-Key` header is missing: 400.
     IdempotencyKeyMissing,
-    /// The `Idempotency-Key` was another request's; this one was not carried out: 422.
+    /// The `Idempotency-Key` was used for a different request; this one was not applied: 422.
     IdempotencyKeyReused,
-    /// The request of this `Idempotency-Key` is being carried out: 409.
+    /// A request with this `Idempotency-Key` is in progress: 409.
     IdempotencyInProgress,
-    /// The request must say which version it means to change: 428.
+    /// The request must specify the version that it changes: 428.
     PreconditionRequired,
-    /// Nothing lives at this path: 404.
+    /// No route matches the path: 404.
     UnknownRoute,
-    /// A web page of another origin asks: 403.
+    /// The request's origin is not allowed: 403.
     ForeignOrigin,
-    /// There is nothing of this name: 404.
+    /// The resource does not exist: 404.
     NotFound,
-    /// It is in a status in which this cannot be done: 409.
+    /// The resource's current status does not allow the operation: 409.
     WrongStatus,
-    /// So many are kept, and no more: 409.
+    /// A quota has been reached: 409.
     QuotaReached,
-    /// None of the formats that are accepted can be given: 406.
+    /// None of the accepted formats is available: 406.
     NotAcceptable,
-    /// There is nothing of the range that is asked for: 416.
+    /// The requested range is outside the resource: 416.
     RangeNotSatisfiable,
-    /// A mistake of the program; certainly not carried out: 500.
+    /// An internal error; the request was not applied: 500.
     Internal,
-    /// The key is not there: 404.
+    /// The key does not exist: 404.
     KeyNotFound,
-    /// The path does not take this method: 405.
+    /// The path does not support this method: 405.
     MethodNotAllowed,
-    /// The body did not come in time: 408.
+    /// Reading the request body timed out: 408.
     RequestTimeout,
-    /// The command was carried out by an earlier attempt, whose outcome was too large to keep: 409.
+    /// An earlier attempt applied the command, but its outcome was too large to store: 409.
     OutcomeNotKept,
-    /// The session has gone on to a later command: 409.
+    /// The session has advanced to a later command: 409.
     StaleSequence,
-    /// The session used the sequence for another command: 409.
+    /// The session used this sequence number for a different command: 409.
     SequenceReused,
-    /// The session is not known (any more), or began with another number than 1; certainly not carried out: 409.
+    /// The session is unknown, has expired, or did not start at sequence number 1; the request was not applied: 409.
     UnknownSession,
-    /// The revision asked for is compacted away: 410.
+    /// The requested revision has been compacted: 410.
     Compacted,
-    /// The condition of the request does not hold; nothing was changed: 412.
+    /// A precondition failed; nothing was changed: 412.
     PreconditionFailed,
-    /// Body, key, value or command over a limit: 413.
+    /// The body, key, value or command exceeds a size limit: 413.
     TooLarge,
-    /// The revision asked for has not happened yet: 400.
+    /// The requested revision is in the future: 400.
     FutureRevision,
-    /// The body is of a media type that is not taken here: 415.
+    /// The body's media type is not supported: 415.
     UnsupportedMediaType,
-    /// Headers over a limit: 431.
+    /// The headers exceed a size limit: 431.
     HeadersTooLarge,
-    /// No leader is known; certainly not carried out: 503.
+    /// No leader is known; the request was not applied: 503.
     NoLeader,
-    /// A limit is reached; certainly not carried out: 503.
+    /// A load limit has been reached; the request was not applied: 503.
     Overloaded,
-    /// The node is stopping or has failed; certainly not carried out: 503.
+    /// The node is stopping or has failed; the request was not applied: 503.
     Unavailable,
-    /// A read got no answer in time: 504.
+    /// A read timed out: 504.
     ReadTimeout,
-    /// A command got no outcome in time: it may have been, or may still be, carried out: 504.
+    /// A command timed out; it may have been applied, or may still be: 504.
     OutcomeUnknown,
 }
 
 impl ProblemKind {
-    /// Every kind.
+    /// All problem kinds.
     pub const ALL: [ProblemKind; 35] = [
         ProblemKind::BadRequest,
         ProblemKind::Unauthenticated,
@@ -123,22 +123,22 @@ impl ProblemKind {
         ProblemKind::OutcomeUnknown,
     ];
 
-    /// The last part of the `type` URN.
+    /// Returns the last part of the `type` URN.
     pub fn slug(self) -> &'static str {
         self.parts().1
     }
 
-    /// The HTTP status that goes with it.
+    /// Returns the HTTP status.
     pub fn status(self) -> StatusCode {
         self.parts().0
     }
 
-    /// What it means, in a few words.
+    /// Returns a short human-readable summary.
     pub fn title(self) -> &'static str {
         self.parts().2
     }
 
-    /// A problem document's `type`.
+    /// Returns the `type` URN.
     pub fn urn(self) -> String {
         format!("{TYPE_PREFIX}{}", self.slug())
     }
@@ -148,197 +148,197 @@ impl ProblemKind {
             Self::BadRequest => (
                 StatusCode::BAD_REQUEST,
                 "bad-request",
-                "The request cannot be understood",
+                "Invalid request",
             ),
             Self::Unauthenticated => (
                 StatusCode::UNAUTHORIZED,
                 "unauthenticated",
-                "An API key is asked for",
+                "Authentication required",
             ),
             Self::InsufficientScope => (
                 StatusCode::FORBIDDEN,
                 "insufficient-scope",
-                "The API key was not granted what this asks for",
+                "Insufficient scope",
             ),
             Self::RateLimited => (
                 StatusCode::TOO_MANY_REQUESTS,
                 "rate-limited",
-                "Too many requests lately",
+                "Rate limit exceeded",
             ),
             Self::InvalidCursor => (
                 StatusCode::BAD_REQUEST,
                 "invalid-cursor",
-                "The cursor is not one of this list",
+                "Invalid cursor",
             ),
             Self::IdempotencyKeyMissing => (
                 StatusCode::BAD_REQUEST,
                 "idempotency-key-missing",
-                "An Idempotency-Key is asked for",
+                "Idempotency-Key required",
             ),
             Self::IdempotencyKeyReused => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "idempotency-key-reused",
-                "The Idempotency-Key was used for another request",
+                "Idempotency-Key reused",
             ),
             Self::IdempotencyInProgress => (
                 StatusCode::CONFLICT,
                 "idempotency-in-progress",
-                "The request of this Idempotency-Key is being carried out",
+                "Request already in progress",
             ),
             Self::PreconditionRequired => (
                 StatusCode::PRECONDITION_REQUIRED,
                 "precondition-required",
-                "The request must say which version it means",
+                "Precondition required",
             ),
             Self::UnknownRoute => (
                 StatusCode::NOT_FOUND,
                 "unknown-route",
-                "Nothing lives at this path",
+                "Unknown route",
             ),
             Self::ForeignOrigin => (
                 StatusCode::FORBIDDEN,
                 "foreign-origin",
-                "A web page of another origin may not ask",
+                "Origin not allowed",
             ),
             Self::UnsupportedMediaType => (
                 StatusCode::UNSUPPORTED_MEDIA_TYPE,
                 "unsupported-media-type",
-                "The body's media type is not taken here",
+                "Unsupported media type",
             ),
             Self::NotFound => (
                 StatusCode::NOT_FOUND,
                 "not-found",
-                "There is nothing of this name",
+                "Not found",
             ),
             Self::WrongStatus => (
                 StatusCode::CONFLICT,
                 "wrong-status",
-                "Not in its present status",
+                "Not allowed in the current status",
             ),
             Self::QuotaReached => (
                 StatusCode::CONFLICT,
                 "quota-reached",
-                "So many are kept, and no more",
+                "Quota reached",
             ),
             Self::NotAcceptable => (
                 StatusCode::NOT_ACCEPTABLE,
                 "not-acceptable",
-                "None of the formats that are accepted can be given",
+                "No acceptable format",
             ),
             Self::RangeNotSatisfiable => (
                 StatusCode::RANGE_NOT_SATISFIABLE,
                 "range-not-satisfiable",
-                "There is nothing of the range",
+                "Range not satisfiable",
             ),
             Self::Internal => (
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "internal",
-                "A mistake of the program",
+                "Internal error",
             ),
             Self::KeyNotFound => (
                 StatusCode::NOT_FOUND,
                 "key-not-found",
-                "The key does not exist",
+                "Key not found",
             ),
             Self::MethodNotAllowed => (
                 StatusCode::METHOD_NOT_ALLOWED,
                 "method-not-allowed",
-                "The path does not take this method",
+                "Method not allowed",
             ),
             Self::RequestTimeout => (
                 StatusCode::REQUEST_TIMEOUT,
                 "request-timeout",
-                "The request did not arrive in time",
+                "Request timed out",
             ),
             Self::OutcomeNotKept => (
                 StatusCode::CONFLICT,
                 "outcome-not-kept",
-                "Already carried out; the outcome was too large to keep",
+                "Already applied, but the outcome was too large to store",
             ),
             Self::StaleSequence => (
                 StatusCode::CONFLICT,
                 "stale-sequence",
-                "The session has gone on to a later command",
+                "Stale session sequence number",
             ),
             Self::SequenceReused => (
                 StatusCode::CONFLICT,
                 "sequence-reused",
-                "The session used the sequence for another command",
+                "Session sequence number reused",
             ),
             Self::UnknownSession => (
                 StatusCode::CONFLICT,
                 "unknown-session",
-                "The session is not known",
+                "Unknown session",
             ),
             Self::Compacted => (
                 StatusCode::GONE,
                 "compacted",
-                "The revision is compacted away",
+                "Revision compacted",
             ),
             Self::PreconditionFailed => (
                 StatusCode::PRECONDITION_FAILED,
                 "precondition-failed",
-                "The condition does not hold",
+                "Precondition failed",
             ),
             Self::TooLarge => (
                 StatusCode::PAYLOAD_TOO_LARGE,
                 "too-large",
-                "The request is over a size limit",
+                "Request too large",
             ),
             Self::FutureRevision => (
                 StatusCode::BAD_REQUEST,
                 "future-revision",
-                "The revision has not happened yet",
+                "Future revision",
             ),
             Self::HeadersTooLarge => (
                 StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
                 "headers-too-large",
-                "The headers are over a size limit",
+                "Request headers too large",
             ),
             Self::NoLeader => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "no-leader",
-                "No leader is known at the moment",
+                "No leader",
             ),
             Self::Overloaded => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "overloaded",
-                "A limit is reached",
+                "Overloaded",
             ),
             Self::Unavailable => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "unavailable",
-                "The node is not serving",
+                "Service unavailable",
             ),
             Self::ReadTimeout => (
                 StatusCode::GATEWAY_TIMEOUT,
                 "read-timeout",
-                "The read got no answer in time",
+                "Read timed out",
             ),
             Self::OutcomeUnknown => (
                 StatusCode::GATEWAY_TIMEOUT,
                 "outcome-unknown",
-                "The command may or may not have been carried out",
+                "Outcome unknown",
             ),
         }
     }
 }
 
-/// A refusal, as an RFC 9457 problem document.
+/// An API error, sent as an RFC 9457 problem document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// What kind.
+    /// The problem type.
     pub kind: ProblemKind,
-    /// What was wrong with this request, and where.
+    /// An explanation specific to this request.
     pub detail: String,
-    /// Members of the document beyond the standard ones, such as `compact_revision`.
+    /// Extension fields of the document, such as `compact_revision`.
     pub extra: Map<String, Value>,
-    /// Headers that go with it, such as `Allow`.
+    /// Additional response headers, such as `Allow`.
     pub headers: Vec<(HeaderName, HeaderValue)>,
 }
 
 impl Problem {
-    /// A problem of this kind.
+    /// Creates a problem of this kind.
     pub fn new(kind: ProblemKind, detail: impl Into<String>) -> Self {
         Problem {
             kind,
@@ -348,24 +348,24 @@ impl Problem {
         }
     }
 
-    /// A request that cannot be understood.
+    /// Creates a `bad-request` problem.
     pub fn bad_request(detail: impl Into<String>) -> Self {
         Problem::new(ProblemKind::BadRequest, detail)
     }
 
-    /// With another member in the document.
+    /// Adds an extension field to the document.
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.extra.insert(name.to_owned(), value.into());
         self
     }
 
-    /// With a header on the response.
+    /// Adds a response header.
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Self {
         self.headers.push((name, value));
         self
     }
 
-    /// The document.
+    /// Returns the problem document.
     pub fn document(&self) -> Document {
         let (status, slug, title) = self.kind.parts();
         Document {
@@ -377,7 +377,7 @@ impl Problem {
         }
     }
 
-    /// The problem that a document describes; `None` when it is not one of ours.
+    /// Converts a document into a problem. Returns `None` if its type is not a Holdfast problem type.
     pub fn from_document(document: Document) -> Option<Problem> {
         let slug = document.kind.strip_prefix(TYPE_PREFIX)?;
         let kind = ProblemKind::ALL
@@ -391,8 +391,8 @@ impl Problem {
         })
     }
 
-    /// The response to a request. The clients of Elasticsearch and of the Open Inference Protocol can read only plain JSON with a
-    /// member `error`.
+    /// Builds the response in the format that the client expects. Elasticsearch and Open Inference Protocol clients can
+    /// only read plain JSON with an `error` field.
     pub fn into_response_for(self, path: &str, request: &HeaderMap) -> Response<ReplyBody> {
         let accepted = request
             .get(header::ACCEPT)
@@ -412,7 +412,7 @@ impl Problem {
         response
     }
 
-    /// The response.
+    /// Builds an `application/problem+json` response.
     pub fn into_response(self) -> Response<ReplyBody> {
         let body = serde_json::to_vec(&self.document()).expect("a problem document encodes");
         let mut response = Response::new(ReplyBody::full(Bytes::from(body)));
@@ -433,7 +433,7 @@ impl Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            // Their details say all.
+            // For these kinds, the title adds nothing to the detail.
             ProblemKind::BadRequest
             | ProblemKind::NotFound
             | ProblemKind::WrongStatus
@@ -459,19 +459,19 @@ impl From<Refusal> for Problem {
     }
 }
 
-/// A problem document's JSON (RFC 9457).
+/// The JSON form of a problem document (RFC 9457).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Document {
-    /// A URN that names the kind.
+    /// The URN of the problem type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// What the kind means.
+    /// A summary of the problem type.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
-    /// What happened here.
+    /// An explanation of this occurrence.
     pub detail: String,
-    /// Further members.
+    /// Extension fields.
     #[serde(flatten)]
     pub extra: Map<String, Value>,
 }

@@ -1,12 +1,12 @@
-//! Percent-encoding and query strings (RFC 3986). In queries `+` is a space, as browsers, curl and most libraries write it (WHATWG
-//! URL, section 5.1); in paths it is a plus.
+//! Percent-encoding and query strings (RFC 3986). In a query, `+` is a space, as browsers, curl and most libraries
+//! encode it (WHATWG URL, section 5.1); in a path it is literal.
 
 use crate::Problem;
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str};
 use std::{borrow::Cow, collections::BTreeMap, str::FromStr};
 
-/// Most parameters in one query.
+/// The maximum number of parameters in a query.
 const MAX_PARAMETERS: usize = 32;
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -15,7 +15,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'~')
     .remove(b'/');
 
-/// Bytes of a percent-encoded text; what is wrong with it otherwise.
+/// Decodes percent-encoded text, rejecting malformed escapes.
 pub fn percent_decode(text: &str) -> Result<Bytes, Problem> {
     // The library passes a malformed escape through.
     let is_escape = |at: usize| {
@@ -24,7 +24,7 @@ pub fn percent_decode(text: &str) -> Result<Bytes, Problem> {
     };
     if let Some((at, _)) = text.match_indices('%').find(|(at, _)| !is_escape(*at)) {
         return Err(Problem::bad_request(format!(
-            "bad percent-encoding at byte {at} of `{}`: `%` must be followed by two hexadecimal digits",
+            "invalid percent-encoding at byte {at} of `{}`: `%` must be followed by two hexadecimal digits",
             excerpt(text)
         )));
     }
@@ -39,13 +39,13 @@ fn excerpt(text: &str) -> String {
     start
 }
 
-/// `bytes` as they stand in a path or a query: unreserved characters and `/` as they are, everything else encoded.
+/// Percent-encodes `bytes` for a path or query, except for unreserved characters and `/`.
 pub fn percent_encode(bytes: &[u8]) -> String {
     percent_encoding::percent_encode(bytes, ENCODED).to_string()
 }
 
-/// The parameters of a query. Each is taken once; [`finish`](Query::finish) refuses those that nobody took, since a
-/// misspelt limit must not go unnoticed.
+/// The parameters of a query. Reading a parameter consumes it; [`finish`](Query::finish) rejects any that remain, so
+/// that a misspelt name does not go unnoticed.
 #[derive(Debug, Default)]
 pub struct Query {
     parameters: BTreeMap<String, Bytes>,
@@ -53,7 +53,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// Reads the part of a URI after `?`.
+    /// Parses the part of a URI after `?`.
     pub fn parse(query: Option<&str>) -> Result<Query, Problem> {
         let mut parameters = BTreeMap::new();
         for pair in query.unwrap_or_default().split('&') {
@@ -63,7 +63,7 @@ impl Query {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let (name, value) = (name.replace('+', " "), value.replace('+', " "));
             let name = String::from_utf8(percent_decode(&name)?.to_vec())
-                .map_err(|_| Problem::bad_request("a query parameter's name is not UTF-8"))?;
+                .map_err(|_| Problem::bad_request("a query parameter name is not valid UTF-8"))?;
             if parameters.len() == MAX_PARAMETERS {
                 return Err(Problem::bad_request(format!(
                     "more than {MAX_PARAMETERS} query parameters"
@@ -72,7 +72,7 @@ impl Query {
             let value = percent_decode(&value)?;
             if parameters.insert(name.clone(), value).is_some() {
                 return Err(Problem::bad_request(format!(
-                    "query parameter `{}` given twice",
+                    "duplicate query parameter `{}`",
                     excerpt(&name)
                 )));
             }
@@ -83,24 +83,24 @@ impl Query {
         })
     }
 
-    /// A parameter's bytes.
+    /// Takes a parameter as bytes.
     pub fn bytes(&mut self, name: &'static str) -> Option<Bytes> {
         self.asked.push(name);
         self.parameters.remove(name)
     }
 
-    /// A parameter's text.
+    /// Takes a parameter as text.
     pub fn text(&mut self, name: &'static str) -> Result<Option<String>, Problem> {
         self.bytes(name)
             .map(|bytes| {
                 String::from_utf8(bytes.to_vec()).map_err(|_| {
-                    Problem::bad_request(format!("query parameter `{name}` is not UTF-8"))
+                    Problem::bad_request(format!("query parameter `{name}` is not valid UTF-8"))
                 })
             })
             .transpose()
     }
 
-    /// A parameter that is a number.
+    /// Takes a parameter as a number.
     pub fn number<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, Problem> {
         self.text(name)?
             .map(|text| {
@@ -114,7 +114,7 @@ impl Query {
             .transpose()
     }
 
-    /// A switch: `name`, `name=true` or `name=false`; off when it is not there.
+    /// Takes a boolean parameter: `name`, `name=true` or `name=false`. Returns `false` if it is absent.
     pub fn switch(&mut self, name: &'static str) -> Result<bool, Problem> {
         match self.text(name)?.as_deref() {
             None | Some("false") => Ok(false),
@@ -126,12 +126,12 @@ impl Query {
         }
     }
 
-    /// The parameters that were not taken, by name.
+    /// Returns the remaining parameters, sorted by name.
     pub fn into_parameters(self) -> impl Iterator<Item = (String, Bytes)> {
         self.parameters.into_iter()
     }
 
-    /// Refuses what is left.
+    /// Rejects any remaining parameter as unknown.
     pub fn finish(self) -> Result<(), Problem> {
         match self.parameters.keys().next() {
             None => Ok(()),
@@ -140,14 +140,14 @@ impl Query {
     }
 }
 
-/// The message about an unknown parameter, with the known ones.
+/// Returns the error message for an unknown parameter, listing the known ones.
 pub(crate) fn unknown_parameter(name: &str, known: &[&str]) -> String {
     let known = match known {
         [] => "none".to_owned(),
         known => known.join(", "),
     };
     let name = excerpt(name);
-    format!("unknown query parameter `{name}`; this path takes {known}")
+    format!("unknown query parameter `{name}` (supported: {known})")
 }
 
 #[cfg(test)]
@@ -191,7 +191,7 @@ mod tests {
         let mut query = Query::parse(Some("limti=3&n=-1")).expect("good");
         assert!(detail(query.number::<u64>("n")).contains("whole number"));
         assert!(detail(query.finish()).contains("`limti`"));
-        assert!(detail(Query::parse(Some("a=1&a=2"))).contains("twice"));
+        assert!(detail(Query::parse(Some("a=1&a=2"))).contains("duplicate query parameter"));
         let many: Vec<String> = (0..40).map(|n| format!("p{n}=")).collect();
         assert!(detail(Query::parse(Some(&many.join("&")))).contains("more than"));
     }

@@ -2,19 +2,19 @@
 
 use http::{HeaderMap, header};
 
-/// The part of a file that a request asks for.
+/// The requested part of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ByteRange {
-    /// All of it. Several ranges at once, and units other than bytes, also give this.
+    /// The whole file. Also used for multiple ranges and for units other than bytes.
     Whole,
-    /// The first byte, and the one after the last.
+    /// The start offset (inclusive) and end offset (exclusive).
     Part(u64, u64),
-    /// The range lies behind the end.
+    /// The range is beyond the end of the file.
     Unsatisfiable,
 }
 
 impl ByteRange {
-    /// Reads the `Range` header of a request for a file of `bytes` bytes.
+    /// Parses the `Range` header of a request for a file of `bytes` bytes.
     pub fn of(headers: &HeaderMap, bytes: u64) -> ByteRange {
         let Some((first, last)) = headers
             .get(header::RANGE)
@@ -26,7 +26,7 @@ impl ByteRange {
         };
         let number = |text: &str| {
             let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-            // More digits than fit are more than there are bytes.
+            // A number that overflows is beyond the end of any file.
             is_number.then(|| text.parse::<u64>().unwrap_or(u64::MAX))
         };
         let (start, end) = match (first, last, number(first), number(last)) {

@@ -1,7 +1,7 @@
-//! How often clients may ask: a token bucket for each.
+//! Rate limiting, with one token bucket per client.
 //!
-//! A bucket is one moment, the time at which it will be full again (the *theoretical arrival time* of the generic cell
-//! rate algorithm, ITU-T I.371): tokens drip in by themselves, and a bucket that is full need not be kept.
+//! A bucket is stored as a single timestamp: the time at which it will be full again (the *theoretical arrival time* of
+//! the generic cell rate algorithm, ITU-T I.371). Refilling is therefore implicit, and full buckets can be discarded.
 
 use crate::{KeyId, Problem, ProblemKind, auth::Actor};
 use holdfast_host::{Host, Moment};
@@ -13,26 +13,26 @@ use std::{
     time::Duration,
 };
 
-/// Most clients whose buckets are kept. Who comes when there are more shares one bucket with others who do.
+/// The maximum number of buckets. Any further clients share one overflow bucket.
 const CLIENTS: usize = 16 << 10;
 /// The policy's name in headers.
 const POLICY: &str = "requests";
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 
-/// Whose bucket it is.
+/// The owner of a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Client {
     Key(KeyId),
     Address(IpAddr),
-    /// Everybody for whom there is no room.
+    /// All clients in the overflow bucket.
     Others,
 }
 
-/// Counts requests, and refuses those that come too fast.
+/// A per-client rate limiter.
 pub struct RateLimiter {
     host: Host,
-    /// Nanoseconds in which a token drips in.
+    /// The refill time per token, in nanoseconds.
     token: u64,
     /// Tokens in a full bucket.
     burst: u64,
@@ -41,26 +41,26 @@ pub struct RateLimiter {
 
 #[derive(Default)]
 struct Buckets {
-    /// When each is full again.
+    /// The time at which each bucket is full again.
     full_at: BTreeMap<Client, Moment>,
-    /// Not before then are those that are full looked for again.
+    /// The earliest time of the next sweep for full buckets.
     sweep_at: Moment,
 }
 
-/// How a client stands after a request.
+/// A client's rate-limit status after a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Standing {
-    /// Requests that are left now.
+    /// The number of requests remaining.
     remaining: u64,
-    /// Until there are as many as there can be.
+    /// The time until the bucket is full.
     full_in: Duration,
-    /// Until there is one, when this one was refused.
+    /// The time until a token is available, if the request was rejected.
     retry_in: Option<Duration>,
 }
 
 impl RateLimiter {
-    /// Limits each client to `rate` requests a second, with bursts of `burst` (by default as many as in a second). `None`
-    /// when `rate` is 0: no limit.
+    /// Limits each client to `rate` requests per second, with bursts of `burst` (default: `rate`). Returns `None` if
+    /// `rate` is 0, which means unlimited.
     pub fn new(host: &Host, rate: u64, burst: Option<u64>) -> Option<RateLimiter> {
         (rate > 0).then(|| RateLimiter {
             host: host.clone(),
@@ -70,7 +70,7 @@ impl RateLimiter {
         })
     }
 
-    /// Takes a token of who asks: of the key's bucket, or of the address's where there is no key.
+    /// Takes a token from the bucket of the client's API key, or of its address if it has no key.
     pub fn take(&self, actor: Actor, address: IpAddr) -> Standing {
         let client = match actor {
             Actor::Key(id) => Client::Key(id),
@@ -101,12 +101,12 @@ impl RateLimiter {
         }
     }
 
-    /// How long an empty bucket takes to be full.
+    /// Returns the time that an empty bucket takes to refill.
     fn capacity(&self) -> Duration {
         Duration::from_nanos(self.token.saturating_mul(self.burst))
     }
 
-    /// Tells how a client stands (draft-ietf-httpapi-ratelimit-headers-10).
+    /// Writes the rate-limit headers (draft-ietf-httpapi-ratelimit-headers-10).
     pub fn write_headers(&self, standing: Standing, headers: &mut HeaderMap) {
         let window = seconds(self.capacity());
         let policy = format!("\"{POLICY}\";q={};w={window}", self.burst);
@@ -122,13 +122,13 @@ impl RateLimiter {
 }
 
 impl Standing {
-    /// Refuses (429) who had no token left.
+    /// Fails with 429 if the client had no token left.
     pub fn check(&self) -> Result<(), Problem> {
         let Some(retry_in) = self.retry_in else {
             return Ok(());
         };
         let seconds = seconds(retry_in);
-        let detail = format!("there have been too many requests; ask again in {seconds} s");
+        let detail = format!("too many requests; retry in {seconds} s");
         Err(Problem::new(ProblemKind::RateLimited, detail)
             .with("retry_after_ms", retry_in.as_millis() as u64)
             .with_header(header::RETRY_AFTER, seconds.into()))
@@ -136,14 +136,14 @@ impl Standing {
 }
 
 impl Buckets {
-    /// Whose bucket `client` takes from: its own when there is room for one.
+    /// Returns the bucket for `client`: its own if there is room, otherwise the overflow bucket.
     fn admit(&mut self, client: Client, now: Moment, capacity: Duration) -> Client {
         if self.full_at.len() < CLIENTS || self.full_at.contains_key(&client) {
             return client;
         }
         if now >= self.sweep_at {
             self.full_at.retain(|_, full_at| *full_at > now);
-            // A flood of clients must not make each request look at every bucket.
+            // Throttle sweeps, so that a flood of clients does not cause a full scan per request.
             self.sweep_at = now.saturating_add(capacity.clamp(MIN_SWEEP, MAX_SWEEP));
         }
         match self.full_at.len() < CLIENTS {
@@ -153,12 +153,13 @@ impl Buckets {
     }
 }
 
-/// Shortest time between two looks at all buckets.
+/// The lower bound of the sweep interval.
 const MIN_SWEEP: Duration = Duration::from_millis(100);
-/// Longest.
+/// The upper bound of the sweep interval.
 const MAX_SWEEP: Duration = Duration::from_secs(10);
 
-/// To whom an address belongs: of IPv6 a client has a whole network of 64 bits, and can ask from any address in it.
+/// Returns the address that identifies a client. For IPv6 this is the /64 prefix, because a client can use any address
+/// in it.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),
@@ -169,7 +170,7 @@ fn network(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Whole seconds, rounded up.
+/// Returns the duration in whole seconds, rounded up.
 fn seconds(duration: Duration) -> u64 {
     duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }

@@ -1,4 +1,4 @@
-//! The operations on the audit log and on dead letters, which all services with tables share.
+//! The operations on the audit log and dead letters, shared by all table-backed services.
 
 use crate::{
     Answer, Asked, HandlerResult, Problem, ProblemKind as P, Scope, Typed, Value,
@@ -13,10 +13,10 @@ use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The part of the route table.
+/// The routes of these operations.
 pub static SERVICE: Service = Service {
     name: "records",
-    about: "What services that keep tables have in common: who changed what, and what could not be done outside.",
+    about: "Records shared by table-backed services: the audit log, and external actions that failed permanently (dead letters).",
     paths: &[
         Path {
             template: ListAudit::PATH,
@@ -40,7 +40,7 @@ pub static SERVICE: Service = Service {
     ..Service::BARE
 };
 
-/// A page of the audit log, the newest first.
+/// A page of the audit log, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditReply {
     /// The entries.
@@ -50,55 +50,55 @@ pub struct AuditReply {
     pub next: Option<String>,
 }
 
-/// A change that was asked for and carried out.
+/// An audited change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
-    /// The entry's number; later entries have greater ones.
+    /// The entry's id. Ids increase over time.
     pub id: i64,
-    /// The command's place in the log.
+    /// The command's log index.
     pub index: u64,
     /// The time of the change.
     #[schemars(extend("format" = "date-time"))]
     pub time: String,
-    /// Who asked: a key's id, or `anonymous`.
+    /// The client: an API key id, or `anonymous`.
     pub actor: String,
-    /// The service that changed.
+    /// The affected service.
     pub service: String,
-    /// What was asked: an operation's id in the OpenAPI document.
+    /// The operation id from the OpenAPI document.
     pub operation: String,
-    /// The thing that changed, such as `job` and its id.
+    /// The affected resource, such as `job` and its id.
     pub resource: String,
-    /// `done`, or why it was refused.
+    /// `done`, or the reason for the rejection.
     pub outcome: String,
 }
 
-/// A page of dead letters, the newest first.
+/// A page of dead letters, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeadLettersReply {
-    /// The letters.
+    /// The dead letters.
     pub letters: Vec<DeadLetter>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// An outside action, such as a request to a site, that was given up after its last attempt.
+/// An external action, such as a request to a website, that was abandoned after its last attempt failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeadLetter {
-    /// The letter's number.
+    /// The dead letter's id.
     pub id: i64,
     /// The service that it belongs to.
     pub service: String,
-    /// The queue that it was in. The link checker has one for each host.
+    /// The queue that it was in. The link checker has one per host.
     pub lane: String,
     /// The number of attempts.
     pub attempts: u32,
     /// The last error.
     pub reason: String,
-    /// The time at which it was given up.
+    /// The time at which it was abandoned.
     #[schemars(extend("format" = "date-time"))]
     pub died: String,
-    /// The action in the service's own format, base64.
+    /// The action in the service's own format, base64-encoded.
     pub payload: Value,
 }
 
@@ -128,7 +128,7 @@ operations! {
         Operation::read::<Self>(
             "listAudit",
             Scope::ADMIN,
-            "List who changed what in the tables, the newest first",
+            "List audit log entries, newest first",
             "A page of the audit log.",
         )
         .refusing(&[&[P::InvalidCursor], READ]);
@@ -138,7 +138,7 @@ operations! {
         Operation::read::<Self>(
             "listDeadLetters",
             Scope::ADMIN,
-            "List what was to be done outside and was given up, the newest first",
+            "List dead letters, newest first",
             "A page of dead letters.",
         )
         .refusing(&[&[P::InvalidCursor], READ]);
@@ -149,8 +149,8 @@ operations! {
             Method::POST,
             "reviveDeadLetter",
             Scope::ADMIN,
-            "Try again what was given up",
-            Reply::nothing("It is tried again, under another id."),
+            "Retry a dead letter",
+            Reply::nothing("The action was requeued under a new id."),
         )
         .taking(&[])
         .refusing(&[UNNAMED]);
@@ -208,7 +208,7 @@ async fn list_dead_letters(
     Ok(Answer::from(reply).then(next))
 }
 
-/// Refusals of a command that takes no `Idempotency-Key`.
+/// The errors of a command that takes no `Idempotency-Key`.
 const UNNAMED: &[P] = &[
     P::NotFound,
     P::NoLeader,
@@ -219,7 +219,7 @@ const UNNAMED: &[P] = &[
     P::Internal,
 ];
 
-/// Names the dead letter to retry.
+/// Identifies the dead letter to retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReviveRequest {
@@ -228,7 +228,7 @@ pub struct ReviveRequest {
 }
 
 async fn revive(asked: Asked<'_>, ReviveRequest { id }: ReviveRequest) -> HandlerResult<()> {
-    // To revive it twice is to be told that it is not there.
+    // No idempotency key is needed: a second attempt returns "not found".
     let caller = asked.caller.map(|caller| Caller {
         idempotency: None,
         ..caller
@@ -236,7 +236,7 @@ async fn revive(asked: Asked<'_>, ReviveRequest { id }: ReviveRequest) -> Handle
     asked.backend.begin_proposal()?;
     let revived = asked.backend.tables.revive(id, caller).await;
     if !revived.map_err(|error| asked.backend.not_carried_out(error))? {
-        let detail = format!("there is no dead letter {id}");
+        let detail = format!("dead letter {id} not found");
         return Err(Problem::new(P::NotFound, detail));
     }
     Ok(().into())

@@ -3,20 +3,20 @@ use http::{HeaderMap, HeaderValue};
 use rand_chacha::rand_core::RngCore;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The header that names a request, on the way to a node and back.
+/// The request id header, used in both requests and responses.
 pub const REQUEST_ID_HEADER: &str = "x-request-id";
-/// Longest name that a client may give.
+/// The maximum length of a client-supplied id.
 const MAX_LETTERS: usize = 64;
 
-/// Names requests, so that an answer, a log line and an audit record can be put together.
+/// Assigns request ids, which correlate responses, log lines and audit records.
 pub struct RequestIds {
-    /// Drawn at the start, so that no two runs of any node give the same names.
+    /// A random value chosen at startup, which makes ids unique across nodes and restarts.
     run: u64,
     next: AtomicU64,
 }
 
 impl RequestIds {
-    /// Names for one run of a node.
+    /// Creates the generator for one run of a node.
     pub fn new(host: &Host) -> RequestIds {
         RequestIds {
             run: host.rng("request-ids").next_u64(),
@@ -24,8 +24,8 @@ impl RequestIds {
         }
     }
 
-    /// The name that the client gave, when it is one that can stand in a log (letters, digits, `.`, `_`, `-`; at most
-    /// 64), else a new one.
+    /// Returns the client's request id if it is safe to log (up to 64 letters, digits, `.`, `_` or `-`), and otherwise
+    /// a new one.
     pub fn name(&self, headers: &HeaderMap) -> HeaderValue {
         if let Some(given) = headers.get(REQUEST_ID_HEADER) {
             let bytes = given.as_bytes();

@@ -6,26 +6,25 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, header};
 use std::collections::BTreeMap;
 
-/// Finds the path of the table that a request names.
+/// Matches request paths against the route table.
 ///
-/// Templates without parameters are looked up; the others are tried one after the other, those first that say more
-/// literally.
+/// Templates without parameters are looked up directly. The others are tried in order, most specific first.
 pub struct Router {
     exact: BTreeMap<&'static str, &'static Path>,
     patterns: Vec<(Vec<Segment>, &'static Path)>,
-    /// What a client that is lost is told.
+    /// The error detail for an unknown route, which lists the known paths.
     known: String,
 }
 
-/// What the parameters of a template stand for, decoded.
+/// The decoded values of a template's parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PathValues(Vec<(&'static str, Bytes)>);
 
 impl PathValues {
-    /// What the template's `{name}` or `{+name}` stands for.
+    /// Returns the value of the template's `{name}` or `{+name}`.
     ///
     /// # Panics
-    /// When the template has no such parameter: the table and its operation disagree.
+    /// Panics if the template has no such parameter, which means that the route table and the operation disagree.
     pub fn get(&self, name: &str) -> Bytes {
         let value = self.0.iter().find(|(one, _)| *one == name);
         let (_, value) = value.expect("an operation asks for parameters of its own path");
@@ -33,7 +32,7 @@ impl PathValues {
     }
 }
 
-/// Ordered by how much is said.
+/// A template segment. Variants are ordered from most to least specific.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Segment {
     Literal(&'static str),
@@ -55,10 +54,10 @@ impl Segment {
 }
 
 impl Router {
-    /// A router for everything in these services.
+    /// Creates a router for all routes of these services.
     ///
     /// # Panics
-    /// When two templates match the same paths, or one cannot be read: the table is part of the program.
+    /// Panics if two templates match the same paths or one is malformed. The route table is static, so this is a bug.
     pub fn new(services: &[&'static Service]) -> Router {
         let mut router = Router {
             exact: BTreeMap::new(),
@@ -80,7 +79,7 @@ impl Router {
         let inner = template.strip_prefix('/').expect("a template begins at /");
         if !template.contains('{') {
             let before = self.exact.insert(template, path);
-            assert!(before.is_none(), "{template} is there twice");
+            assert!(before.is_none(), "duplicate route {template}");
             return;
         }
         let segments: Vec<Segment> = inner.split('/').map(Segment::of).collect();
@@ -89,17 +88,17 @@ impl Router {
             .position(|one| matches!(one, Segment::Rest(_)));
         assert!(
             rest.is_none_or(|at| at + 1 == segments.len()),
-            "{template} goes on after what takes all"
+            "{template} has segments after its catch-all parameter"
         );
         let is_same = |(other, _): &(Vec<Segment>, _)| shape(other) == shape(&segments);
         assert!(
             !self.patterns.iter().any(is_same),
-            "{template} is there twice"
+            "duplicate route {template}"
         );
         self.patterns.push((segments, path));
     }
 
-    /// The patterns that begin with the first segment of `path`, and then those that begin with a parameter.
+    /// Returns the patterns that start with the first segment of `path`, followed by those that start with a parameter.
     fn candidates(&self, path: &str) -> impl Iterator<Item = &(Vec<Segment>, &'static Path)> {
         let first = path.split('/').nth(1).unwrap_or_default();
         let end = |is_before: &dyn Fn(&str) -> bool| {
@@ -111,7 +110,7 @@ impl Router {
         own.iter().chain(&self.patterns[end(&|_| true)..])
     }
 
-    /// The path that `path` names, and what stands for its parameters.
+    /// Returns the route that matches `path`, and its parameter values.
     pub fn find(&self, path: &str) -> Result<(&'static Path, PathValues), Problem> {
         if let Some(found) = self.exact.get(path) {
             return Ok((found, PathValues::default()));
@@ -128,19 +127,19 @@ impl Router {
     }
 }
 
-/// The refusal of a method that `path` does not take.
+/// Returns the problem for a method that `path` does not support.
 pub fn method_not_allowed(path: &Path, method: &Method) -> Problem {
     let names: Vec<String> = path.methods().map(|method| method.to_string()).collect();
     let allowed = names.join(", ");
     let header = HeaderValue::from_str(&allowed).expect("method names are ASCII");
     Problem::new(
         ProblemKind::MethodNotAllowed,
-        format!("{method} is not for this path; it takes {allowed}"),
+        format!("{method} is not supported on this path (allowed: {allowed})"),
     )
     .with_header(header::ALLOW, header)
 }
 
-/// Two templates of one shape match the same paths.
+/// Strips parameter names. Two templates with the same shape match the same paths.
 fn shape(segments: &[Segment]) -> Vec<Segment> {
     let nameless = segments.iter().map(|segment| match segment {
         Segment::Literal(text) => Segment::Literal(text),
@@ -150,7 +149,7 @@ fn shape(segments: &[Segment]) -> Vec<Segment> {
     nameless.collect()
 }
 
-/// What stands in `path` for the parameters, not decoded yet; `None` when it does not match.
+/// Returns the undecoded parameter values in `path`, or `None` if it does not match.
 fn matched<'p>(segments: &[Segment], path: &'p str) -> Option<Vec<(&'static str, &'p str)>> {
     let mut values = Vec::new();
     let mut left = Some(path.strip_prefix('/')?);
@@ -255,7 +254,7 @@ mod tests {
     };
 
     #[test]
-    #[should_panic(expected = "/a/{name} is there twice")]
+    #[should_panic(expected = "duplicate route /a/{name}")]
     fn a_table_that_contradicts_itself_is_refused() {
         Router::new(&[&TWICE]);
     }

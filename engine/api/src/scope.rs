@@ -1,38 +1,39 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::{borrow::Cow, collections::BTreeSet, fmt, str::FromStr};
 
-/// What an operation asks of who wants it done: `area:verb`, or one word.
+/// A permission that an operation requires: `area:verb`, or a single word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scope(&'static str);
 
 impl Scope {
-    /// To read keys and watch them.
+    /// Allows reading and watching keys.
     pub const KV_READ: Scope = Scope("kv:read");
-    /// To change keys, and to forget their past. Answers that tell what is stored ask for [`KV_READ`](Scope::KV_READ) as well.
+    /// Allows changing keys and compacting their history. Responses that reveal stored data also require
+    /// [`KV_READ`](Scope::KV_READ).
     pub const KV_WRITE: Scope = Scope("kv:write");
-    /// To read what the link checker found.
+    /// Allows reading the link checker's results.
     pub const LINKS_READ: Scope = Scope("links:read");
-    /// To tell the link checker what to check.
+    /// Allows submitting work to the link checker.
     pub const LINKS_WRITE: Scope = Scope("links:write");
-    /// To find things in the BitTorrent DHT.
+    /// Allows lookups in the BitTorrent DHT.
     pub const DHT_READ: Scope = Scope("dht:read");
-    /// To store things there.
+    /// Allows storing data in the BitTorrent DHT.
     pub const DHT_WRITE: Scope = Scope("dht:write");
-    /// To see which API keys there are.
+    /// Allows listing API keys.
     pub const KEYS_READ: Scope = Scope("keys:read");
-    /// To make API keys, with no more than one may do oneself, and to revoke any.
+    /// Allows creating API keys with a subset of the caller's scopes, and revoking any key.
     pub const KEYS_WRITE: Scope = Scope("keys:write");
-    /// To see how a node fares: its status and its metrics.
+    /// Allows reading a node's status and metrics.
     pub const STATUS_READ: Scope = Scope("status:read");
-    /// To order the cluster about.
+    /// Allows administering the cluster.
     pub const ADMIN: Scope = Scope("admin");
 
-    /// A scope of a service, such as `clocks:read`: the service's name, and `read` or `write`.
+    /// Creates a service's scope, such as `clocks:read`: the service name followed by `read` or `write`.
     pub const fn new(name: &'static str) -> Scope {
         Scope(name)
     }
 
-    /// The scopes named here. Other services declare their own: [`scopes`](crate::table::scopes) finds all.
+    /// The scopes defined here. Other services declare their own; [`scopes`](crate::table::scopes) collects them all.
     pub const ALL: [Scope; 10] = [
         Scope::KV_READ,
         Scope::KV_WRITE,
@@ -46,7 +47,7 @@ impl Scope {
         Scope::ADMIN,
     ];
 
-    /// As it is written.
+    /// Returns the scope as text.
     pub fn as_str(self) -> &'static str {
         self.0
     }
@@ -58,18 +59,19 @@ impl fmt::Display for Scope {
     }
 }
 
-/// What a key may be used for: one scope, or with `*` for either half many (`kv:*`, `*:read`), or `*` for everything.
+/// A permission granted to an API key: a single scope, a wildcard for either half (`kv:*`, `*:read`), or `*` for
+/// everything.
 ///
-/// A wildcard also covers scopes that later versions bring. Those of the key-value store can be limited to the keys with a prefix:
+/// A wildcard also covers scopes added in later versions. Key-value grants can be restricted to a key prefix:
 /// `kv:read:app/`, `kv:*:app/`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grant(String);
 
-/// A grant that covers nothing.
+/// The error for a grant that covers no known scope.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{given}` is no scope; there are {known}, wildcards such as kv:* and *:read, and * for everything. Those of kv can end in a \
-     prefix of keys, without a *, such as kv:read:app/"
+    "`{given}` is not a valid scope; expected one of {known}, a wildcard such as kv:* or *:read, or * for everything. \
+     A kv scope can end in a key prefix (without *), such as kv:read:app/"
 )]
 pub struct UnknownScope {
     given: String,
@@ -82,19 +84,18 @@ impl JsonSchema for Grant {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let about = "A scope such as `kv:read`, a wildcard (`kv:*`, `*:read`, `*`), or a scope of `kv` with a prefix of keys \
-                     (`kv:read:app/`).";
+        let about = "A scope such as `kv:read`, a wildcard (`kv:*`, `*:read`, `*`), or a `kv` scope with a key prefix (`kv:read:app/`).";
         json_schema!({"type": "string", "format": "scope", "description": about})
     }
 }
 
 impl Grant {
-    /// Everything.
+    /// Returns the grant `*`, which covers every scope.
     pub fn everything() -> Grant {
         Grant("*".to_owned())
     }
 
-    /// The grant without its prefix of keys, and that prefix, which is empty if it has none.
+    /// Splits the grant into its scope and its key prefix, which may be empty.
     fn parts(&self) -> (&str, &str) {
         let rest = self.0.strip_prefix("kv:");
         match rest.and_then(|rest| rest.split_once(':')) {
@@ -105,12 +106,12 @@ impl Grant {
         }
     }
 
-    /// Whether it is enough for everything that asks for `scope`.
+    /// Whether it grants `scope` without a prefix restriction.
     pub fn covers(&self, scope: Scope) -> bool {
         self.prefix_for(scope) == Some("")
     }
 
-    /// The prefix of the keys for which it grants `scope`; empty for all. `None`: it does not grant it.
+    /// Returns the key prefix for which it grants `scope` (empty for all keys), or `None` if it does not grant it.
     pub fn prefix_for(&self, scope: Scope) -> Option<&str> {
         let (grant, prefix) = self.parts();
         Grant::names(grant, scope).then_some(prefix)
@@ -128,8 +129,8 @@ impl Grant {
         }
     }
 
-    /// Whether it covers everything that `other` covers, and will after other scopes have come to be. So no list of
-    /// scopes is as much as a wildcard, however long it is.
+    /// Whether it covers everything that `other` covers, including scopes added in the future. No list of explicit
+    /// scopes therefore includes a wildcard.
     pub fn includes(&self, other: &Grant) -> bool {
         let ((own, prefix), (other, others)) = (self.parts(), other.parts());
         if !others.starts_with(prefix) {
@@ -145,16 +146,16 @@ impl Grant {
         }
     }
 
-    /// Parses what covers one of the `known` scopes.
+    /// Parses a grant that must cover at least one of the `known` scopes.
     ///
     /// # Errors
-    /// [`UnknownScope`] when it covers none. It names those that there are.
+    /// [`UnknownScope`], which lists the known scopes, if it covers none.
     pub fn parse_known(text: &str, known: &[Scope]) -> Result<Grant, UnknownScope> {
         let grant = Grant(text.to_owned());
         grant.check(known).map(|()| grant)
     }
 
-    /// Checks that it covers one of the `known` scopes. A misspelt one would make a key that opens nothing.
+    /// Checks that it covers at least one of the `known` scopes. A misspelt grant would create a useless key.
     ///
     /// # Errors
     /// [`UnknownScope`] when it covers none.
@@ -169,28 +170,28 @@ impl Grant {
         }
     }
 
-    /// Checks that it is not several scopes joined by commas, which would pass for one with an odd prefix. Only new keys are
-    /// checked, so that those with such a prefix go on working.
+    /// Rejects a comma-separated list of scopes, which would otherwise parse as one scope with an odd prefix. Only new
+    /// keys are checked, so that existing keys with such a prefix keep working.
     ///
     /// # Errors
-    /// The advice for the one who wrote it.
+    /// A message that shows the correct form.
     pub fn check_single(&self) -> Result<(), &'static str> {
         let mut rest = self.0.split(',').skip(1);
         match rest.any(|part| part.trim().parse::<Grant>().is_ok()) {
             true => Err(
-                "a comma does not join scopes: give each by itself, as in --scope kv:read:a/ --scope kv:write:b/",
+                "scopes cannot be comma-separated: pass each one separately, as in --scope kv:read:a/ --scope kv:write:b/",
             ),
             false => Ok(()),
         }
     }
 
-    /// False for `app/*`, which is meant as a pattern and would match no key.
+    /// Whether the prefix is a plain string. False for `app/*`, which is intended as a pattern but would match no key.
     fn has_plain_prefix(&self) -> bool {
         let (_, prefix) = self.parts();
         !prefix.ends_with('*') && !prefix.chars().any(char::is_control)
     }
 
-    /// Whether it is written like a grant of some service.
+    /// Whether it is syntactically a valid grant for some service.
     fn is_well_formed(&self) -> bool {
         let is_area = |area: &str| {
             let is_word = !area.is_empty() && area.bytes().all(|b| b.is_ascii_lowercase());
@@ -205,7 +206,7 @@ impl Grant {
         }
     }
 
-    /// As it is written.
+    /// Returns the grant as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -220,7 +221,7 @@ impl fmt::Display for Grant {
 impl FromStr for Grant {
     type Err = UnknownScope;
 
-    /// Parses a grant. Which services there are is known to [`Grant::check`].
+    /// Parses a grant. [`Grant::check`] validates it against the existing services.
     fn from_str(text: &str) -> Result<Grant, UnknownScope> {
         let grant = Grant(text.to_owned());
         match grant.is_well_formed() {
@@ -230,37 +231,37 @@ impl FromStr for Grant {
     }
 }
 
-/// Everything that a key may be used for.
+/// All grants of an API key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grants(BTreeSet<Grant>);
 
 impl Grants {
-    /// Everything.
+    /// Returns grants that cover every scope.
     pub fn everything() -> Grants {
         [Grant::everything()].into_iter().collect()
     }
 
-    /// Whether they are enough for what asks for `scope`.
+    /// Whether any grant covers `scope`.
     pub fn cover(&self, scope: Scope) -> bool {
         self.0.iter().any(|grant| grant.covers(scope))
     }
 
-    /// The prefixes of the keys for which they grant `scope`. An empty one stands for all.
+    /// Returns the key prefixes for which `scope` is granted. An empty prefix means all keys.
     pub fn prefixes_for(&self, scope: Scope) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(move |one| one.prefix_for(scope))
     }
 
-    /// Whether one of them [includes](Grant::includes) `grant`.
+    /// Whether any grant [includes](Grant::includes) `grant`.
     pub fn include(&self, grant: &Grant) -> bool {
         self.0.iter().any(|one| one.includes(grant))
     }
 
-    /// Whether there is none.
+    /// Whether there are no grants.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Each, in the order of their text.
+    /// Iterates over the grants in lexicographic order.
     pub fn iter(&self) -> impl Iterator<Item = &Grant> {
         self.0.iter()
     }

@@ -29,40 +29,41 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
 };
 
-/// What an HTTP/2 client says first (RFC 9113, §3.4).
+/// The HTTP/2 client connection preface (RFC 9113, §3.4).
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Most streams of one HTTP/2 connection at a time. A gRPC client has all its calls and watches on one.
+/// The maximum number of concurrent streams per HTTP/2 connection. A gRPC client multiplexes all its calls and watches
+/// on one.
 const HTTP2_STREAMS: u32 = 2048;
-/// How long a connection that has carried a gRPC call may stay idle. Such clients keep one for their whole life, and some fail a
-/// call that meets its end.
+/// The idle timeout of a connection that has carried a gRPC call. gRPC clients keep one connection for their lifetime,
+/// and some fail a call that races with its closing.
 const GRPC_IDLE: Duration = Duration::from_secs(3600);
-/// Most header fields of one request.
+/// The maximum number of header fields per request.
 const MAX_HEADER_FIELDS: usize = 100;
-/// Most handshakes that go on at a time; further connections wait for one to end. Each costs a signature.
+/// The maximum number of concurrent TLS handshakes; further connections wait. Each handshake costs a signature.
 const HANDSHAKES: usize = 64;
-/// How long to wait after a failed accept (the process may be out of file descriptors).
+/// The backoff after a failed accept (the process may be out of file descriptors).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// How long a client that asks for nothing keeps its HTTP/2 connection when the server stops.
+/// The idle timeout of HTTP/2 connections during shutdown.
 const FAREWELL: Duration = Duration::from_millis(500);
 
-/// What a server allows its clients.
+/// A server's limits and timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HttpLimits {
-    /// Most connections at a time; further ones wait to be accepted.
+    /// The maximum number of concurrent connections; further ones wait to be accepted.
     pub max_connections: usize,
-    /// Largest request head (path, query and headers), bytes. Up to twice this is answered with a problem document,
-    /// above that with a bare status.
+    /// The maximum size of a request head (path, query and headers), in bytes. A head up to twice this size gets a
+    /// problem document; a larger one gets only a status code.
     pub max_head_bytes: usize,
-    /// How long a connection may take to send a head, and stay idle between requests; and for a handshake, if there is
-    /// one, waiting for its turn included.
+    /// The timeout for receiving a request head, for idling between requests, and for the TLS handshake, including its
+    /// time in the queue.
     pub head_timeout: Duration,
-    /// How long a connection may accept none of the bytes that are written to it.
+    /// The timeout for a write that makes no progress.
     pub write_timeout: Duration,
 }
 
-/// What answers requests.
+/// A request handler.
 pub trait Handler: Send + Sync + 'static {
-    /// Answers one request of the client at `remote`. The future is dropped when the client goes away.
+    /// Handles one request from the client at `remote`. The future is dropped if the client disconnects.
     fn handle(
         &self,
         request: Request<Incoming>,
@@ -70,16 +71,16 @@ pub trait Handler: Send + Sync + 'static {
     ) -> BoxFuture<'_, Response<ReplyBody>>;
 }
 
-/// What a server has seen.
+/// A server's connection counters.
 #[derive(Debug, Default)]
 pub struct ServerStats {
-    /// Connections accepted since the start.
+    /// Connections accepted since startup.
     pub accepted: AtomicU64,
     /// Connections that are open.
     pub open: AtomicU64,
     /// Connections that ended with a protocol error.
     pub broken: AtomicU64,
-    /// Connections that ended before their handshake was over.
+    /// Connections that closed before completing the handshake.
     pub unshaken: AtomicU64,
 }
 
@@ -90,8 +91,8 @@ enum Phase {
     Stopped,
 }
 
-/// An HTTP/1.1 and HTTP/2 (prior knowledge) server. Dropping it cuts its connections;
-/// [`shutdown`](Server::shutdown) lets them finish.
+/// An HTTP/1.1 and HTTP/2 (prior knowledge) server. Dropping it aborts its connections; [`shutdown`](Server::shutdown)
+/// lets them finish.
 pub struct Server {
     host: Host,
     address: SocketAddr,
@@ -108,7 +109,7 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Serves connections of `listener` until it is shut down; each goes through `acceptor` first, when there is one.
+    /// Serves connections from `listener` until shutdown. Each first passes through `acceptor`, if there is one.
     pub fn start(
         host: &Host,
         listener: Listener,
@@ -140,19 +141,20 @@ impl Server {
         }
     }
 
-    /// Where it listens.
+    /// Returns the bound address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Accepts no more connections, lets requests under way finish for up to `patience`, then cuts what is left.
+    /// Stops accepting connections, waits up to `patience` for in-flight requests, then closes the remaining
+    /// connections.
     pub async fn shutdown(&self, patience: Duration) {
         self.acceptor.abort();
         self.phase.send_replace(Phase::Draining);
-        // Every connection holds a slot: all of them are free once all have ended.
+        // Each connection holds a slot, so acquiring all slots waits for all connections to close.
         let all_ended = self.slots.acquire_many(self.max_connections);
         if self.host.timeout(patience, all_ended).await.is_err() {
-            tracing::warn!("cutting the HTTP connections that did not finish in time");
+            tracing::warn!("shutdown timed out; closing the remaining HTTP connections");
         }
         self.phase.send_replace(Phase::Stopped);
     }
@@ -166,7 +168,7 @@ async fn accept(mut listener: Listener, slots: Arc<Semaphore>, shared: Connectio
             let limit = shared.limits.max_connections;
             tracing::warn!(
                 limit,
-                "as many HTTP connections are open as are allowed: others wait"
+                "HTTP connection limit reached; new connections must wait"
             );
         }
         was_full = is_full;
@@ -178,14 +180,14 @@ async fn accept(mut listener: Listener, slots: Arc<Semaphore>, shared: Connectio
                 shared.host.spawn("http-connection", task);
             }
             Err(error) => {
-                tracing::warn!(%error, "an HTTP connection could not be accepted");
+                tracing::warn!(%error, "failed to accept an HTTP connection");
                 shared.host.sleep(ACCEPT_PAUSE).await;
             }
         }
     }
 }
 
-/// What the connections of a server share.
+/// The state shared by a server's connections.
 #[derive(Clone)]
 struct Connection {
     host: Host,
@@ -194,11 +196,11 @@ struct Connection {
     stats: Arc<ServerStats>,
     handler: Arc<dyn Handler>,
     phases: watch::Receiver<Phase>,
-    /// What connections go through first, and how many may at a time.
+    /// The acceptor, and the semaphore that limits concurrent handshakes.
     handshakes: Option<(Arc<dyn Acceptor>, Arc<Semaphore>)>,
 }
 
-/// Counts a connection as open for as long as it lives, however its task ends.
+/// A guard that counts a connection as open until it is dropped.
 struct Open {
     stats: Arc<ServerStats>,
     _slot: OwnedSemaphorePermit,
@@ -232,13 +234,13 @@ impl Connection {
             let stopping = phases.wait_for(|phase| *phase != Phase::Serving);
             match first(begin, stopping).await {
                 First::One(begin) => begin,
-                // Nothing has been asked yet, so nothing is cut short.
+                // No request has arrived yet, so none is interrupted.
                 First::Other(_) => return,
             }
         };
         let (is_http2, before) = match begin {
             Ok(Ok(begin)) => begin,
-            // Closed, broken or silent before it said anything.
+            // The connection closed, failed or timed out before any request.
             Ok(Err(_)) | Err(_) => return,
         };
         let io = HostIo::new(&self.host, stream, before, self.limits.write_timeout).lingering();
@@ -249,11 +251,11 @@ impl Connection {
         };
         if let Err(error) = ended {
             self.stats.broken.fetch_add(1, Ordering::Relaxed);
-            tracing::debug!(%peer, %error, "an HTTP connection broke");
+            tracing::debug!(%peer, %error, "HTTP connection failed");
         }
     }
 
-    /// The stream that HTTP is spoken on; `None` when there is none in time, or the server stops.
+    /// Performs the handshake, if any, and returns the stream for HTTP. Returns `None` on failure, timeout or shutdown.
     async fn shake_hands(&self, stream: Stream, peer: SocketAddr) -> Option<Stream> {
         let Some((acceptor, turns)) = &self.handshakes else {
             return Some(stream);
@@ -274,7 +276,7 @@ impl Connection {
             First::One(Err(_)) => std::io::ErrorKind::TimedOut.into(),
         };
         self.stats.unshaken.fetch_add(1, Ordering::Relaxed);
-        tracing::debug!(%peer, error = %failed, "no handshake");
+        tracing::debug!(%peer, error = %failed, "handshake failed");
         None
     }
 
@@ -299,7 +301,7 @@ impl Connection {
         let served = run(&mut self.phases, connection, |connection| {
             connection.graceful_shutdown();
         });
-        // hyper waits for the rest of a head; a client that has not asked yet loses nothing.
+        // hyper would wait for the rest of a head. A connection without any request yet is safe to close.
         let is_unheard = async {
             let stopping = phases.wait_for(|phase| *phase != Phase::Serving).await;
             drop(stopping);
@@ -344,13 +346,13 @@ impl Connection {
         });
         match first(served, given_up(&host, limits, &streams, &phases)).await {
             First::One(ended) => ended,
-            // Cut: a client that has asked for nothing for so long loses nothing, one that takes nothing has gone.
+            // Close without draining: an idle client loses nothing, and one that stopped reading is gone.
             First::Other(()) => Ok(()),
         }
     }
 }
 
-/// Completes when an HTTP/2 connection is not worth keeping: nothing is asked on it, or an answer is not taken.
+/// Completes when an HTTP/2 connection should be closed because it is idle or a response has stalled.
 async fn given_up(
     host: &Host,
     limits: HttpLimits,
@@ -377,7 +379,8 @@ async fn given_up(
     }
 }
 
-/// Drives a connection to its end; asks it to finish when the server drains, leaves it when the server stops.
+/// Drives a connection to completion. Shuts it down gracefully when the server drains, and abandons it when the server
+/// stops.
 async fn run<C: Future<Output = hyper::Result<()>>>(
     phases: &mut watch::Receiver<Phase>,
     mut connection: Pin<&mut C>,
@@ -388,7 +391,7 @@ async fn run<C: Future<Output = hyper::Result<()>>>(
         let changed = phases.wait_for(|phase| *phase != asked);
         let phase = match first(connection.as_mut(), changed).await {
             First::One(ended) => return ended,
-            // The server is gone when its sender is.
+            // A dropped sender means that the server is gone.
             First::Other(phase) => phase.map_or(Phase::Stopped, |phase| *phase),
         };
         if phase == Phase::Stopped {
@@ -399,7 +402,7 @@ async fn run<C: Future<Output = hyper::Result<()>>>(
     }
 }
 
-/// Reads until it is clear whether HTTP/2's preface comes; what was read goes before the rest.
+/// Reads enough to detect the HTTP/2 preface. Also returns the bytes read, which must be prepended to the stream.
 async fn first_bytes(stream: &mut Stream) -> std::io::Result<(bool, Bytes)> {
     let mut read = BytesMut::with_capacity(HTTP2_PREFACE.len());
     while HTTP2_PREFACE.starts_with(&read) && read.len() < HTTP2_PREFACE.len() {
@@ -429,7 +432,7 @@ async fn answer(
         Problem::new(
             ProblemKind::HeadersTooLarge,
             format!(
-                "path, query and headers have {head} bytes; at most {} are accepted",
+                "path, query and headers are {head} bytes long; the maximum is {}",
                 limits.max_head_bytes
             ),
         )

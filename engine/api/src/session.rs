@@ -1,15 +1,15 @@
-//! Sessions, by which the cluster recognises a command that comes again.
+//! Client sessions, which let the cluster deduplicate retried commands.
 
 use crate::Problem;
 use holdfast_replica::Session;
 use http::HeaderMap;
 
-/// The request header with a session's ticket: `<32 hexadecimal digits>:<sequence>`. The first 16 digits are the `index` of
-/// the refusal that asked for a new session, or zeros; the others are random. After the cluster has forgotten old
-/// sessions, it accepts only a new one with a later index.
+/// The request header with a session ticket: `<32 hexadecimal digits>:<sequence>`. The first 16 digits are the `index`
+/// from the error that required a new session, or zeros; the rest are random. Once the cluster has evicted old
+/// sessions, it accepts a new one only with a later index.
 pub const SESSION_HEADER: &str = "holdfast-session";
 
-/// The session's ticket among a request's headers.
+/// Parses the session ticket from a request's headers, if present.
 ///
 /// # Errors
 /// 400 when it is malformed.
@@ -27,7 +27,7 @@ pub fn session(headers: &HeaderMap) -> Result<Option<Session>, Problem> {
     match parsed {
         Some(session) => Ok(Some(session)),
         None => Err(Problem::bad_request(
-            "the header Holdfast-Session must be 32 hexadecimal digits, a colon, and a sequence number from 1",
+            "the Holdfast-Session header must be 32 hexadecimal digits, a colon, and a sequence number starting at 1",
         )),
     }
 }

@@ -1,9 +1,9 @@
-//! Replies as text for people.
+//! Formats responses as human-readable text.
 
 use serde_json::Value;
 use std::fmt::Write;
 
-/// Writes a line for each member of a reply. A page of a list has a line for each item, its members between tabs.
+/// Formats a response with one line per field. A list page gets one line per item, with tab-separated fields.
 pub fn text(reply: &Value) -> String {
     let members = match reply {
         Value::Null => return "done\n".to_owned(),
@@ -18,7 +18,7 @@ pub fn text(reply: &Value) -> String {
     lines(&shown)
 }
 
-/// The items of a page: the reply's only list.
+/// Returns the items of a page, if the response consists of a single array besides `next`.
 pub fn items(reply: &Value) -> Option<&Vec<Value>> {
     let members = reply.as_object()?.iter();
     let mut others = members.filter(|(name, _)| *name != "next");
@@ -28,7 +28,7 @@ pub fn items(reply: &Value) -> Option<&Vec<Value>> {
     }
 }
 
-/// Writes names and values, one a line, the values below each other.
+/// Formats names and values, one pair per line, with the values aligned.
 pub fn lines(members: &[(&str, String)]) -> String {
     let width = members.iter().map(|(name, _)| name.chars().count()).max();
     let width = width.unwrap_or(0).max(8);
@@ -68,7 +68,7 @@ fn word(value: &Value) -> String {
     }
 }
 
-/// Writes a line for each item, with these members between tabs.
+/// Formats one line per item, with the fields `names` separated by tabs.
 pub fn columns<T: serde::Serialize>(items: &[T], names: &[&str]) -> String {
     fn cell(value: &Value) -> String {
         match value {

@@ -1,5 +1,5 @@
-//! Streams over WebSocket (RFC 6455). A GET route that is asked to become a WebSocket sends what it would send over HTTP: each
-//! line, or the data of each event, as a message.
+//! Streams over WebSocket (RFC 6455). When a GET request is upgraded, the route sends what it would send over HTTP,
+//! with each line or event payload as one message.
 
 use crate::{HostIo, Problem, ReplyBody, events::Gone};
 use bytes::Bytes;
@@ -27,28 +27,28 @@ use tokio_tungstenite::{
     },
 };
 
-/// The longest message that a client may send. All that it has to say is that it is there, or goes.
+/// The maximum size of a client message on a one-way stream, where clients only need to send pings and close frames.
 const MAX_MESSAGE: usize = 4096;
-/// The longest message where both sides speak.
+/// The maximum message size on a bidirectional socket.
 const MAX_TALK: usize = 16 << 20;
-/// Bytes that are read at once. The buffer is cleared before each read, and every client has one.
+/// The size of the read buffer. Every client has one, and it is zeroed before each read.
 const READ_BYTES: usize = 4096;
-/// The most bytes of messages that are buffered during a send. The last message may exceed it.
+/// The maximum number of bytes of incoming messages buffered during a send. The last message may exceed it.
 const MAX_KEPT: usize = 1 << 20;
 /// The overhead of a buffered message, in bytes.
 const KEPT_ONE: usize = 64;
-/// The time that a client has to see why its connection ends.
+/// The time that a client is given to read the close frame.
 const FAREWELL: Duration = Duration::from_secs(1);
-/// The time within which the connection must become a WebSocket.
+/// The timeout for completing the upgrade.
 const SWITCH: Duration = Duration::from_secs(10);
 
-/// A request that wants to become a WebSocket.
+/// A pending WebSocket upgrade.
 pub struct Switch {
     upgrade: OnUpgrade,
     accept: HeaderValue,
 }
 
-/// Whether a request with these headers wants to become a WebSocket.
+/// Whether these headers request a WebSocket upgrade.
 pub fn is_wanted(headers: &HeaderMap) -> bool {
     let has = |name, token: &str| {
         let value = headers.get(name).and_then(|value| value.to_str().ok());
@@ -61,7 +61,7 @@ pub fn is_wanted(headers: &HeaderMap) -> bool {
     has(header::UPGRADE, "websocket") && has(header::CONNECTION, "upgrade")
 }
 
-/// Prepares a request that wants to become a WebSocket.
+/// Prepares the upgrade, if the request asks for one.
 pub fn asked(request: &mut Request<Incoming>) -> Option<Switch> {
     if !is_wanted(request.headers()) {
         return None;
@@ -75,7 +75,7 @@ pub fn asked(request: &mut Request<Incoming>) -> Option<Switch> {
 }
 
 impl Switch {
-    /// Makes a WebSocket of the connection, and sends the answer over it.
+    /// Upgrades the connection to a WebSocket and sends the response over it.
     pub fn answer(
         self,
         host: &Host,
@@ -89,7 +89,7 @@ impl Switch {
             .get(header::SEC_WEBSOCKET_VERSION)
             .is_none_or(|version| version != "13")
         {
-            let problem = Problem::bad_request("this node speaks version 13 of WebSocket");
+            let problem = Problem::bad_request("unsupported WebSocket version: only version 13 is supported");
             let version = HeaderValue::from_static("13");
             return problem
                 .with_header(header::SEC_WEBSOCKET_VERSION, version)
@@ -108,7 +108,7 @@ impl Switch {
             };
             match body {
                 ReplyBody::Socket(talk) => talk(socket).await,
-                // Whoever goes away ends it.
+                // A disconnect simply ends the stream.
                 body => drop(socket.tell(body, is_events).await),
             }
         });
@@ -122,7 +122,7 @@ impl Switch {
     }
 }
 
-/// A WebSocket with a client.
+/// A WebSocket connection to a client.
 pub struct Socket {
     stream: WebSocketStream<Stream>,
     /// Messages that arrived during a send, and their size in bytes.
@@ -130,14 +130,14 @@ pub struct Socket {
     kept_bytes: usize,
     host: Host,
     patience: Duration,
-    /// Becomes `true` when the node stops, where that is told at once.
+    /// Becomes `true` when the node stops. `None` if the socket should not close immediately then.
     stops: Option<watch::Receiver<bool>>,
-    /// Completes when the client's API key is not taken any more.
+    /// Completes when the client's API key is no longer valid.
     end: Option<BoxFuture<'static, ()>>,
 }
 
 impl Socket {
-    /// The same, which ends with a farewell when the client's API key is not taken any more, as `end` tells.
+    /// Makes the socket close when `end` signals that the client's API key is no longer valid.
     pub(crate) fn until(mut self, end: BoxFuture<'static, ()>) -> Socket {
         self.end = Some(end);
         self
@@ -173,7 +173,8 @@ impl Socket {
         })
     }
 
-    /// The next message; `None` when the client has gone, or the node stops. A call that is dropped loses nothing.
+    /// Returns the next message, or `None` if the client has disconnected or the node is stopping. This method is
+    /// cancel safe.
     pub async fn next(&mut self) -> Option<Bytes> {
         loop {
             let stopping = async {
@@ -195,7 +196,7 @@ impl Socket {
                     self.kept_bytes -= kept_bytes(&kept);
                     return Some(kept);
                 }
-                // Pings are answered while the socket is read.
+                // Reading the socket also responds to pings.
                 self.stream.next().await
             };
             let heard = match first(hearing, first(stopping, ending)).await {
@@ -206,14 +207,14 @@ impl Socket {
                 }
                 First::Other(First::Other(())) => {
                     self.end = None;
-                    let why = "the API key is not taken any more";
+                    let why = "the API key is no longer valid";
                     self.close(CloseCode::Policy.into(), why).await;
                     return None;
                 }
             };
             match heard {
                 Some(Ok(message)) if message.is_close() => {
-                    // The client's farewell is answered by its like.
+                    // Flush the reply to the client's close frame.
                     let flushed = self.stream.flush();
                     let _ = self.host.timeout(self.patience, flushed).await;
                     return None;
@@ -232,10 +233,10 @@ impl Socket {
         }
     }
 
-    /// Sends a message of bytes.
+    /// Sends a binary message.
     ///
     /// # Errors
-    /// [`Gone`] when the client takes nothing, or has gone.
+    /// [`Gone`] if the write times out or the client has disconnected.
     pub async fn send(&mut self, message: Bytes) -> Result<(), Gone> {
         self.put(Message::binary(message)).await
     }
@@ -248,8 +249,8 @@ impl Socket {
         sent.await.map_err(|_| Gone)?.map_err(|_| Gone)
     }
 
-    /// Sends a message and reads the socket meanwhile. Otherwise a node and a client that both write before they read would block
-    /// each other.
+    /// Sends a message while also reading the socket. Otherwise a node and a client that both write before reading
+    /// would deadlock.
     fn poll_put(
         &mut self,
         context: &mut Context<'_>,
@@ -283,39 +284,40 @@ impl Socket {
         self.stream.poll_flush_unpin(context)
     }
 
-    /// Says farewell, with a code and a few words that tell why.
+    /// Sends a close frame with a code and a reason.
     pub async fn close(&mut self, code: u16, reason: &'static str) {
         let frame = CloseFrame {
             code: code.into(),
             reason: reason.into(),
         };
-        // A client that has gone needs none.
+        // Ignore the error: a disconnected client needs no close frame.
         let _ = self.put(Message::Close(Some(frame))).await;
     }
 
-    /// Reads what the client still sends. A connection that is closed before that breaks off, and the client never sees the farewell.
+    /// Drains the remaining input. Closing with unread data would reset the connection, and the client would never see
+    /// the close frame.
     async fn read_rest(&mut self) {
         let stream = self.stream.get_mut();
         let reading = async {
             let mut rest = [0; READ_BYTES];
             while stream.read(&mut rest).await.is_ok_and(|read| read > 0) {}
         };
-        // One that sends on and on has had its time.
+        // Give up on a client that keeps sending.
         let _ = self.host.timeout(FAREWELL, reading).await;
     }
 
-    /// Sends a reply's body, a line or an event a message.
+    /// Sends a response body, with one message per line or event.
     async fn tell(mut self, mut body: ReplyBody, is_events: bool) -> Result<(), Gone> {
         let mut lines = Lines {
             is_events,
             ..Lines::default()
         };
-        // The last words of a stream say why it ends.
+        // On shutdown, let the stream send its final message, which explains why it ends.
         let stops = self.stops.take();
         loop {
             let piece = match first(body.frame(), self.next()).await {
                 First::One(piece) => piece,
-                // What a client says here is of no interest.
+                // Client messages are ignored on a one-way stream.
                 First::Other(Some(_)) => continue,
                 First::Other(None) => return Err(Gone),
             };
@@ -345,7 +347,7 @@ fn kept_bytes(said: &Result<Message, SocketError>) -> usize {
     KEPT_ONE + said.as_ref().map_or(0, Message::len)
 }
 
-/// The code that says what a client did wrong.
+/// Returns the close code for a client error.
 fn fault(error: &SocketError) -> CloseCode {
     match error {
         SocketError::Capacity(_) => CloseCode::Size,
@@ -354,13 +356,13 @@ fn fault(error: &SocketError) -> CloseCode {
     }
 }
 
-/// Cuts a stream into messages.
+/// Splits a stream into messages.
 #[derive(Default)]
 struct Lines {
     is_events: bool,
-    /// A line that has not come to its end.
+    /// The incomplete last line.
     begun: Vec<u8>,
-    /// The data of an event that has not come to its end.
+    /// The data lines of the incomplete event.
     data: Vec<String>,
 }
 
@@ -390,7 +392,7 @@ impl Lines {
         is_whole.then(|| std::mem::take(&mut self.data).join("\n"))
     }
 
-    /// Returns the last message, which may lack the end of its line.
+    /// Returns the last message, which may lack a line terminator.
     fn rest(&mut self) -> Vec<String> {
         let line = std::mem::take(&mut self.begun);
         self.line(&String::from_utf8_lossy(&line))

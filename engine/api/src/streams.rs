@@ -1,5 +1,5 @@
-//! What the streams of an HTTP/2 connection do. hyper ends neither a connection on which nothing is asked nor one whose
-//! client grants a stream no more window; TCP sees nothing wrong with either.
+//! Tracks stream activity on an HTTP/2 connection. hyper closes neither an idle connection nor one whose client stops
+//! granting flow-control window, and TCP detects neither case.
 
 use crate::{BrokenOff, ReplyBody};
 use bytes::Bytes;
@@ -22,16 +22,16 @@ pub struct Streams {
 
 struct Shared {
     next: u64,
-    /// The open streams; since when each has bytes that its client does not take, if it has.
+    /// The open streams, each with the time since which it has been waiting for the client to read, if it is.
     open: BTreeMap<u64, Option<Moment>>,
-    /// Since when there is none.
+    /// The time since which no stream has been open.
     idle_since: Moment,
-    /// How long the connection may stay idle, if that is longer than others may.
+    /// The extended idle timeout of this connection, if any.
     allowed_idling: Duration,
 }
 
 impl Streams {
-    /// Those of a connection that has just begun.
+    /// Creates the tracker for a new connection.
     pub fn new(host: &Host) -> Self {
         Streams {
             host: host.clone(),
@@ -44,7 +44,7 @@ impl Streams {
         }
     }
 
-    /// A request has come.
+    /// Registers a new request.
     pub fn begin(&self) -> Open {
         let mut shared = self.lock();
         let id = shared.next;
@@ -56,12 +56,12 @@ impl Streams {
         }
     }
 
-    /// Lets this connection stay idle for longer than others.
+    /// Extends this connection's idle timeout to `time`.
     pub fn allow_idling(&self, time: Duration) {
         self.lock().allowed_idling = time;
     }
 
-    /// The time of [`allow_idling`](Streams::allow_idling), or zero.
+    /// Returns the timeout set by [`allow_idling`](Streams::allow_idling), or zero.
     pub fn allowed_idling(&self) -> Duration {
         self.lock().allowed_idling
     }
@@ -72,7 +72,7 @@ impl Streams {
         shared.open.is_empty() && self.host.now().since(shared.idle_since) >= patience
     }
 
-    /// Whether a client has taken nothing of a stream for this long although there was something to take.
+    /// Whether any stream has had unread data for this long.
     pub fn have_stalled(&self, patience: Duration) -> bool {
         let now = self.host.now();
         let is_stalled = |since: &Moment| now.since(*since) >= patience;
@@ -85,7 +85,7 @@ impl Streams {
     }
 }
 
-/// A stream that is open for as long as this lives.
+/// A guard that marks a stream as open until it is dropped.
 pub struct Open {
     id: u64,
     streams: Streams,
@@ -108,14 +108,15 @@ impl Drop for Open {
     }
 }
 
-/// A response's body that tells how its client takes it: hyper asks for the next piece once the one before is taken.
+/// A response body that tracks the client's progress: hyper polls for the next chunk only after the previous one is
+/// consumed.
 pub struct Watched {
     body: ReplyBody,
     open: Open,
 }
 
 impl Watched {
-    /// The body of the answer to the request that `open` stands for.
+    /// Wraps the response body of the stream `open`.
     pub fn new(body: ReplyBody, open: Open) -> Self {
         Watched { body, open }
     }

@@ -1,7 +1,7 @@
-//! The route table: what each path and method is called, asks for, takes and gives.
+//! The route table: the name, required scope, request and response of each path and method.
 //!
-//! The [`Router`](crate::Router), the [OpenAPI document](crate::openapi), the check of scopes and the audit log all work from
-//! this one description. Each service has its [`Service`].
+//! The [`Router`](crate::Router), the [OpenAPI document](crate::openapi), scope checks and the audit log all use this
+//! one description. Each service contributes a [`Service`].
 
 use crate::{
     Backend, Begin, Limits, Parts, PathValues, Planted, Problem, ProblemKind, ReplyBody, Scope,
@@ -14,15 +14,15 @@ use http::{Method, Response, request};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 
-/// Derives the schema of a type.
+/// A function that derives the schema of a type.
 pub type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
 
-/// The schema of this type: a reference to where it is described.
+/// Returns a function that produces a reference to the schema of `T`.
 pub const fn schema_of<T: JsonSchema>() -> SchemaOf {
     |generator| generator.subschema_for::<T>()
 }
 
-/// Every scope that an operation of these services asks for.
+/// Returns every scope that an operation of these services requires.
 pub fn scopes(services: &[&Service]) -> Vec<Scope> {
     let paths = services.iter().flat_map(|service| service.all_paths());
     let operations = paths.flat_map(|path| path.operations);
@@ -35,26 +35,26 @@ pub fn scopes(services: &[&Service]) -> Vec<Scope> {
     scopes
 }
 
-/// Paths that belong together.
+/// A service's routes.
 pub struct Service {
-    /// The tag of its operations.
+    /// The OpenAPI tag of its operations.
     pub name: &'static str,
-    /// What it is for.
+    /// A description of the service.
     pub about: &'static str,
     /// Its paths.
     pub paths: &'static [Path],
-    /// Pages, and paths of other systems' interfaces: served like the others, and not described in the OpenAPI document.
+    /// Web pages and third-party API paths. They are served like the others but omitted from the OpenAPI document.
     pub foreign: &'static [Path],
-    /// Adds the service to those that keep their state in tables, if it is one.
+    /// Registers the service's tables, if it keeps its state in tables.
     pub tables: Option<fn(Services, &Planted) -> Services>,
-    /// Begins the service on a node, if its operations share anything there, if it has background tasks or speaks gRPC.
+    /// Starts the service on a node. Needed if it has shared state, background tasks or gRPC methods.
     pub begin: Option<fn(Begin<'_>)>,
-    /// The script of its own page in the console, if it has one: `export function page(main, leaving, rest, api)`.
+    /// The script of its console page, if it has one: `export function page(main, leaving, rest, api)`.
     pub page: Option<&'static str>,
 }
 
 impl Service {
-    /// A service that has nothing, for `..Service::BARE`.
+    /// An empty service, for use as `..Service::BARE`.
     pub const BARE: Service = Service {
         name: "",
         about: "",
@@ -65,7 +65,7 @@ impl Service {
         page: None,
     };
 
-    /// All paths that are served.
+    /// Returns all served paths.
     pub fn all_paths(&self) -> impl Iterator<Item = &'static Path> {
         self.paths.iter().chain(self.foreign)
     }
@@ -73,8 +73,9 @@ impl Service {
 
 /// Exports a constant [`Service`] as `SERVICE`.
 ///
-/// As a `static`, its handlers are compiled in the service's crate and not in the node. But rustc generates code for every
-/// static, used or not, so in the crate's unit tests it is a `const`: they then compile only what they call.
+/// It is a `static`, so that its handlers are compiled in the service's crate and not in the node. In the crate's unit
+/// tests it is a `const`, so that they compile only what they call: rustc generates code for every static, even an
+/// unused one.
 #[macro_export]
 macro_rules! export_service {
     ($service:expr) => {
@@ -87,8 +88,8 @@ macro_rules! export_service {
     };
 }
 
-/// Lists paths with their [`Typed`](crate::Typed) operations: a line for each path, first the one that reads. The text before them is
-/// the name under which requests are counted.
+/// Lists paths with their [`Typed`](crate::Typed) operations: one line per path, with the read operation first. The
+/// leading string is the route label in request metrics.
 #[macro_export]
 macro_rules! typed_paths {
     ($label:literal: $($($operation:ident),+;)+) => {
@@ -101,7 +102,7 @@ macro_rules! typed_paths {
     };
 }
 
-/// Puts two lists of paths together.
+/// Concatenates two lists of paths.
 pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N] {
     let mut all = [const {
         Path {
@@ -124,10 +125,10 @@ pub const fn joined<const N: usize>(first: &[Path], second: &[Path]) -> [Path; N
     all
 }
 
-/// Returns the path of some operations.
+/// Returns the path shared by several operations.
 ///
 /// # Panics
-/// If they do not have the same one. That is found when the program is compiled.
+/// Panics at compile time if the paths differ.
 #[doc(hidden)]
 pub const fn one_path(paths: &[&'static str]) -> &'static str {
     let mut other = 1;
@@ -135,13 +136,13 @@ pub const fn one_path(paths: &[&'static str]) -> &'static str {
         let (one, another) = (paths[0].as_bytes(), paths[other].as_bytes());
         assert!(
             one.len() == another.len(),
-            "operations in one line have one path"
+            "operations on one line must have the same path"
         );
         let mut at = 0;
         while at < one.len() {
             assert!(
                 one[at] == another[at],
-                "operations in one line have one path"
+                "operations on one line must have the same path"
             );
             at += 1;
         }
@@ -150,114 +151,114 @@ pub const fn one_path(paths: &[&'static str]) -> &'static str {
     paths[0]
 }
 
-/// A path, and what can be done there.
+/// A path and its operations.
 pub struct Path {
-    /// Segments between slashes; `{name}` stands for any one segment that is not empty, `{+name}` (last) for all that
-    /// follows, slashes included. As in RFC 6570.
+    /// The path template, as in RFC 6570. `{name}` matches one non-empty segment; a final `{+name}` matches the rest of
+    /// the path, including slashes.
     pub template: &'static str,
-    /// Under which name requests are counted.
+    /// The route label in request metrics.
     pub label: &'static str,
-    /// The template's parameters, as far as they are not derived.
+    /// The template parameters that are not derived from a request type.
     pub parameters: &'static [Parameter],
-    /// In the order in which `Allow` names their methods.
+    /// The operations, in the order in which `Allow` lists their methods.
     pub operations: &'static [Operation],
 }
 
-/// What a method does at a path.
+/// One HTTP method on one path.
 pub struct Operation {
     /// The HTTP method.
     pub method: Method,
-    /// Whether HEAD may be asked where GET is.
+    /// Whether this GET operation also serves HEAD.
     pub head: Head,
-    /// The name of the operation in the OpenAPI document and in the audit log; no two have the same.
+    /// The unique operation id, used in the OpenAPI document and the audit log.
     pub id: &'static str,
-    /// One line for the document.
+    /// A one-line summary for the OpenAPI document.
     pub summary: &'static str,
     /// The scope that a caller needs, if any.
     pub access: Access,
     /// Whether it changes anything.
     pub effect: Effect,
-    /// In the query and in headers.
+    /// The query and header parameters.
     pub parameters: &'static [Parameter],
-    /// Functions derived from the types of request and reply. Only [`Typed`](crate::Typed) operations have them.
+    /// Functions derived from the request and response types. Only [`Typed`](crate::Typed) operations have them.
     pub types: Option<Types>,
     /// The request body, if it takes one.
     pub request: Option<RequestBody>,
-    /// The answer to a success.
+    /// The success response.
     pub reply: Reply,
-    /// Why it may be refused, beside what [`Operation::refusals`] adds.
+    /// Its possible errors, in addition to the common ones that [`Operation::refusals`] adds.
     pub refusals: &'static [&'static [ProblemKind]],
-    /// The function that carries it out.
+    /// The handler.
     pub run: Run,
 }
 
-/// The schema, checks and text of an operation, derived from the types of its request and reply.
+/// The schema, validation and formatting of an operation, derived from its request and response types.
 #[derive(Clone, Copy)]
 pub struct Types {
-    /// The schema of the whole request. Members that the path names stand there, the others in the body if there is one,
-    /// otherwise in the query.
+    /// The schema of the whole request. Fields named in the path template go in the path; the others go in the body if
+    /// there is one, and otherwise in the query.
     pub request: SchemaOf,
-    /// Says what is wrong with a request, before it is sent.
+    /// Validates a request before it is sent.
     pub check: fn(&Value) -> Result<(), String>,
-    /// Writes a reply for people.
+    /// Formats a response as human-readable text.
     pub show: fn(&Value) -> String,
-    /// Says what is missing of a reply that does not hold all that was asked for.
+    /// Returns an error message if a response is incomplete.
     pub fault: fn(&Value) -> Option<String>,
-    /// Its command: `engine <service> <verb>`.
+    /// Its CLI command: `engine <service> <verb>`.
     pub verb: Option<Verb>,
 }
 
 /// An operation's name and flags on the command line.
 #[derive(Clone, Copy)]
 pub struct Verb {
-    /// The command.
+    /// The subcommand name.
     pub name: &'static str,
-    /// Members of the request whose flags have other names: the member, then the flag.
+    /// The request fields whose flag has a different name, as (field, flag) pairs.
     pub flags: &'static [(&'static str, &'static str)],
 }
 
-/// Whether HEAD is taken.
+/// Whether an operation supports HEAD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Head {
-    /// It is answered as GET, without the body.
+    /// HEAD is handled like GET, without the body.
     AsGet,
-    /// It is not.
+    /// HEAD is not supported.
     No,
 }
 
-/// Who may ask.
+/// The access rule of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// Anybody, as often as they like: probes must not be turned away.
+    /// Unauthenticated and exempt from rate limits, so that health probes are never rejected.
     Probe,
-    /// Anybody.
+    /// Unauthenticated.
     Open,
-    /// Who was granted the scope.
+    /// Requires this scope.
     Scope(Scope),
 }
 
-/// What an operation does to the state.
+/// The effect of an operation on the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It changes nothing.
+    /// Read-only.
     Read,
-    /// Also asked for in vain, it is audited.
+    /// Mutating. The request is audited even if it fails.
     Change,
 }
 
-/// What an operation may be told in its path, query or headers.
+/// A path, query or header parameter.
 pub struct Parameter {
     /// Its name.
     pub name: &'static str,
-    /// In the path, the query or a header.
+    /// Its location.
     pub place: Place,
     /// Its type.
     pub kind: Kind,
-    /// A description for the document.
+    /// A description for the OpenAPI document.
     pub about: &'static str,
 }
 
-/// Where a parameter stands.
+/// The location of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// In the path.
@@ -268,46 +269,46 @@ pub enum Place {
     Header,
 }
 
-/// What a parameter is.
+/// The type of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Any text.
     Text,
-    /// This many hexadecimal digits in lower case.
+    /// This many lower-case hexadecimal digits.
     Digits(u32),
-    /// Not negative, 64 bits.
+    /// An unsigned 64-bit integer.
     Number,
-    /// `name`, `name=true` or `name=false`.
+    /// A boolean: `name`, `name=true` or `name=false`.
     Switch,
-    /// One of these.
+    /// One of these values.
     Choice(&'static [&'static str]),
 }
 
-/// A body that an operation takes.
+/// The request body of an operation.
 pub struct RequestBody {
     /// Its format.
     pub content: Content,
     /// Its size limit.
     pub limit: BodyLimit,
-    /// A description for the document.
+    /// A description for the OpenAPI document.
     pub about: &'static str,
 }
 
-/// Which of `[limits]` bounds a body.
+/// The setting that limits the size of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyLimit {
     /// `limits.value_bytes`.
     Value,
     /// `limits.body_bytes`.
     Body,
-    /// Of a stream, which its operation bounds.
+    /// A streamed body, which the operation itself limits.
     Blob,
-    /// The same, where this key of the configuration sets the bound.
+    /// A streamed body, which the operation limits by this configuration key.
     Stream(&'static str),
 }
 
 impl BodyLimit {
-    /// Most bytes of a body that is read in one piece.
+    /// Returns the maximum size of a body that is buffered in full.
     pub fn of(self, limits: &Limits) -> u64 {
         match self {
             BodyLimit::Value => limits.value_bytes,
@@ -315,7 +316,7 @@ impl BodyLimit {
         }
     }
 
-    /// The key of the configuration that sets it.
+    /// Returns the configuration key that sets the limit.
     pub fn key(self) -> &'static str {
         match self {
             BodyLimit::Value => "limits.value_bytes",
@@ -326,68 +327,68 @@ impl BodyLimit {
     }
 }
 
-/// What a body holds.
+/// The content type of a body.
 #[derive(Clone, Copy, Debug)]
 pub enum Content {
-    /// JSON of this schema.
+    /// JSON with this schema.
     Json(SchemaOf),
-    /// A stream of JSON documents of this schema: one a line, or one a server-sent event.
+    /// A stream of JSON documents with this schema, one per line or per server-sent event.
     Stream(SchemaOf),
-    /// Server-sent events whose data is of this schema.
+    /// Server-sent events whose data has this schema.
     Events(SchemaOf),
     /// Text in one of several formats.
     Formats {
-        /// The schema of what is JSON.
+        /// The schema of the JSON format.
         json: SchemaOf,
-        /// The media types of the others.
+        /// The media types of the other formats.
         others: &'static [&'static str],
     },
     /// Text of this media type.
     Text(&'static str),
-    /// None (204).
+    /// No body (204).
     Nothing,
     /// Any bytes, of any media type.
     Bytes,
 }
 
-/// How success is answered.
+/// The success response of an operation.
 pub struct Reply {
     /// The HTTP status.
     pub status: u16,
-    /// A description for the document.
+    /// A description for the OpenAPI document.
     pub about: &'static str,
     /// The format of the body.
     pub content: Content,
-    /// Names and meanings of headers.
+    /// The names and descriptions of response headers.
     pub headers: &'static [(&'static str, &'static str)],
-    /// Whether a client that has it already may be told so (304).
+    /// Whether conditional requests can return 304.
     pub caching: Caching,
 }
 
-/// Whether `If-None-Match` saves a client an answer that it has.
+/// Whether a response supports `If-None-Match`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caching {
     /// A client with the current version gets 304 and no body.
     ByTag,
-    /// The answer is always sent whole.
+    /// The full response is always sent.
     No,
 }
 
-/// What carries an operation out.
+/// The handler function of an operation.
 pub type Run = for<'a> fn(Call<'a>) -> Answering<'a>;
 
-/// An answer under way.
+/// The future of a response.
 pub type Answering<'a> = BoxFuture<'a, Result<Response<ReplyBody>, Problem>>;
 
-/// A request on its way to the operation that it asks for.
+/// A routed request, as passed to the operation's handler.
 pub struct Call<'a> {
     /// The operation.
     pub operation: &'static Operation,
     /// The values of the path's parameters.
     pub path: PathValues,
-    /// Who asks.
+    /// The originator of the request.
     pub actor: Actor,
-    /// What they may; `None` where nobody is asked for a scope.
+    /// The client's permissions; `None` if the operation requires no scope.
     pub identity: Option<Identity>,
     /// The request's head.
     pub head: &'a request::Parts,
@@ -395,7 +396,7 @@ pub struct Call<'a> {
     pub body: &'a mut Upload,
     /// The parts of the node that all operations use.
     pub backend: &'a Backend,
-    /// State of single services.
+    /// Per-service state.
     pub parts: &'a Parts,
 }
 
@@ -405,7 +406,7 @@ impl Path {
         parameters_of(self.template).any(|one| one == parameter)
     }
 
-    /// What `method` does here.
+    /// Returns the operation for `method`.
     pub fn operation(&self, method: &Method) -> Option<&'static Operation> {
         self.operations.iter().find(|operation| {
             let is_head = method == Method::HEAD && operation.head == Head::AsGet;
@@ -413,7 +414,7 @@ impl Path {
         })
     }
 
-    /// Every method that is taken here.
+    /// Returns the supported methods.
     pub fn methods(&self) -> impl Iterator<Item = Method> {
         self.operations.iter().flat_map(|operation| {
             let head = (operation.head == Head::AsGet).then_some(Method::HEAD);
@@ -422,7 +423,7 @@ impl Path {
     }
 }
 
-/// The names of a template's parameters.
+/// Returns the names of a template's parameters.
 pub(crate) fn parameters_of(template: &str) -> impl Iterator<Item = &str> {
     let segments = template.split('/');
     let inner = segments.filter_map(|one| one.strip_prefix('{')?.strip_suffix('}'));
@@ -430,7 +431,7 @@ pub(crate) fn parameters_of(template: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Operation {
-    /// Every kind of refusal that it may answer with.
+    /// Returns every problem kind that the operation can fail with.
     pub fn refusals(&self) -> impl Iterator<Item = ProblemKind> {
         use ProblemKind as P;
         let body: &[P] = match &self.request {
@@ -456,7 +457,7 @@ impl Operation {
         groups.flatten().copied()
     }
 
-    /// The scope that it asks for, if any.
+    /// Returns the required scope, if any.
     pub fn scope(&self) -> Option<Scope> {
         match self.access {
             Access::Scope(scope) => Some(scope),
@@ -466,27 +467,26 @@ impl Operation {
 }
 
 impl Parameter {
-    /// `consistency` of a read.
+    /// The `consistency` parameter of a read.
     pub const CONSISTENCY: Parameter = Parameter::query(
         "consistency",
         Kind::Choice(&["linearizable", "stale"]),
-        "`linearizable` (when it is absent) sees every write that was acknowledged before the read began; `stale` sees \
-         what the node asked has.",
+        "`linearizable` (the default) sees every write acknowledged before the read began; `stale` reads the node's local state.",
     );
-    /// `limit` of a paged list.
+    /// The `limit` parameter of a paginated list.
     pub const LIMIT: Parameter = Parameter::query(
         "limit",
         Kind::Number,
-        "At most so many items; 0 for as many as the node allows.",
+        "The maximum number of items; 0 means the node's limit.",
     );
-    /// `cursor` of a paged list.
+    /// The `cursor` parameter of a paginated list.
     pub const CURSOR: Parameter = Parameter::query(
         "cursor",
         Kind::Text,
-        "Go on from there: the `next` of the page before.",
+        "The cursor to continue from: `next` of the previous page.",
     );
 
-    /// A parameter in the query.
+    /// Describes a query parameter.
     pub const fn query(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
         Parameter {
             name,
@@ -496,7 +496,7 @@ impl Parameter {
         }
     }
 
-    /// A header, which is text.
+    /// Describes a text header.
     pub const fn header(name: &'static str, about: &'static str) -> Parameter {
         Parameter {
             name,
@@ -508,7 +508,7 @@ impl Parameter {
 }
 
 impl Reply {
-    /// 200 with JSON of a type.
+    /// Describes a 200 response with a JSON body of type `T`.
     pub const fn json<T: JsonSchema>(about: &'static str) -> Reply {
         Reply {
             status: 200,
@@ -519,7 +519,7 @@ impl Reply {
         }
     }
 
-    /// 204.
+    /// Describes a 204 response.
     pub const fn nothing(about: &'static str) -> Reply {
         Reply {
             status: 204,
@@ -530,7 +530,7 @@ impl Reply {
         }
     }
 
-    /// 200 with text.
+    /// Describes a 200 response with a text body.
     pub const fn text(media_type: &'static str, about: &'static str) -> Reply {
         Reply {
             status: 200,

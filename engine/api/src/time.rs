@@ -1,4 +1,4 @@
-//! Dates and times in UTC: as RFC 3339 and HTTP write them, and in serialised form.
+//! UTC dates and times: RFC 3339 and HTTP formats, and serde helpers.
 
 use holdfast_host::UnixTime;
 use jiff::{Timestamp, tz::Offset};
@@ -9,7 +9,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-/// A moment as the Gregorian calendar and a clock in UTC show it, to the millisecond.
+/// A Gregorian date and time in UTC, with millisecond precision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Civil {
     /// The year.
@@ -29,7 +29,7 @@ pub struct Civil {
 }
 
 impl Civil {
-    /// The moment that is so many nanoseconds after the epoch.
+    /// Converts nanoseconds since the epoch.
     pub fn of(nanos: u64) -> Civil {
         let at = Offset::UTC.to_datetime(timestamp(nanos));
         Civil {
@@ -44,7 +44,7 @@ impl Civil {
     }
 }
 
-/// Shows nanoseconds since the epoch as RFC 3339 has it, with milliseconds: `2026-03-01T12:00:00.000Z`.
+/// Displays nanoseconds since the epoch in RFC 3339 format with millisecond precision: `2026-03-01T12:00:00.000Z`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rfc3339(pub u64);
 
@@ -54,7 +54,7 @@ impl fmt::Display for Rfc3339 {
     }
 }
 
-/// Shows nanoseconds since the epoch as RFC 3339 has it, to the nanosecond: `2026-03-01T12:00:00.000000001Z`.
+/// Displays nanoseconds since the epoch in RFC 3339 format with nanosecond precision: `2026-03-01T12:00:00.000000001Z`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exact(pub u64);
 
@@ -64,41 +64,40 @@ impl fmt::Display for Exact {
     }
 }
 
-/// A `Date` header's value (RFC 9110, IMF-fixdate) for a reading of the wall clock.
+/// Formats a time for the `Date` header (RFC 9110, IMF-fixdate).
 pub fn http_date(time: UnixTime) -> String {
     httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_nanos(time.as_nanos()))
 }
 
-/// A time as RFC 3339 writes it, in UTC and to the second.
+/// Formats a time as RFC 3339, in UTC with second precision.
 pub fn rfc3339(time: UnixTime) -> String {
     format!("{:.0}", timestamp(time.as_nanos()))
 }
 
-/// Reads a time as [`parse`] does.
+/// Parses a time like [`parse`].
 pub fn parse_rfc3339(text: &str) -> Option<UnixTime> {
     parse(text).ok().map(UnixTime::from_nanos)
 }
 
-/// No time of RFC 3339 between 1970 and 2554.
+/// The error for text that is not an RFC 3339 time between 1970 and 2554.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a time is written as RFC 3339 says, such as 2027-01-31T12:00:00Z or 2027-01-31T12:00:00.5+01:00, and lies between \
-     1970 and 2554"
+    "invalid time: expected RFC 3339 between 1970 and 2554, such as 2027-01-31T12:00:00Z or 2027-01-31T12:00:00.5+01:00"
 )]
 pub struct InvalidTime;
 
-/// Reads a date and time of RFC 3339 (section 5.6), with any offset and any fraction, whose digits after the ninth count for
-/// nothing. Leap seconds are not taken: no clock here knows them.
+/// Parses an RFC 3339 date and time (section 5.6) with any offset. Fractional digits after the ninth are ignored. Leap
+/// seconds are rejected, because no clock here represents them.
 ///
 /// # Errors
-/// [`InvalidTime`] when it is none, or not between the epoch and where nanoseconds in 64 bits end.
+/// [`InvalidTime`] if the text is malformed, or the time is before the epoch or overflows 64-bit nanoseconds.
 pub fn parse(text: &str) -> Result<u64, InvalidTime> {
     holdfast_units::rfc3339_nanos(text)
         .and_then(|nanos| u64::try_from(nanos).ok())
         .ok_or(InvalidTime)
 }
 
-/// A time as [`parse`] reads it, to the millisecond.
+/// Formats a time with millisecond precision, in a form that [`parse`] accepts.
 pub fn format(nanos: u64) -> String {
     Rfc3339(nanos).to_string()
 }
@@ -107,11 +106,11 @@ fn timestamp(nanos: u64) -> Timestamp {
     Timestamp::from_nanosecond(nanos.into()).expect("64 bits of nanoseconds end in the year 2554")
 }
 
-/// Nanoseconds since the epoch, for `#[serde(with)]`: text for people, a number otherwise.
+/// A `#[serde(with)]` module for nanoseconds since the epoch: text in human-readable formats, a number otherwise.
 pub mod instant {
     use super::*;
 
-    /// Writes the time.
+    /// Serializes a time.
     pub fn serialize<S: Serializer>(nanos: &u64, ser: S) -> Result<S::Ok, S::Error> {
         match ser.is_human_readable() {
             true => ser.collect_str(&Rfc3339(*nanos)),
@@ -119,10 +118,10 @@ pub mod instant {
         }
     }
 
-    /// Reads a time.
+    /// Deserializes a time.
     ///
     /// # Errors
-    /// When the text is not a time.
+    /// Fails if the text is not a valid time.
     pub fn deserialize<'de, D: Deserializer<'de>>(de: D) -> Result<u64, D::Error> {
         if !de.is_human_readable() {
             return u64::deserialize(de);
@@ -132,11 +131,11 @@ pub mod instant {
     }
 }
 
-/// The same for a time that may be missing.
+/// A `#[serde(with)]` module for an optional time.
 pub mod maybe {
     use super::*;
 
-    /// So that an option's own form goes around it.
+    /// A newtype, so that serde's `Option` handling can wrap it.
     struct Instant(u64);
 
     impl Serialize for Instant {
@@ -151,15 +150,15 @@ pub mod maybe {
         }
     }
 
-    /// Writes the time.
+    /// Serializes an optional time.
     pub fn serialize<S: Serializer>(nanos: &Option<u64>, ser: S) -> Result<S::Ok, S::Error> {
         nanos.map(Instant).serialize(ser)
     }
 
-    /// Reads a time.
+    /// Deserializes an optional time.
     ///
     /// # Errors
-    /// When the text is not a time.
+    /// Fails if the text is not a valid time.
     pub fn deserialize<'de, D: Deserializer<'de>>(de: D) -> Result<Option<u64>, D::Error> {
         Ok(Option::<Instant>::deserialize(de)?.map(|instant| instant.0))
     }

@@ -17,35 +17,34 @@ use tokio_rustls::rustls::{Error, pki_types::ServerName};
 
 pub use holdfast_http::tls::TlsError;
 
-/// Most bytes that are read of a request without TLS.
+/// The maximum number of bytes read from a plaintext request on a TLS port.
 const REFUSED_BYTES: u64 = 1 << 20;
 
-/// What a connection goes through before HTTP is spoken on it.
+/// A handshake, such as TLS, that runs on a connection before HTTP.
 pub trait Acceptor: Send + Sync + 'static {
-    /// Makes of an accepted stream the one that HTTP is spoken on. The caller sees to it that this does not take
-    /// for ever, by dropping the future.
+    /// Performs the handshake and returns the stream for HTTP. The caller enforces the timeout by dropping the future.
     ///
     /// # Errors
-    /// When the far end does not do its part.
+    /// Fails if the peer does not complete the handshake.
     fn accept(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
 }
 
-/// The server's side of TLS 1.3 and 1.2.
+/// The server side of TLS 1.3 and 1.2.
 pub struct TlsAcceptor(Mutex<tokio_rustls::TlsAcceptor>);
 
 impl TlsAcceptor {
-    /// A server with the certificate chain (its own certificate first) and the private key in these PEM texts.
+    /// Creates an acceptor from a PEM certificate chain (leaf first) and private key.
     ///
     /// # Errors
-    /// [`TlsError`] when they cannot be read, or do not belong together.
+    /// [`TlsError`] if they cannot be parsed or do not match.
     pub fn from_pem(host: &Host, chain: &[u8], key: &[u8]) -> Result<TlsAcceptor, TlsError> {
-        // PEM is ASCII (RFC 7468), but what stands around it in a file may be in any encoding.
+        // PEM is ASCII (RFC 7468), but surrounding text in the file may be in any encoding.
         let (chain, key) = (String::from_utf8_lossy(chain), String::from_utf8_lossy(key));
         let config = tls::server(host, &chain, &key)?;
         Ok(TlsAcceptor(Mutex::new(config.into())))
     }
 
-    /// Shows new connections the certificate of `newer`. Those that are open go on.
+    /// Uses the certificate of `newer` for new connections. Open connections are unaffected.
     pub fn renew(&self, newer: &TlsAcceptor) {
         *self.0.lock().expect("no panic under this lock") = newer.current();
     }
@@ -60,10 +59,10 @@ impl Acceptor for TlsAcceptor {
         Box::pin(async move {
             let (local, peer) = (stream.local_addr(), stream.peer_addr());
             let (first, stream) = peek(stream).await?;
-            // The names of HTTP's methods.
+            // HTTP method names start with an upper-case letter.
             if first.is_ascii_uppercase() {
                 refuse_plain(stream).await?;
-                return Err(io::Error::other("the client speaks HTTP without TLS"));
+                return Err(io::Error::other("the client sent plain HTTP to a TLS port"));
             }
             let inner = self.current().accept(stream).await?;
             Ok(Stream::new(Secured { inner, local, peer }))
@@ -71,35 +70,35 @@ impl Acceptor for TlsAcceptor {
     }
 }
 
-/// Reads the first byte of a stream. Returns it, and the stream, which still has it.
+/// Peeks at the first byte of a stream. Returns the byte and the unconsumed stream.
 pub(crate) async fn peek(stream: Stream) -> io::Result<(u8, Stream)> {
     let (local, peer) = (stream.local_addr(), stream.peer_addr());
-    // Larger reads pass the buffer by.
+    // Larger reads bypass the buffer.
     let mut inner = BufReader::with_capacity(1, stream);
     let first = inner.fill_buf().await?.first().copied();
     let first = first.ok_or(io::ErrorKind::UnexpectedEof)?;
     Ok((first, Stream::new(Secured { inner, local, peer })))
 }
 
-/// Tells a client that has forgotten `https://` so, in words that it can read.
+/// Sends a plain HTTP error to a client that omitted `https://`.
 async fn refuse_plain(mut stream: Stream) -> io::Result<()> {
-    let problem = Problem::bad_request("this port speaks TLS: write https:// before its address");
+    let problem = Problem::bad_request("this port requires TLS: use an https:// address");
     let body = serde_json::to_string(&problem.document()).expect("it encodes");
     let answer = format!(
         "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}\n",
         body.len() + 1
     );
-    // A client takes no answer before it has sent the head of its request.
+    // A client does not read the response until it has sent its request head.
     let (mut head, mut rest) = (Vec::new(), BufReader::new(&mut stream).take(REFUSED_BYTES));
     while !head.ends_with(b"\r\n\r\n") && rest.read_until(b'\n', &mut head).await? > 0 {}
     rest.get_mut().write_all(answer.as_bytes()).await?;
     rest.get_mut().shutdown().await?;
-    // Closing with unread bytes would reset the connection, and the answer could be lost.
+    // Closing with unread bytes would reset the connection, and the response could be lost.
     tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
     Ok(())
 }
 
-/// The client's side of TLS, which trusts certain roots and speaks HTTP/1.1.
+/// The client side of TLS, with a fixed set of trusted roots. It negotiates HTTP/1.1.
 #[derive(Clone)]
 pub struct TlsConnector(tokio_rustls::TlsConnector);
 
@@ -110,22 +109,22 @@ impl fmt::Debug for TlsConnector {
 }
 
 impl TlsConnector {
-    /// A client that trusts the certificates in this PEM text, and what they have signed.
+    /// Creates a connector that trusts the PEM certificates in `roots`.
     ///
     /// # Errors
-    /// [`TlsError`] when they cannot be read.
+    /// [`TlsError`] if they cannot be parsed.
     pub fn from_pem(host: &Host, roots: &[u8]) -> Result<TlsConnector, TlsError> {
         let roots = String::from_utf8_lossy(roots).into_owned();
         let mut config = Arc::unwrap_or_clone(tls::client(host, &Roots::Pem(roots))?);
-        // Nodes prefer HTTP/2 where it is offered, and this client does not speak it.
+        // Nodes prefer HTTP/2 when it is offered, and this client does not support it.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(TlsConnector(Arc::new(config).into()))
     }
 
-    /// Makes of a connected stream one to the server that proves to be `name`.
+    /// Performs the handshake on `stream` and verifies that the server is `name`.
     ///
     /// # Errors
-    /// When it does not.
+    /// Fails if the handshake or the verification fails.
     pub async fn connect(&self, name: &str, stream: Stream) -> io::Result<Stream> {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let (local, peer) = (stream.local_addr(), stream.peer_addr());

@@ -1,4 +1,4 @@
-//! Operations declared by the types of their request and reply.
+//! Operations declared by their request and response types.
 
 use crate::{
     Backend, Parts, Problem, Query, ReplyBody, Scope,
@@ -22,38 +22,38 @@ use serde::{Deserialize, Deserializer, Serialize, de, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use std::fmt::{self, Write};
 
-/// An operation of a service. This one declaration gives its route, the check of its scope, its audit entry, its entry in
-/// the OpenAPI document, and its call by a client.
+/// An operation of a service. Its route, scope check, audit entry, OpenAPI entry and client call are all derived from
+/// this declaration.
 pub trait Typed: Sized + 'static {
-    /// The request. Members that the path names stand there; the others are the JSON body, or stand in the query where there
-    /// is no body. Use `deny_unknown_fields`.
+    /// The request. Fields named in the path template come from the path; the others come from the JSON body, or from
+    /// the query if there is no body. Use `deny_unknown_fields`.
     type Request: Serialize + DeserializeOwned + JsonSchema + Send;
-    /// The reply; `()` for an empty one.
+    /// The response; `()` for an empty one.
     type Reply: Serialize + DeserializeOwned + JsonSchema + Send;
 
-    /// The template of its path.
+    /// The path template.
     const PATH: &'static str;
     /// Its entry in the route table.
     const OPERATION: Operation;
 
-    /// Writes the reply for people, as the command line prints it.
+    /// Formats the response for the command line.
     fn show(reply: &Self::Reply) -> String {
         show::text(&serde_json::to_value(reply).expect("a reply encodes"))
     }
 
-    /// Says what is missing of a reply that does not hold all that was asked for. A command then fails.
+    /// Returns an error message if the response is incomplete, which makes the CLI command fail.
     fn fault(_reply: &Self::Reply) -> Option<String> {
         None
     }
 
-    /// Carries out a request.
+    /// Handles a request.
     fn carry_out(asked: Asked<'_>, request: Self::Request) -> Carrying<'_, Self::Reply>;
 }
 
 /// The result of an operation's handler.
 pub type HandlerResult<T> = Result<Answer<T>, Problem>;
 
-/// An answer under way.
+/// The future that a handler returns.
 pub type Carrying<'a, T> = BoxFuture<'a, Result<Answer<T>, Problem>>;
 
 /// Calls a handler for [`operations!`](crate::operations). The bound lets a closure infer the types of its parameters.
@@ -66,20 +66,21 @@ pub fn call_handler<'a, Q, R, F: Future<Output = HandlerResult<R>> + Send + 'a>(
     Box::pin(handler(asked, request))
 }
 
-/// The context of a call: the caller, and the parts of the node.
+/// The request context: the caller and the node's components.
 pub struct Asked<'a> {
     /// The parts of the node that all operations use.
     pub backend: &'a Backend,
-    /// State of single services.
+    /// Per-service state.
     pub parts: &'a Parts,
     /// The caller and its scopes.
     pub identity: Identity,
-    /// For the audit log, and to recognise a retry. Reads have none.
+    /// The caller for the audit log and for deduplicating retries. `None` for reads.
     pub(crate) caller: Option<Caller>,
 }
 
 impl<'a> Asked<'a> {
-    /// The context in which one service carries out an operation of another. The audit log names `service` as the actor.
+    /// Creates the context in which one service calls an operation of another. The audit log records `service` as the
+    /// actor.
     pub fn by_service<T: Typed>(backend: &'a Backend, parts: &'a Parts, service: &str) -> Self {
         Asked {
             backend,
@@ -93,7 +94,7 @@ impl<'a> Asked<'a> {
         }
     }
 
-    /// The caller of a change, for a service whose tables are in another group.
+    /// Returns the caller of a change, for a service whose tables are in another group.
     pub fn caller(&self) -> Option<Caller> {
         self.caller.clone()
     }
@@ -101,17 +102,17 @@ impl<'a> Asked<'a> {
     /// Replicates a command of a service.
     ///
     /// # Panics
-    /// When the operation is a read.
+    /// Panics if the operation is a read.
     pub async fn propose<V: Service>(&self, command: &V::Command) -> Result<Carried<V>, Problem> {
         let caller = self.caller.clone().expect("changes have a caller");
         self.backend.propose_to::<V>(caller, command).await
     }
 
-    /// Replicates one of several commands of a request, without its `Idempotency-Key`: they would all have the same. The request
-    /// must have no second effect when it is sent again.
+    /// Replicates one of a request's several commands. The `Idempotency-Key` is omitted, because all the commands would
+    /// share it, so the request itself must be idempotent.
     ///
     /// # Panics
-    /// When the operation is a read.
+    /// Panics if the operation is a read.
     pub async fn propose_part<V: Service>(
         &self,
         command: &V::Command,
@@ -124,8 +125,8 @@ impl<'a> Asked<'a> {
         self.backend.propose_to::<V>(caller, command).await
     }
 
-    /// Reads a page of at most `most` items. Returns them and the cursor of the next page, if there is one. `read` gets the
-    /// start of the page and the number of items to read.
+    /// Reads a page of at most `most` items. Returns them and the cursor of the next page, if there is one. `read`
+    /// receives the start position and the number of items to read.
     pub async fn list<P: Position + Send + 'static, T: Send + 'static>(
         &self,
         request: &ListRequest,
@@ -134,7 +135,7 @@ impl<'a> Asked<'a> {
         position: impl FnOnce(&T) -> P,
     ) -> Result<(Vec<T>, Option<String>), Problem> {
         let PageRequest { limit, from } = request.page::<P>(most)?;
-        // One more than the page holds tells whether there is another.
+        // Read one extra item to detect whether there is a next page.
         let read = move |reader: Reader<'_>| read(reader, from, limit + 1);
         let mut found = self.backend.read_tables(request.consistency, read).await?;
         let next = cut(&mut found, limit, position);
@@ -142,7 +143,7 @@ impl<'a> Asked<'a> {
     }
 }
 
-/// An answer to a typed operation.
+/// The response of a typed operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer<T> {
     reply: T,
@@ -163,7 +164,7 @@ impl<T> From<T> for Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// Returns the reply without its headers.
+    /// Returns the response body, discarding the headers.
     pub fn into_reply(self) -> T {
         self.reply
     }
@@ -182,7 +183,7 @@ impl<T> Answer<T> {
         self
     }
 
-    /// Marks the answer as that of an earlier request with the same `Idempotency-Key`.
+    /// Marks the response as a replay of an earlier request with the same `Idempotency-Key`.
     #[must_use]
     pub fn replayed(mut self, is_replayed: bool) -> Self {
         self.is_replayed = is_replayed;
@@ -192,12 +193,13 @@ impl<T> Answer<T> {
 
 const IDEMPOTENCY: &[Parameter] = &[Parameter::header(
     "Idempotency-Key",
-    "A name for this request. Asked again with the same name, it is not carried out again, and the answer says so \
-     (`Idempotent-Replayed: true`). Remembered for a day.",
+    "A unique key for this request. A retry with the same key is not applied again, and its response has \
+     `Idempotent-Replayed: true`. Keys are kept for one day.",
 )];
 
 impl Operation {
-    /// Removes the handler and the schemas. A crate that names the whole constant compiles its own copy of all of them.
+    /// Removes the handler and the schemas. Otherwise each crate that references the constant would compile its own
+    /// copy of them.
     pub(crate) const fn for_callers(mut self) -> Operation {
         self.run = |_| unreachable!("only route tables run operations");
         self.types = None;
@@ -208,7 +210,7 @@ impl Operation {
         self
     }
 
-    /// A read of tables. `about` describes the reply.
+    /// Describes an operation that reads tables. `about` describes the response.
     pub const fn read<T: Typed>(
         id: &'static str,
         scope: Scope,
@@ -231,7 +233,7 @@ impl Operation {
         }
     }
 
-    /// A change by a command for tables.
+    /// Describes an operation that changes tables through a command.
     pub const fn change<T: Typed>(
         method: Method,
         id: &'static str,
@@ -266,9 +268,9 @@ impl Operation {
         self
     }
 
-    /// Adds a command to the command line, `engine <service> <verb>`. Members of the request are its arguments: by place if the
-    /// path names them, otherwise flags. `flags` has those that are named otherwise, the member and then the flag; one without
-    /// a flag is given by place, too.
+    /// Exposes the operation as the CLI command `engine <service> <verb>`. Request fields in the path become positional
+    /// arguments, and the others become flags. `flags` renames flags with (field, flag) pairs; an empty flag name makes
+    /// the field positional.
     #[must_use]
     pub const fn verb(
         mut self,
@@ -281,7 +283,7 @@ impl Operation {
         self
     }
 
-    /// Carries it out by another function, which may call [`run`] in turn.
+    /// Replaces the handler with another function, which may itself call [`run`].
     #[must_use]
     pub const fn by(mut self, run: crate::table::Run) -> Operation {
         self.run = run;
@@ -295,7 +297,7 @@ impl Operation {
         self
     }
 
-    /// Sets the refusals, in place of the usual ones of a read or change.
+    /// Sets the possible errors, replacing the defaults for a read or change.
     #[must_use]
     pub const fn refusing(
         mut self,
@@ -306,7 +308,7 @@ impl Operation {
     }
 }
 
-/// Reads a request. The message says at which member it is wrong.
+/// Deserializes a request. The error message names the invalid field.
 fn read_members<T: DeserializeOwned>(request: &Value) -> Result<T, String> {
     serde_path_to_error::deserialize(request).map_err(with_place)
 }
@@ -321,12 +323,12 @@ fn with_place(error: serde_path_to_error::Error<serde_json::Error>) -> String {
 
 const fn types_of<T: Typed>() -> Types {
     Types {
-        // With its members, not a reference to it.
+        // The inline schema with its fields, not a reference.
         request: |generator| T::Request::json_schema(generator),
         check: |request| read_members::<T::Request>(request).map(drop),
         show: |reply| match T::Reply::deserialize(reply) {
             Ok(reply) => T::show(&reply),
-            // Of a newer node, which tells more.
+            // The response is from a newer node and has more fields.
             Err(_) => show::text(reply),
         },
         fault: |reply| T::fault(&T::Reply::deserialize(reply).ok()?),
@@ -334,8 +336,8 @@ const fn types_of<T: Typed>() -> Types {
     }
 }
 
-/// Carries out a typed operation.
-// Each operation has its own copy of this function, so all that does not depend on its types is in other functions.
+/// Runs a typed operation.
+// This function is instantiated per operation, so all type-independent code is in other functions.
 pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let Given { named, query, body } = given(T::PATH, &mut call).await?;
     // With constant conditions, only one of the three decoders is compiled for a request.
@@ -358,7 +360,7 @@ pub async fn run<T: Typed>(mut call: Call<'_>) -> Result<Response<ReplyBody>, Pr
 const fn has_body<T: Typed>() -> bool {
     let operation = T::OPERATION;
     let has_body = operation.request.is_some();
-    // A constant function cannot drop it.
+    // A `const fn` cannot drop it.
     std::mem::forget(operation);
     has_body
 }
@@ -374,12 +376,12 @@ const fn has_parameters(template: &str) -> bool {
     false
 }
 
-/// The members of a request, not yet decoded.
+/// The undecoded fields of a request.
 struct Given {
-    /// Those in the path.
+    /// The path parameters.
     named: Vec<(String, Bytes)>,
     query: Query,
-    /// Empty if the operation has none.
+    /// The body; empty if the operation takes none.
     body: Bytes,
 }
 
@@ -426,7 +428,7 @@ fn finish(
     call.paged(response, next.as_deref())
 }
 
-/// A JSON value in whose objects no name stands twice.
+/// A JSON value with no duplicate keys in any object.
 struct Distinct(Value);
 
 impl<'de> Deserialize<'de> for Distinct {
@@ -488,7 +490,7 @@ impl<'de> Deserialize<'de> for Distinct {
     }
 }
 
-/// Joins the members of the path with those of the JSON body.
+/// Merges the path parameters into the JSON body.
 fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
     let Distinct(Value::Object(mut all)) = decode(body)? else {
         unreachable!("only objects are decoded");
@@ -496,7 +498,7 @@ fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
     for (name, value) in named {
         let value = String::from_utf8_lossy(&value).into_owned();
         if all.insert(name.clone(), value.into()).is_some() {
-            let detail = format!("`{name}` stands in the path, and cannot be in the body, too");
+            let detail = format!("`{name}` is a path parameter and must not also be in the body");
             return Err(Problem::bad_request(detail));
         }
     }
@@ -505,10 +507,10 @@ fn joined(named: Vec<(String, Bytes)>, body: &[u8]) -> Result<Value, Problem> {
 
 fn read_joined<T: DeserializeOwned>(request: &Value) -> Result<T, Problem> {
     read_members(request)
-        .map_err(|error| Problem::bad_request(format!("the request is not as expected: {error}")))
+        .map_err(|error| Problem::bad_request(format!("invalid request: {error}")))
 }
 
-/// The target and the JSON body, if any, of a client's request for the operation at `path`.
+/// Returns the request target and the JSON body, if any, for calling the operation at `path`.
 pub fn request(
     path: &str,
     operation: &Operation,
@@ -522,7 +524,7 @@ pub fn request(
     for name in parameters_of(path) {
         let value = members.remove(name).map_or_else(String::new, text);
         target = target.replace(&format!("{{+{name}}}"), &value);
-        // A slash would begin another segment.
+        // An unescaped slash would start a new segment.
         target = target.replace(&format!("{{{name}}}"), &value.replace('/', "%2F"));
     }
     if operation.request.is_some() {
@@ -538,7 +540,7 @@ pub fn request(
     (target, None)
 }
 
-/// The members of a request.
+/// Returns the fields of a request as a JSON object.
 pub fn members<T: Serialize>(request: &T) -> Map<String, Value> {
     match serde_json::to_value(request).expect("a request encodes") {
         Value::Object(members) => members,

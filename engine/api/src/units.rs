@@ -1,4 +1,4 @@
-//! Durations and sizes as people write them.
+//! Human-readable durations and sizes.
 
 pub use holdfast_units::{
     bytes, duration, format_bytes, format_duration, parse_bytes, parse_duration,

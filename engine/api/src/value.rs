@@ -4,7 +4,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{borrow::Cow, fmt};
 
-/// Any bytes, in JSON base64 (RFC 4648, with padding).
+/// Arbitrary bytes, encoded in JSON as base64 (RFC 4648, with padding).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Value(pub Bytes);
 
@@ -20,7 +20,7 @@ impl<'de> Deserialize<'de> for Value {
         BASE64
             .decode(text.as_bytes())
             .map(|bytes| Value(bytes.into()))
-            .map_err(|error| de::Error::custom(format!("a value is not base64: {error}")))
+            .map_err(|error| de::Error::custom(format!("value is not base64: {error}")))
     }
 }
 

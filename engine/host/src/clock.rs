@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-/// A reading of a host's monotonic clock: nanoseconds since an origin that only this host knows.
+/// A reading of a host's monotonic clock: nanoseconds since a host-specific origin.
 ///
 /// Readings of different hosts, and of one host before and after a restart, must not be compared.
 #[derive(
@@ -19,17 +19,17 @@ impl Moment {
     /// The clock's origin.
     pub const ORIGIN: Moment = Moment(0);
 
-    /// The moment `nanos` nanoseconds after the origin.
+    /// Returns the moment `nanos` nanoseconds after the origin.
     pub const fn from_nanos(nanos: u64) -> Self {
         Moment(nanos)
     }
 
-    /// Nanoseconds since the origin.
+    /// Returns the nanoseconds since the origin.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 
-    /// This moment moved by `duration`, stopping at the end of time (584 years).
+    /// Adds `duration`, saturating at the maximum (584 years).
     pub fn saturating_add(self, duration: Duration) -> Self {
         Moment(
             self.0
@@ -37,7 +37,7 @@ impl Moment {
         )
     }
 
-    /// The time from `earlier` to this moment, zero when `earlier` is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub fn since(self, earlier: Moment) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
@@ -50,40 +50,40 @@ impl Moment {
 pub struct UnixTime(u64);
 
 impl UnixTime {
-    /// From nanoseconds since the epoch.
+    /// Creates a time from nanoseconds since the epoch.
     pub const fn from_nanos(nanos: u64) -> Self {
         UnixTime(nanos)
     }
 
-    /// Nanoseconds since the epoch.
+    /// Returns the nanoseconds since the epoch.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 }
 
-/// The future that [`Clock::sleep_until`] returns. `Sync`, since hyper's timers ask for it.
+/// The future returned by [`Clock::sleep_until`]. It is `Sync` because hyper's timers require it.
 pub type Sleep = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
-/// Time. The two clocks may disagree, and drift from those of other hosts.
+/// A host's monotonic and wall clocks. They may disagree with each other and drift from those of other hosts.
 pub trait Clock: Send + Sync + 'static {
-    /// The monotonic clock: never goes backwards, starts near its origin at process start.
+    /// Reads the monotonic clock, which never goes backwards and is near its origin at process start.
     fn now(&self) -> Moment;
 
-    /// The wall clock: may be stepped in either direction at any time.
+    /// Reads the wall clock, which may be stepped in either direction at any time.
     fn unix_time(&self) -> UnixTime;
 
-    /// Completes at the first poll at or after `deadline` by the monotonic clock; at once if that has passed.
-    /// Dropping it cancels the timer.
+    /// Returns a future that completes at the first poll at or after `deadline` on the monotonic clock, or immediately
+    /// if that has passed. Dropping it cancels the timer.
     fn sleep_until(&self, deadline: Moment) -> Sleep;
 }
 
-/// The time given to [`Host::timeout`](crate::Host::timeout) was over first.
+/// The error returned when [`Host::timeout`](crate::Host::timeout) expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Elapsed;
 
 impl fmt::Display for Elapsed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the time allowed was over")
+        f.write_str("timed out")
     }
 }
 

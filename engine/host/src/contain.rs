@@ -1,4 +1,4 @@
-//! Panics that end one piece of work instead of the process.
+//! Panic containment: a panic fails one unit of work instead of the process.
 
 use std::{
     any::Any,
@@ -17,7 +17,8 @@ static PANICS: AtomicU64 = AtomicU64::new(0);
 /// The payload of a panic that was already reported and counted.
 struct Resumed(String);
 
-/// Runs work that may fail without harm to the node, such as a library that reads a client's file. A panic becomes its message.
+/// Runs work that can fail without harming the node, such as a library that parses a client's file. Returns the panic
+/// message as the error.
 pub fn contained<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let before = IS_CONTAINED.replace(true);
     let done = catch_unwind(AssertUnwindSafe(work));
@@ -36,12 +37,12 @@ fn message(panic: Box<dyn Any + Send>) -> String {
         .unwrap_or_default()
 }
 
-/// Continues a [`contained`] panic in the code that waited for the work, without reporting or counting it again.
+/// Resumes a [`contained`] panic in the code that awaited the work, without reporting or counting it again.
 pub fn resume_panic(message: String) -> ! {
     resume_unwind(Box::new(Resumed(message)))
 }
 
-/// True while this thread runs [`contained`] work. A panic hook need not stop the process then.
+/// Whether this thread is running [`contained`] work, in which case a panic hook need not stop the process.
 pub fn is_contained() -> bool {
     IS_CONTAINED.get()
 }

@@ -1,34 +1,34 @@
 use crate::UnixTime;
 use std::{ffi::OsString, io, path::Path, sync::Arc};
 
-/// An open file: a small number, so that structures which hold one stay plain data that can be cloned.
+/// The id of an open file. It is a plain integer, so that structures that hold one can be cloned.
 ///
-/// Valid from [`Disk::open`] to [`Disk::close`] for every [`Disk`] handle of the same host. A number is not used
-/// again within one run of a host, so a stale one is an error and never somebody else's file.
+/// It is valid from [`Disk::open`] to [`Disk::close`] on every [`Disk`] handle of the same host. Ids are not reused
+/// within one run of a host, so a stale id is an error and never refers to another file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u64);
 
-/// How to open a file. All modes but [`Read`](OpenMode::Read) allow reading and writing.
+/// The mode for opening a file. All modes except [`Read`](OpenMode::Read) allow reading and writing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
-    /// For reading; `NotFound` when it is not there.
+    /// Read-only; fails with `NotFound` if the file does not exist.
     Read,
-    /// For reading and writing; `NotFound` when it is not there.
+    /// Read-write; fails with `NotFound` if the file does not exist.
     Write,
-    /// For reading and writing; made empty when it is not there.
+    /// Read-write; creates an empty file if it does not exist.
     Create,
-    /// For reading and writing; `AlreadyExists` when it is there.
+    /// Read-write; creates the file, and fails with `AlreadyExists` if it exists.
     CreateNew,
 }
 
-/// The thing that a path names.
+/// The type of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
     /// A regular file.
     File {
-        /// Its length.
+        /// The length in bytes.
         bytes: u64,
-        /// The time of its last change. `None` when the host cannot tell.
+        /// The modification time, or `None` if the host does not know it.
         modified: Option<UnixTime>,
     },
     /// A directory.
@@ -37,13 +37,13 @@ pub enum Entry {
     Other,
 }
 
-/// A file that never changes again. Any thread reads it without a [`Disk`], also after its name is removed, as it would read a file
-/// that is mapped into memory. A read may wait for the device.
+/// An immutable file. Like a memory-mapped file, it can be read from any thread without a [`Disk`], even after it is
+/// unlinked. A read may block on the device.
 pub trait FrozenFile: Send + Sync {
-    /// The file's length.
+    /// Returns the file's length.
     fn bytes(&self) -> u64;
 
-    /// Fills `buffer` from byte `offset`. `UnexpectedEof` when the file ends first.
+    /// Fills `buffer` from byte `offset`. Fails with `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 }
 
@@ -58,71 +58,73 @@ impl FrozenFile for Vec<u8> {
     }
 }
 
-/// Bytes that can outlive the process: synchronous, positioned file I/O.
+/// Persistent storage: synchronous, positional file I/O.
 ///
-/// Synchronous on purpose: logs, SQLite's VFS and search indexes are written straight against it. Async code reaches
-/// it only through [`Host::blocking`](crate::Host::blocking). Paths are relative to the host's root or absolute as the
-/// host understands them; `/` separates components. A path with `..` is `InvalidInput`.
+/// The trait is synchronous so that logs, SQLite's VFS and search indexes can use it directly. Async code accesses it
+/// only through [`Host::blocking`](crate::Host::blocking). Paths are relative to the host's root, or absolute; `/`
+/// separates components. A path with `..` fails with `InvalidInput`.
 ///
 /// # What survives
-/// After a process is killed, everything written survives. After a power cut, only this is promised:
-/// - bytes that a completed [`sync`](Disk::sync) of their file covered, and the file's length at that sync;
-/// - names (creations, renames, removals) that a completed [`sync_dir`](Disk::sync_dir) of their directory covered.
+/// If the process is killed, all written data survives. After a power failure, only the following is guaranteed:
+/// - bytes covered by a completed [`sync`](Disk::sync) of their file, and the file's length at that sync;
+/// - directory entries (creations, renames, removals) covered by a completed [`sync_dir`](Disk::sync_dir) of their
+///   directory.
 ///
-/// Everything else may be there, be missing, be an older version, or be garbage, sector by sector (512 bytes), in any
-/// order. A `sync` that returned an error promises nothing about the bytes it should have covered, also when a later
-/// `sync` succeeds: the file must be read again or given up.
+/// Anything else may be present, missing, stale or garbage, independently per 512-byte sector and in any order. A
+/// failed `sync` guarantees nothing about the bytes that it should have covered, even if a later `sync` succeeds: the
+/// file must be reread or abandoned.
 pub trait Disk: Send {
-    /// Opens a file. `NotFound`, `AlreadyExists` or another [`io::Error`] as the mode says; the parent must exist.
+    /// Opens a file. Fails with `NotFound` or `AlreadyExists` according to `mode`, or with another [`io::Error`]. The
+    /// parent directory must exist.
     fn open(&mut self, path: &Path, mode: OpenMode) -> io::Result<FileId>;
 
-    /// Closes a file and gives up a lock that was taken on it. Closing does not sync.
+    /// Closes a file and releases its lock, if any. Closing does not sync.
     fn close(&mut self, file: FileId);
 
-    /// Reads into `buffer` from byte `offset`; returns how many bytes were read. Zero only at or past the end of
-    /// the file or for an empty buffer; fewer than asked for is allowed anywhere.
+    /// Reads into `buffer` from byte `offset`, and returns the number of bytes read. Returns zero only at or past the
+    /// end of the file or for an empty buffer; a short read is allowed anywhere.
     fn read_at(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
-    /// Writes from `bytes` at byte `offset`; returns how many bytes were written, at least one unless `bytes` is
+    /// Writes from `bytes` at byte `offset`, and returns the number of bytes written: at least one, unless `bytes` is
     /// empty. Writing past the end fills the gap with zeros.
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<usize>;
 
-    /// The file's length in bytes.
+    /// Returns the file's length in bytes.
     fn len(&mut self, file: FileId) -> io::Result<u64>;
 
-    /// Cuts the file or extends it with zeros. Durable at the next [`sync`](Disk::sync).
+    /// Truncates the file or extends it with zeros. The change is durable after the next [`sync`](Disk::sync).
     fn set_len(&mut self, file: FileId, len: u64) -> io::Result<()>;
 
-    /// Returns when the file's bytes and length are on the platter.
+    /// Makes the file's contents and length durable (fsync).
     fn sync(&mut self, file: FileId) -> io::Result<()>;
 
-    /// Gives `from` the name `to`, replacing what had it, in one step as every other reader of the directory sees it.
-    /// Durable after [`sync_dir`](Disk::sync_dir) of both parents.
+    /// Atomically renames `from` to `to`, replacing any existing file. The change is durable after
+    /// [`sync_dir`](Disk::sync_dir) of both parents.
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file's name. Files that are open stay readable. `NotFound` when it is not there.
+    /// Unlinks a file. Open handles remain readable. Fails with `NotFound` if it does not exist.
     fn remove(&mut self, path: &Path) -> io::Result<()>;
 
-    /// The names in a directory, sorted by bytes. `NotFound` when it is not there.
+    /// Returns the names in a directory, sorted bytewise. Fails with `NotFound` if it does not exist.
     fn list(&mut self, directory: &Path) -> io::Result<Vec<String>>;
 
-    /// Makes a directory and its parents; nothing happens when it is there. The new names are made durable.
+    /// Creates a directory and its parents, and makes the new entries durable. Does nothing if it exists.
     fn create_dir(&mut self, path: &Path) -> io::Result<()>;
 
-    /// Returns when the directory's names are on the platter.
+    /// Makes the directory's entries durable (fsync).
     fn sync_dir(&mut self, path: &Path) -> io::Result<()>;
 
-    /// Creates `path` when needed and locks it against every other process until the file is closed or the process
-    /// ends, however it ends. `WouldBlock` when somebody, also this process, has the lock.
+    /// Creates `path` if needed and locks it exclusively until the file is closed or the process exits for any reason.
+    /// Fails with `WouldBlock` if the lock is held, even by this process.
     fn lock(&mut self, path: &Path) -> io::Result<FileId>;
 
-    /// How many more bytes the process may write to the device that holds `path`. `None` when the host cannot tell.
+    /// Returns the space available to the process on the device that holds `path`, or `None` if it is unknown.
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
         let _ = path;
         None
     }
 
-    /// The same as [`list`](Disk::list), for a directory of somebody else's, whose names need not be UTF-8.
+    /// Like [`list`](Disk::list), but for an external directory whose names may not be UTF-8.
     fn list_any(&mut self, directory: &Path) -> io::Result<Vec<OsString>> {
         Ok(self
             .list(directory)?
@@ -131,7 +133,7 @@ pub trait Disk: Send {
             .collect())
     }
 
-    /// Opens a file that nobody writes any more. Unless a host knows better, all of it is read at once.
+    /// Opens a file that will not be written again. The default implementation reads it all into memory.
     fn freeze(&mut self, path: &Path) -> io::Result<Arc<dyn FrozenFile>> {
         let file = self.open(path, OpenMode::Read)?;
         let read = (|| {
@@ -149,7 +151,8 @@ pub trait Disk: Send {
         Ok(Arc::new(read?))
     }
 
-    /// Tells what `path` names, without following a symbolic link at its end. `NotFound` when it is not there.
+    /// Returns the entry at `path`, without following a final symbolic link. Fails with `NotFound` if it does not
+    /// exist.
     fn describe(&mut self, path: &Path) -> io::Result<Entry> {
         if self.list(path).is_ok() {
             return Ok(Entry::Directory);
@@ -164,7 +167,7 @@ pub trait Disk: Send {
     }
 }
 
-/// Fills `buffer` from `offset`, over short reads. `UnexpectedEof` when the file ends first.
+/// Fills `buffer` from `offset`, retrying short reads. Fails with `UnexpectedEof` if the file is too short.
 pub fn read_exact_at(
     disk: &mut dyn Disk,
     file: FileId,
@@ -182,7 +185,7 @@ pub fn read_exact_at(
     Ok(())
 }
 
-/// Writes all of `bytes` at `offset`, over short writes.
+/// Writes all of `bytes` at `offset`, retrying short writes.
 pub fn write_all_at(
     disk: &mut dyn Disk,
     file: FileId,
@@ -200,7 +203,7 @@ pub fn write_all_at(
     Ok(())
 }
 
-/// Puts a small file into `folder` so that after a power cut it is there whole or not at all.
+/// Writes a small file into `folder` atomically and durably: a power failure never leaves a partial file.
 pub fn write_durably(
     disk: &mut dyn Disk,
     folder: &Path,
@@ -219,7 +222,7 @@ pub fn write_durably(
     disk.sync_dir(folder)
 }
 
-/// Reads a whole file of at most `limit` bytes. `FileTooLarge` when it is longer.
+/// Reads a whole file of at most `limit` bytes. Fails with `FileTooLarge` if it is longer.
 pub fn read_file(disk: &mut dyn Disk, path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let file = disk.open(path, OpenMode::Read)?;
     let result = (|| {

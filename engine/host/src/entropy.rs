@@ -1,8 +1,8 @@
 use rand_chacha::ChaCha8Rng;
 
-/// The source of every random choice.
+/// The source of all randomness.
 pub trait Entropy: Send + Sync + 'static {
-    /// A fresh generator for `purpose`. In production it is seeded by the operating system. In simulation it is a
-    /// function of (seed, node, incarnation, purpose, how often this purpose asked before).
+    /// Returns a new generator for `purpose`. In production the operating system seeds it. In simulation it is
+    /// determined by the seed, node, incarnation, purpose, and number of earlier calls with this purpose.
     fn rng(&self, purpose: &str) -> ChaCha8Rng;
 }

@@ -1,14 +1,14 @@
-//! The world as services see it.
+//! The abstraction of the operating system that services run on.
 //!
-//! Everything in `engine/` that needs time, a network, a disk, a task or a random number asks a [`Host`] for it. A
-//! `Host` is a cheap-to-clone struct of trait objects; which world stands behind it (an operating system through
-//! tokio, or the simulator) is decided once, where the process starts, and nothing above can tell.
+//! All code in `engine/` gets time, network, disk, tasks and randomness from a [`Host`], a cheaply cloneable struct of
+//! trait objects. The implementation (the operating system through tokio, or the simulator) is chosen once at process
+//! start and is invisible to the code above.
 //!
-//! The two types that matter are [`Host`] and [`Disk`]. The traits are contracts: what each call means, down to
-//! short reads, cancellation and connection reset, is written at the method and checked by the conformance suite in
-//! [`conformance`], which every implementation runs.
+//! The main types are [`Host`] and [`Disk`]. The traits are contracts: each method documents its semantics, including
+//! short reads, cancellation and connection resets, and every implementation is checked against them by the suite in
+//! [`conformance`].
 //!
-//! What this crate is not: a runtime. It has no executor of its own and it reads no clock outside [`tokio_host`].
+//! This crate is not a runtime. It has no executor, and it reads no clock outside [`tokio_host`].
 
 mod clock;
 pub mod conformance;
@@ -38,7 +38,7 @@ pub use tokio_host::yield_thread;
 use rand_chacha::ChaCha8Rng;
 use std::{future::Future, sync::Arc, time::Duration};
 
-/// A handle on the world, shared by every service of one process.
+/// A handle to the clock, network, disk, tasks and randomness, shared by all services of a process.
 ///
 /// Cloning copies four pointers. All clones see the same clock, the same network interfaces and the same disk.
 #[derive(Clone)]
@@ -47,30 +47,30 @@ pub struct Host {
     pub clock: Arc<dyn Clock>,
     /// Datagrams, streams, listeners and name resolution.
     pub network: Arc<dyn Network>,
-    /// Spawning tasks and reaching the disk.
+    /// Task spawning and disk access.
     pub tasks: Arc<dyn Tasks>,
-    /// Random generators.
+    /// Random number generators.
     pub entropy: Arc<dyn Entropy>,
 }
 
 impl Host {
-    /// The monotonic clock's reading.
+    /// Reads the monotonic clock.
     pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// The wall clock's reading; it may jump, also backwards.
+    /// Reads the wall clock, which may jump in either direction.
     pub fn unix_time(&self) -> UnixTime {
         self.clock.unix_time()
     }
 
-    /// Completes no earlier than `duration` from now, by the monotonic clock.
+    /// Sleeps for at least `duration` on the monotonic clock.
     pub fn sleep(&self, duration: Duration) -> Sleep {
         self.clock
             .sleep_until(self.clock.now().saturating_add(duration))
     }
 
-    /// Runs `future` for at most `duration`; the future is dropped when the time is over.
+    /// Runs `future` for at most `duration`, and drops it on timeout.
     pub async fn timeout<F: Future>(
         &self,
         duration: Duration,
@@ -79,7 +79,7 @@ impl Host {
         clock::race(self.sleep(duration), future).await
     }
 
-    /// Starts a named task. Dropping the handle detaches the task; [`TaskHandle::abort`] ends it at its next await.
+    /// Spawns a named task. Dropping the handle detaches the task; [`TaskHandle::abort`] cancels it at its next await.
     pub fn spawn(
         &self,
         name: &'static str,
@@ -88,13 +88,13 @@ impl Host {
         self.tasks.spawn(name, Box::pin(future))
     }
 
-    /// Runs `job` where blocking is allowed and hands it the disk: the only way from async code to a file.
+    /// Runs a blocking `job` with access to the disk. This is the only way for async code to access files.
     ///
-    /// In production the job runs on the blocking pool. In simulation it runs inline and the device time that it used
-    /// is slept afterwards. Once begun, a job runs to its end even when the returned future is dropped.
+    /// In production the job runs on the blocking pool. In simulation it runs inline, and the caller then sleeps for
+    /// the device time that it used. A started job runs to completion even if the returned future is dropped.
     ///
     /// # Panics
-    /// When the job panicked, the panic goes on in the caller.
+    /// A panic in the job propagates to the caller.
     pub async fn blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut dyn Disk) -> T + Send + 'static,
@@ -102,7 +102,7 @@ impl Host {
         let (send, receive) = tokio::sync::oneshot::channel();
         self.tasks
             .blocking(Box::new(move |disk| {
-                // The caller may have been dropped: its result is then nobody's.
+                // The caller may have been dropped, in which case the result is discarded.
                 let _ = send.send(job(disk));
             }))
             .await;
@@ -111,8 +111,8 @@ impl Host {
             .expect("a blocking job that has returned has sent its result")
     }
 
-    /// A generator of its own for `purpose`. In simulation the same purpose yields the same stream for one node and
-    /// incarnation, so that adding a consumer does not disturb the others.
+    /// Returns an independent generator for `purpose`. In simulation a purpose yields the same stream for a given node
+    /// and incarnation, so that adding a consumer does not affect the others.
     pub fn rng(&self, purpose: &str) -> ChaCha8Rng {
         self.entropy.rng(purpose)
     }

@@ -7,80 +7,82 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The network as one host sees it. Every future may be dropped at any await; what was begun is then undone.
+/// A host's network. Any future may be dropped at any await point, which undoes the partial operation.
 pub trait Network: Send + Sync + 'static {
-    /// Binds a datagram socket; port 0 picks a free one. `AddrInUse` when it is taken. A socket at an address of IPv6 has
-    /// nothing to do with IPv4.
+    /// Binds a datagram socket; port 0 picks a free port. Fails with `AddrInUse` if the address is already bound. An
+    /// IPv6 socket does not handle IPv4.
     fn bind(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Datagrams>>;
 
-    /// Listens for streams; port 0 picks a free one. `AddrInUse` when it is taken.
+    /// Listens for streams; port 0 picks a free port. Fails with `AddrInUse` if the address is already bound.
     fn listen(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Listener>>;
 
-    /// Opens a stream. `ConnectionRefused` when nobody listens there, `TimedOut` or no answer for as long as the
-    /// host likes when the way is cut: callers give their own deadline.
+    /// Opens a stream. Fails with `ConnectionRefused` if there is no listener. If the peer is unreachable, it may fail
+    /// with `TimedOut` or hang indefinitely, so callers must set their own deadline.
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Stream>>;
 
-    /// The addresses of a name, in a stable order; a literal address is its own answer. `NotFound` for no such name.
+    /// Resolves a name to its addresses, in a stable order. A literal address resolves to itself. Fails with `NotFound`
+    /// for an unknown name.
     fn resolve(&self, name: &str, port: u16) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 }
 
-/// What a datagram socket of a host does; used through [`Datagrams`].
+/// A host's implementation of a datagram socket, used through [`Datagrams`].
 pub trait DatagramSocket: Send + Sync + 'static {
-    /// Sends one datagram: it arrives whole, once, several times, or never, in any order. At most 65,507 bytes; an
-    /// error when there are more. That nobody receives it is not an error.
+    /// Sends one datagram. It arrives intact, but may be lost, duplicated or reordered. Fails if it exceeds 65,507
+    /// bytes. The absence of a receiver is not an error.
     fn send_to<'a>(&'a self, bytes: &'a [u8], to: SocketAddr) -> BoxFuture<'a, io::Result<()>>;
 
-    /// The next datagram, cut to the buffer's length, and its sender.
+    /// Receives the next datagram, truncated to the buffer's length, and returns its length and sender.
     fn receive<'a>(
         &'a self,
         buffer: &'a mut [u8],
     ) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>>;
 
-    /// As [`receive`](DatagramSocket::receive), for one task that serves many sockets and allocates nothing for a datagram.
-    /// Nothing is there: the task is woken when something may be; the waker of the last call counts.
+    /// Like [`receive`](DatagramSocket::receive), but without allocation, for a task that serves many sockets. If no
+    /// datagram is ready, the waker of the most recent call is woken when one may be.
     fn poll_receive(
         &self,
         cx: &mut Context<'_>,
         buffer: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>>;
 
-    /// As [`send_to`](DatagramSocket::send_to), now or not at all: `WouldBlock` when the host has no room for the datagram,
-    /// which is then lost like any other that the network loses.
+    /// Like [`send_to`](DatagramSocket::send_to), but never waits. Fails with `WouldBlock` if the send buffer is full,
+    /// in which case the datagram is simply lost.
     fn try_send_to(&self, bytes: &[u8], to: SocketAddr) -> io::Result<()>;
 
-    /// The address this socket is bound to.
+    /// Returns the bound address.
     fn local_addr(&self) -> SocketAddr;
 }
 
 /// A bound datagram socket.
 pub type Datagrams = Box<dyn DatagramSocket>;
 
-/// What a listener of a host does; used through [`Listener`].
+/// A host's implementation of a listener, used through [`Listener`].
 pub trait ListenerSocket: Send + Sync + 'static {
-    /// The next stream and its far end. Cancel-safe: a dropped accept loses no connection.
+    /// Accepts the next stream, and returns it with the peer's address. Cancel-safe: a dropped accept loses no
+    /// connection.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, SocketAddr)>>;
 
-    /// The address this listener is bound to.
+    /// Returns the bound address.
     fn local_addr(&self) -> SocketAddr;
 }
 
-/// A listener. Dropping it refuses new streams; those accepted live on.
+/// A listener. Once it is dropped, new connections are refused; accepted streams stay open.
 pub type Listener = Box<dyn ListenerSocket>;
 
-/// What a stream of a host does; used through [`Stream`].
+/// A host's implementation of a stream, used through [`Stream`].
 pub trait RawStream: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static {
-    /// This end's address.
+    /// Returns the local address.
     fn local_addr(&self) -> SocketAddr;
 
-    /// The far end's address.
+    /// Returns the peer's address.
     fn peer_addr(&self) -> SocketAddr;
 }
 
-/// A reliable, ordered byte stream: TCP in production (with Nagle's delay off).
+/// A reliable, ordered byte stream: TCP in production (with Nagle's algorithm disabled).
 ///
-/// A read of zero bytes means that the far end shut down its writing. `ConnectionReset` means that the far end is
-/// gone and that bytes written may be lost. A far end that lost power says nothing at all. `shutdown` sends what was
-/// written and then the end; dropping without it sends a reset or an end, as the host likes.
+/// A zero-byte read means that the peer shut down its write half. `ConnectionReset` means that the peer is gone and
+/// written bytes may be lost. A peer that lost power gives no signal at all. `shutdown` flushes written data and then
+/// sends EOF; dropping the stream without it sends a reset or EOF, depending on the host.
 pub struct Stream(Box<dyn RawStream>);
 
 impl Stream {
@@ -89,12 +91,12 @@ impl Stream {
         Stream(Box::new(raw))
     }
 
-    /// This end's address.
+    /// Returns the local address.
     pub fn local_addr(&self) -> SocketAddr {
         self.0.local_addr()
     }
 
-    /// The far end's address.
+    /// Returns the peer's address.
     pub fn peer_addr(&self) -> SocketAddr {
         self.0.peer_addr()
     }

@@ -1,4 +1,4 @@
-//! Waiting for two futures, or for the first of them, in a known order.
+//! Deterministic select and join of two futures.
 
 use std::{
     future::{Future, poll_fn},
@@ -6,17 +6,16 @@ use std::{
     task::Poll,
 };
 
-/// Which of two futures was ready first, and with what.
+/// The output of whichever of two futures completed first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum First<A, B> {
-    /// The one.
+    /// The output of the first argument.
     One(A),
-    /// The other.
+    /// The output of the second argument.
     Other(B),
 }
 
-/// Waits for either future and drops the one that is late. `one` is polled first, so that it wins when both are ready:
-/// which does is decided by the program, never by chance.
+/// Waits for either future and drops the other. `one` is polled first, so it deterministically wins if both are ready.
 pub async fn first<A: Future, B: Future>(one: A, other: B) -> First<A::Output, B::Output> {
     let (mut one, mut other) = (pin!(one), pin!(other));
     poll_fn(move |cx| {
@@ -28,7 +27,7 @@ pub async fn first<A: Future, B: Future>(one: A, other: B) -> First<A::Output, B
     .await
 }
 
-/// Waits for both futures, which run side by side.
+/// Runs both futures concurrently and waits for both.
 pub async fn both(one: impl Future, other: impl Future) {
     let (mut one, mut other) = (pin!(one), pin!(other));
     let is_one = matches!(first(one.as_mut(), other.as_mut()).await, First::One(_));

@@ -129,7 +129,7 @@ impl Tasks for Supervisor {
             return self.tasks.blocking(job);
         }
 
-        // The job runs on another thread, and its panic continues in the caller.
+        // The job runs on another thread, and its panic propagates to the caller.
         self.tasks.blocking(Box::new(|disk| {
             contained(|| job(disk)).unwrap_or_else(|panic| resume_panic(panic));
         }))
@@ -140,7 +140,7 @@ impl Tasks for Supervisor {
     }
 }
 
-/// A task whose panics are contained, including those of its destructors.
+/// A task whose panics are contained, including those in its destructors.
 struct Contained<'a>(Option<BoxFuture<'a, ()>>);
 
 impl Future for Contained<'_> {
@@ -154,7 +154,7 @@ impl Future for Contained<'_> {
 
 impl Drop for Contained<'_> {
     fn drop(&mut self) {
-        // The panic hook has logged it, and the task is over either way.
+        // The panic hook has already logged it, and the task has ended either way.
         let _ = contained(|| self.0 = None);
     }
 }
@@ -171,7 +171,7 @@ impl Host {
             .is_some_and(|supervisor| supervisor.stopped.borrow().contains_key(service))
     }
 
-    /// Runs `future`. With a [`Supervisor`], a panic becomes its message; without one, it continues.
+    /// Runs `future`. With a [`Supervisor`], a panic is returned as an error message; without one, it propagates.
     pub fn isolate<F: Future + Unpin>(
         &self,
         mut future: F,

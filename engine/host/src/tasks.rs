@@ -6,19 +6,19 @@ use std::{
     task::{Context, Poll},
 };
 
-/// A boxed future, the currency of the Host's traits: one allocation is nothing next to an I/O.
+/// The boxed future that the host traits return. One allocation is negligible compared with I/O.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A closure for the blocking pool; it is handed the disk.
+/// A closure that runs on the blocking pool with access to the disk.
 pub type Job = Box<dyn FnOnce(&mut dyn Disk) + Send>;
 
-/// Running things beside each other.
+/// Spawns concurrent tasks and blocking jobs.
 pub trait Tasks: Send + Sync + 'static {
-    /// Starts a task. It runs until it returns, panics, is aborted, or the host ends.
+    /// Spawns a task. It runs until it returns, panics or is aborted, or the host shuts down.
     fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle;
 
-    /// Runs a job that may block; the future completes when it has returned (and, in simulation, when the device
-    /// time that it used has passed). A job that has begun is not stopped by dropping the future.
+    /// Runs a job that may block. The future completes when the job has returned and, in simulation, its device time
+    /// has elapsed. Dropping the future does not stop a started job.
     fn blocking(&self, job: Job) -> BoxFuture<'static, ()>;
 
     /// Returns the supervisor of these tasks, if they have one.
@@ -27,27 +27,27 @@ pub trait Tasks: Send + Sync + 'static {
     }
 }
 
-/// How a task ended.
+/// The way in which a task ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TaskEnd {
     /// It returned.
     Returned,
-    /// It was aborted, or its host ended.
+    /// It was aborted, or its host shut down.
     Aborted,
     /// It panicked.
     Panicked,
 }
 
-/// What a host's task handle does; used through [`TaskHandle`].
+/// A host's implementation of a task handle, used through [`TaskHandle`].
 pub trait TaskControl: Send + Sync + 'static {
-    /// Ends the task at its next await; nothing happens when it has ended.
+    /// Cancels the task at its next await. Does nothing if it has ended.
     fn abort(&self);
 
-    /// Waits for the task's end; may be polled again after that.
+    /// Polls for the task's end. Can be called again after completion.
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<TaskEnd>;
 }
 
-/// A running task. Awaiting it gives its [`TaskEnd`]; dropping it lets the task run on.
+/// A handle to a task. Awaiting it returns the [`TaskEnd`]; dropping it detaches the task.
 pub struct TaskHandle(Box<dyn TaskControl>);
 
 impl TaskHandle {
@@ -56,7 +56,7 @@ impl TaskHandle {
         TaskHandle(Box::new(control))
     }
 
-    /// Ends the task at its next await.
+    /// Cancels the task at its next await.
     pub fn abort(&self) {
         self.0.abort();
     }

@@ -6,34 +6,34 @@ use std::{
     time::Duration,
 };
 
-/// What is known of a key.
+/// The stored record of an API key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredKey {
-    /// What remains of its secret.
+    /// The hash of the secret.
     pub hash: KeyHash,
-    /// What it may be used for.
+    /// The scopes granted to the key.
     pub grants: Grants,
-    /// From when on it opens nothing.
+    /// The expiry time, if any.
     pub expires: Option<UnixTime>,
-    /// Whether it was taken back.
+    /// Whether the key has been revoked.
     pub is_revoked: bool,
 }
 
-/// A store cannot tell at the moment.
+/// The error returned when a key store is temporarily unavailable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the store of API keys does not answer: {0}")]
+#[error("the API key store is unavailable: {0}")]
 pub struct StoreError(pub String);
 
-/// Where keys are looked up.
+/// A store of API keys.
 pub trait KeyStore: Send + Sync + 'static {
-    /// What is known of the key of this id; `None` when there is no such key here.
+    /// Returns the key with this id, or `None` if it is not in this store.
     fn find(&self, id: KeyId) -> BoxFuture<'_, Result<Option<Arc<StoredKey>>, StoreError>>;
 
-    /// Something about the key of this id has changed: what was remembered of it is not to be relied on.
+    /// Invalidates any cached data for the key with this id.
     fn forget(&self, _id: KeyId) {}
 }
 
-/// The keys that a configuration lists: those with which a node can be spoken to before any other is made.
+/// The keys listed in the configuration, which give access to a node before any other key is created.
 #[derive(Clone, Debug, Default)]
 pub struct ConfiguredKeys(BTreeMap<KeyId, Arc<StoredKey>>);
 
@@ -50,13 +50,12 @@ impl KeyStore for ConfiguredKeys {
     }
 }
 
-/// How long it is remembered at most that there is no such key: a client may have been given one before this node knows
-/// of it.
+/// The maximum TTL of a negative cache entry. A client may receive a new key before this node knows about it.
 const ABSENT_TTL: Duration = Duration::from_millis(500);
 
-/// A store that remembers for a while what another said, also that there is no such key.
+/// A cache in front of another key store. It also caches misses.
 ///
-/// How long that is, is how long a revoked key may still be taken at this node after the other store knows.
+/// The TTL bounds how long this node can accept a key after the underlying store has recorded its revocation.
 pub struct CachedKeys<S> {
     host: Host,
     store: S,
@@ -68,13 +67,13 @@ pub struct CachedKeys<S> {
 #[derive(Default)]
 struct Cache {
     entries: BTreeMap<KeyId, (Moment, Option<Arc<StoredKey>>)>,
-    /// In the order in which they were learned: the order in which they are forgotten.
+    /// The ids in insertion order, which is also the eviction order.
     learned: BTreeMap<Moment, Vec<KeyId>>,
 }
 
 impl<S: KeyStore> CachedKeys<S> {
-    /// Remembers at most `bound` answers of `store`, each for `ttl` by the host's monotonic clock; that there is no such
-    /// key, for half a second at most.
+    /// Caches up to `bound` lookups in `store`, each for `ttl` on the host's monotonic clock. Misses are cached for at
+    /// most half a second.
     pub fn new(host: &Host, store: S, ttl: Duration, bound: usize) -> Self {
         CachedKeys {
             host: host.clone(),
@@ -133,7 +132,7 @@ impl<S: KeyStore> KeyStore for CachedKeys<S> {
             if let Some(known) = self.remembered(id) {
                 return Ok(known);
             }
-            // Asked before, not after: what changes meanwhile is learned no later than the bound says.
+            // Take the timestamp before the lookup, so that a concurrent change is still seen within the TTL.
             let asked = self.host.now();
             let known = self.store.find(id).await?;
             self.lock().learn(asked, id, known.clone(), self.bound);

@@ -10,26 +10,27 @@ use hyper::{
 };
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
-/// Most idle connections kept for one endpoint.
+/// The maximum number of idle connections per endpoint.
 const KEPT: usize = 4;
-/// How long an idle connection is kept: less than a server keeps it, so that requests seldom meet one just closed.
+/// The idle timeout of pooled connections. It is shorter than the server's, so that requests rarely hit a just-closed
+/// connection.
 const KEPT_FOR: Duration = Duration::from_secs(10);
-/// How long a connection's task may take to see the end of an answer that has been read; it is given up otherwise.
+/// The time to wait for a connection to become reusable after its response has been read. It is dropped after that.
 const SETTLING: Duration = Duration::from_millis(5);
-/// Largest answer that is read.
+/// The maximum response size.
 const MAX_ANSWER_BYTES: usize = 512 << 20;
-/// The port of an endpoint that names none.
+/// The port used when an endpoint specifies none.
 const DEFAULT_PORT: u16 = 7480;
 
-/// Why there is no answer.
+/// The reason that a request got no response.
 pub(super) enum Failed {
-    /// The request never left.
+    /// The request was never sent.
     BeforeSending(String),
-    /// It may have arrived.
+    /// The server may have received the request.
     AfterSending(String),
 }
 
-/// A whole answer.
+/// A complete response.
 pub struct Answer {
     /// The HTTP status.
     pub status: StatusCode,
@@ -39,12 +40,12 @@ pub struct Answer {
 
 type Sender = SendRequest<ContentBody>;
 
-/// Connections to the endpoints of one client, kept for further requests.
+/// A client's connection pool.
 pub(super) struct Connections {
     host: Host,
     connect_timeout: Duration,
     attempt_timeout: Duration,
-    /// What `Authorization` says.
+    /// The value of the `Authorization` header.
     authorization: Option<HeaderValue>,
     tls: Option<TlsConnector>,
     idle: Mutex<BTreeMap<String, Vec<Idle>>>,
@@ -72,7 +73,7 @@ impl Connections {
         }
     }
 
-    /// One request, one whole answer; the connection is kept when it can be used again.
+    /// Sends a request and reads the whole response. Returns the connection to the pool if it is reusable.
     pub fn exchange<'a>(
         &'a self,
         endpoint: &'a str,
@@ -89,7 +90,7 @@ impl Connections {
             let body = read_answer(&self.host, body, self.attempt_timeout)
                 .await
                 .map_err(Failed::AfterSending)?;
-            // The connection becomes ready once hyper has seen the answer's end.
+            // The connection becomes ready once hyper has seen the end of the response.
             let ready = self.host.timeout(SETTLING, sender.ready()).await;
             if matches!(ready, Ok(Ok(()))) {
                 self.keep(endpoint, sender);
@@ -98,7 +99,7 @@ impl Connections {
         })
     }
 
-    /// One request, and the answer's body as it comes; the connection ends with the returned sender.
+    /// Sends a request and returns a streaming response. The connection closes when the returned sender is dropped.
     pub fn open<'a>(
         &'a self,
         endpoint: &'a str,
@@ -121,7 +122,7 @@ impl Connections {
             let request = self.request(endpoint, call, ticket);
             match self.send(sender, request, deadline).await {
                 Ok(opened) => return Ok(opened),
-                // It was closed while it lay idle, before a byte of this request was written.
+                // The connection was closed while idle, before any of this request was written.
                 Err(Failed::BeforeSending(_)) => {}
                 Err(failed) => return Err(failed),
             }
@@ -130,7 +131,7 @@ impl Connections {
             .host
             .timeout(self.connect_timeout, self.connect(endpoint))
             .await
-            .unwrap_or_else(|_| Err("no connection in time".to_owned()))
+            .unwrap_or_else(|_| Err("connection timed out".to_owned()))
             .map_err(Failed::BeforeSending)?;
         self.send(sender, self.request(endpoint, call, ticket), deadline)
             .await
@@ -161,7 +162,7 @@ impl Connections {
             } else {
                 Failed::AfterSending(error.into_error().to_string())
             }),
-            Err(_) => Err(Failed::AfterSending("no answer in time".to_owned())),
+            Err(_) => Err(Failed::AfterSending("timed out waiting for a response".to_owned())),
         }
     }
 
@@ -174,11 +175,11 @@ impl Connections {
         let tls = match (is_secure, &self.tls) {
             (false, _) => None,
             (true, Some(tls)) => Some(tls),
-            (true, None) => return Err("by whose certificates is it known? (--ca-file)".to_owned()),
+            (true, None) => return Err("no CA certificates to verify the server (use --ca-file)".to_owned()),
         };
         let addresses = self.host.network.resolve(&name, port).await;
         let addresses = addresses.map_err(|error| error.to_string())?;
-        let mut last_error = "the name has no address".to_owned();
+        let mut last_error = "the host name resolves to no address".to_owned();
         for address in addresses {
             match self.host.network.connect(address).await {
                 Ok(stream) => {
@@ -187,14 +188,15 @@ impl Connections {
                         Some(tls) => tls
                             .connect(&name, stream)
                             .await
-                            .map_err(|error| format!("no TLS: {error}"))?,
+                            .map_err(|error| format!("TLS handshake failed: {error}"))?,
                     };
                     let io = HostIo::new(&self.host, stream, Bytes::new(), self.attempt_timeout);
                     let (sender, connection) = http1::handshake(io)
                         .await
                         .map_err(|error| error.to_string())?;
                     self.host.spawn("http-client", async move {
-                        // Requests under way are told of a broken connection; idle ones need not be.
+                        // In-flight requests receive the connection error themselves; on an idle connection it does not
+                        // matter.
                         let _ = connection.await;
                     });
                     return Ok(sender);
@@ -242,7 +244,7 @@ impl Connections {
     }
 }
 
-/// An answer whose head has arrived and whose body is still to be read.
+/// A response whose head has arrived and whose body has not been read yet.
 pub struct Opened {
     /// Keeps the connection open.
     pub(super) sender: Sender,
@@ -252,7 +254,7 @@ pub struct Opened {
     pub body: Incoming,
 }
 
-/// Reads a whole body. It may take as long as it needs while no pause in it is longer than `silence`.
+/// Reads a whole body. There is no overall deadline, only the idle timeout `silence`.
 pub(super) async fn read_answer(
     host: &Host,
     mut body: Incoming,
@@ -261,13 +263,13 @@ pub(super) async fn read_answer(
     let mut bytes = BytesMut::with_capacity(body.size_hint().lower().min(1 << 20) as usize);
     loop {
         let frame = host.timeout(silence, body.frame()).await;
-        let frame = frame.map_err(|_| "the answer broke off for too long".to_owned())?;
+        let frame = frame.map_err(|_| "timed out reading the response".to_owned())?;
         let Some(frame) = frame else { break };
-        let frame = frame.map_err(|error| format!("the answer broke off: {error}"))?;
+        let frame = frame.map_err(|error| format!("the response was interrupted: {error}"))?;
         if let Some(data) = frame.data_ref() {
             if bytes.len() + data.len() > MAX_ANSWER_BYTES {
                 return Err(format!(
-                    "the answer is larger than {MAX_ANSWER_BYTES} bytes"
+                    "the response is larger than {MAX_ANSWER_BYTES} bytes"
                 ));
             }
             bytes.extend_from_slice(data);
@@ -284,10 +286,10 @@ fn authority(endpoint: &str) -> &str {
         .trim_end_matches('/')
 }
 
-/// What endpoints begin with that are spoken to by TLS.
+/// The prefix of TLS endpoints.
 const SECURE: &str = "https://";
 
-/// Where a node is.
+/// A parsed node address.
 #[derive(Debug, PartialEq, Eq)]
 struct Endpoint {
     name: String,
@@ -295,26 +297,26 @@ struct Endpoint {
     is_secure: bool,
 }
 
-/// Checks that text is an endpoint.
+/// Validates an endpoint.
 ///
 /// # Errors
-/// The expected form, when it is not.
+/// A message with the expected format, if the endpoint is invalid.
 pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
     parse_endpoint(endpoint).map(|_| ())
 }
 
-/// Reads an endpoint; says what one looks like when it is none.
+/// Parses an endpoint. The error describes the expected format.
 fn parse_endpoint(endpoint: &str) -> Result<Endpoint, String> {
     let malformed = || {
         format!(
-            "`{endpoint}` is no endpoint: write `host:port`, `http://host:port` or `https://host:port`"
+            "invalid endpoint `{endpoint}`: expected `host:port`, `http://host:port` or `https://host:port`"
         )
     };
     let authority: http::uri::Authority = authority(endpoint).parse().map_err(|_| malformed())?;
     if authority.host().is_empty() || authority.as_str().contains('@') {
         return Err(malformed());
     }
-    // A port beyond 65,535 is none to the parser, which does not refuse it.
+    // The parser treats a port above 65,535 as absent instead of rejecting it.
     let after_host = authority.as_str().strip_prefix(authority.host());
     if authority.port_u16().is_none() && after_host.is_some_and(|rest| rest.len() > 1) {
         return Err(malformed());

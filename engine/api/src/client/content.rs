@@ -1,4 +1,4 @@
-//! What a request carries: bytes, or a file that is read while it is sent.
+//! Request bodies: bytes, or a streamed file.
 
 use bytes::Bytes;
 use holdfast_host::{BoxFuture, Host, OpenMode, read_exact_at};
@@ -11,30 +11,29 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-/// How much of a file is in memory.
+/// The number of bytes of a file that are buffered at a time.
 const PIECE_BYTES: u64 = 256 << 10;
 
-/// A file to be sent: its first `bytes` bytes. One that is shorter by then is not sent to its end, and the request
-/// fails.
+/// A file to upload. Its first `bytes` bytes are sent; if it has become shorter, the request fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileContent {
-    /// Where it is, in the host's disk.
+    /// The path on the host's disk.
     pub path: PathBuf,
-    /// How long it is.
+    /// The length in bytes.
     pub bytes: u64,
 }
 
 /// A request body. Every attempt sends it from the beginning.
 #[derive(Clone, Debug)]
 pub enum Content {
-    /// These bytes.
+    /// In-memory bytes.
     Bytes(Bytes),
-    /// A file, which is read while it is sent.
+    /// A file that is streamed from disk.
     File(FileContent),
 }
 
 impl Content {
-    /// As the body of one attempt.
+    /// Returns the body for one attempt.
     pub(super) fn body(&self, host: &Host) -> ContentBody {
         match self {
             Content::Bytes(bytes) => ContentBody::Bytes(Full::new(bytes.clone())),
@@ -60,7 +59,7 @@ pub(super) enum ContentBody {
     File(FileBody),
 }
 
-/// A file on its way.
+/// A file that is being streamed.
 pub(super) struct FileBody {
     host: Host,
     file: FileContent,
@@ -98,7 +97,7 @@ impl FileBody {
         };
         match &piece {
             Ok(piece) => self.at += piece.len() as u64,
-            // Nothing comes after an error.
+            // An error ends the stream.
             Err(_) => self.at = self.file.bytes,
         }
         Poll::Ready(Some(piece))
@@ -116,7 +115,7 @@ impl Body for ContentBody {
         match self.get_mut() {
             ContentBody::Bytes(full) => {
                 let frame = ready!(Pin::new(full).poll_frame(cx));
-                // It is in memory.
+                // An in-memory body cannot fail.
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
             ContentBody::File(file) => {

@@ -1,4 +1,4 @@
-//! A client of a cluster, over a [`Host`]. It finds a node that answers, retries what is safe to retry, and calls
+//! A cluster client that runs on a [`Host`]. It finds a reachable node, retries when that is safe, and calls
 //! [typed](crate::Typed) operations.
 
 mod connection;
@@ -25,58 +25,58 @@ use std::{
     time::Duration,
 };
 
-/// Shortest pause before all endpoints have been tried in vain once more; doubled up to [`LONGEST_PAUSE`].
+/// The initial retry backoff. It doubles after each failed round over all endpoints, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
 const LONGEST_PAUSE: Duration = Duration::from_millis(800);
-/// How long a call is tried in vain before that is told.
+/// The time for which a call is retried before the delay is reported.
 const DELAYED: Duration = Duration::from_secs(1);
 
-/// What a client does when an attempt fails.
+/// A client's retry policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// Nothing: every call is one attempt, and its error says whether the request may have been carried out.
+    /// No retries. The error of the single attempt indicates whether the request may have been applied.
     Never,
-    /// Tries again, also at other endpoints, for this long. A command is tried again after an unknown outcome only
-    /// in a session or under an `Idempotency-Key`, where that is harmless.
+    /// Retries for this long, rotating through the endpoints. After an unknown outcome, a command is retried only in a
+    /// session or with an `Idempotency-Key`, where that is safe.
     For(Duration),
 }
 
-/// Whether commands carry a session's ticket, by which the cluster recognises a retry.
+/// Whether commands carry a session ticket, which lets the cluster deduplicate retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sessions {
-    /// Commands carry a ticket, and go one after the other.
+    /// Commands carry a ticket and are sent one at a time.
     Own,
-    /// They do not.
+    /// Commands carry no ticket.
     None,
 }
 
-/// How a [`Client`] behaves.
+/// The configuration of a [`Client`].
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     /// The nodes' client addresses, `host:port` (or `http://host:port`, or `https://host:port`); at least one.
     pub endpoints: Vec<String>,
-    /// How long a connection may take to come about.
+    /// The timeout for establishing a connection.
     pub connect_timeout: Duration,
-    /// How long one attempt may take once connected, until its answer begins; and how long that may then pause. A large
-    /// answer on a slow line takes as long as it needs.
+    /// The timeout of one attempt from connection until the response starts, and then the idle timeout for the body. A
+    /// large response on a slow link has no overall deadline.
     pub attempt_timeout: Duration,
-    /// How long a watch may be silent before it is taken for dead and begun anew elsewhere. Nodes give a sign of life
-    /// more often.
+    /// The idle timeout after which a watch is considered dead and reopened on another node. Nodes send heartbeats more
+    /// often than this.
     pub watch_silence: Duration,
-    /// What happens after a failed attempt.
+    /// The retry policy.
     pub retry: Retry,
-    /// Whether commands are retried safely.
+    /// Whether commands use a session, which makes retries safe.
     pub sessions: Sessions,
-    /// What is shown to nodes that ask for a key. It travels as it is.
+    /// The API key for nodes that require one. It is sent in plain text.
     pub api_key: Option<ApiKey>,
-    /// By what the nodes at `https://` are known. Without it, there is no way to them.
+    /// Verifies the certificates of `https://` endpoints, which are unreachable without it.
     pub tls: Option<TlsConnector>,
-    /// Told why a call still has no answer, once, when it was tried in vain for a second and is tried again.
+    /// Called once with the latest error when a call has been failing for a second and is still being retried.
     pub on_delay: Option<fn(&ClientError)>,
 }
 
 impl ClientConfig {
-    /// Sessions and 15 s of retries.
+    /// Creates a configuration with sessions and 15 s of retries.
     pub fn new(endpoints: Vec<String>) -> Self {
         ClientConfig {
             endpoints,
@@ -91,7 +91,7 @@ impl ClientConfig {
         }
     }
 
-    /// One attempt a call, without sessions: for workloads that judge every outcome themselves.
+    /// Creates a configuration without retries or sessions, for workloads that check every outcome themselves.
     pub fn single_attempt(endpoints: Vec<String>) -> Self {
         ClientConfig {
             retry: Retry::Never,
@@ -101,28 +101,27 @@ impl ClientConfig {
     }
 }
 
-/// Why a call has no result.
+/// The error of a failed call.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ClientError {
-    /// A node refused. The request was certainly not carried out, and will not be (but see
-    /// [`ProblemKind::OutcomeNotKept`]).
+    /// A node rejected the request. It was not applied and never will be (but see [`ProblemKind::OutcomeNotKept`]).
     #[error("{0}")]
     Refused(Problem),
-    /// No node took the request: it was certainly not carried out, and will not be.
+    /// No node accepted the request. It was not applied and never will be.
     #[error("cannot reach {endpoint}: {detail}")]
     Unreachable {
         /// The endpoint tried last.
         endpoint: String,
-        /// What went wrong there.
+        /// The error at that endpoint.
         detail: String,
     },
-    /// The request may have been carried out, may still be, or may never be.
+    /// The request may or may not have been applied, and may still be applied later.
     #[error("outcome unknown: {0}")]
     Unknown(String),
 }
 
 impl ClientError {
-    /// Whether the request certainly was not, and will not be, carried out.
+    /// Whether it is certain that the request was not applied and never will be.
     pub fn is_definite(&self) -> bool {
         match self {
             ClientError::Refused(problem) => problem.kind != ProblemKind::OutcomeNotKept,
@@ -131,7 +130,7 @@ impl ClientError {
         }
     }
 
-    /// What kind of refusal it is, when it is one.
+    /// Returns the problem kind, if a node rejected the request.
     pub fn refusal(&self) -> Option<ProblemKind> {
         match self {
             ClientError::Refused(problem) => Some(problem.kind),
@@ -140,7 +139,7 @@ impl ClientError {
     }
 }
 
-/// Refuses a call whose path and query are longer than any request can carry.
+/// Rejects a call whose path and query exceed the maximum length.
 fn check_target(call: &Call) -> Result<(), ClientError> {
     const MAX_TARGET_BYTES: usize = 65_534;
     let bytes = call.target.len();
@@ -148,14 +147,14 @@ fn check_target(call: &Call) -> Result<(), ClientError> {
         return Ok(());
     }
     let detail =
-        format!("path and query have {bytes} bytes; a request can carry {MAX_TARGET_BYTES}");
+        format!("path and query are {bytes} bytes long; the maximum is {MAX_TARGET_BYTES}");
     Err(ClientError::Refused(Problem::new(
         ProblemKind::TooLarge,
         detail,
     )))
 }
 
-/// A client of a cluster. Clones share connections and the session.
+/// A cluster client. Clones share connections and the session.
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -165,19 +164,19 @@ struct Shared {
     host: Host,
     config: ClientConfig,
     connections: Connections,
-    /// Counts endpoint changes; modulo the number of endpoints, where to go next.
+    /// The number of endpoint switches. Modulo the number of endpoints, it selects the current one.
     rotation: AtomicUsize,
     rng: Mutex<ChaCha8Rng>,
-    /// Held during a command: a session has one under way at a time.
+    /// Held during a command: a session has at most one command in flight.
     session: tokio::sync::Mutex<Place>,
 }
 
-/// Where a client is in its session.
+/// A client's session state.
 #[derive(Default)]
 struct Place {
-    /// The next command's ticket; `None` when that begins a session.
+    /// The next command's ticket; `None` if that command starts a new session.
     next: Option<Ticket>,
-    /// Where the next session opens: an index of the cluster's log that this client was told.
+    /// The log index at which the next session opens, as reported by the cluster.
     opens_at: u64,
 }
 
@@ -187,14 +186,14 @@ struct Ticket {
     sequence: u64,
 }
 
-/// A request, independent of the node that will get it.
+/// A request, independent of the node that it is sent to.
 #[derive(Clone, Debug)]
 pub struct Call {
     /// The method.
     pub method: Method,
     /// Path and query.
     pub target: String,
-    /// Headers in addition to those of every request.
+    /// Additional request headers.
     pub headers: Vec<(HeaderName, String)>,
     /// The body.
     pub body: Content,
@@ -205,14 +204,14 @@ pub struct Call {
 /// Whether a request is safe to repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It changes nothing, or has the same effect when repeated.
+    /// The request is read-only or idempotent.
     Read,
-    /// It changes something each time. A retry needs a session or an idempotency key.
+    /// The request is not idempotent. A retry needs a session or an idempotency key.
     Command,
 }
 
 impl Call {
-    /// A request without headers and body.
+    /// Creates a request without headers or a body.
     pub fn new(method: Method, target: impl Into<String>, effect: Effect) -> Self {
         Call {
             method,
@@ -223,7 +222,7 @@ impl Call {
         }
     }
 
-    /// The same with a JSON body.
+    /// Sets a JSON body.
     #[must_use]
     pub fn json(mut self, body: &impl Serialize) -> Self {
         let bytes = serde_json::to_vec(body).expect("a request encodes");
@@ -235,14 +234,14 @@ impl Call {
 }
 
 impl Client {
-    /// A client that has not connected yet.
+    /// Creates a client without connecting.
     ///
     /// # Panics
-    /// When there is no endpoint.
+    /// Panics if there are no endpoints.
     pub fn new(host: &Host, config: ClientConfig) -> Self {
-        assert!(!config.endpoints.is_empty(), "a client has an endpoint");
+        assert!(!config.endpoints.is_empty(), "a client needs at least one endpoint");
         let mut rng = host.rng("client");
-        // Many clients of one cluster begin at different nodes.
+        // Start at a random endpoint to spread clients across the nodes.
         let rotation = rng.next_u32() as usize % config.endpoints.len();
         Client {
             shared: Arc::new(Shared {
@@ -256,12 +255,12 @@ impl Client {
         }
     }
 
-    /// The host that the client runs on.
+    /// Returns the host that the client runs on.
     pub fn host(&self) -> &Host {
         &self.shared.host
     }
 
-    /// The client's configuration.
+    /// Returns the client's configuration.
     pub fn config(&self) -> &ClientConfig {
         &self.shared.config
     }
@@ -271,7 +270,7 @@ impl Client {
         self.shared.rotation.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Opens a streamed answer at the current endpoint, in one attempt.
+    /// Opens a streaming response from the current endpoint, without retries.
     pub async fn open(&self, call: &Call) -> Result<Opened, ClientError> {
         check_target(call)?;
         let shared = &self.shared;
@@ -296,12 +295,12 @@ impl Client {
         Err(refusal(&Answer { status, body }))
     }
 
-    /// The endpoints as they were given.
+    /// Returns the configured endpoints.
     pub fn endpoints(&self) -> &[String] {
         &self.shared.config.endpoints
     }
 
-    /// Reads from one endpoint in one attempt, whatever [`ClientConfig::retry`] says.
+    /// Sends a single GET request to `endpoint`, ignoring [`ClientConfig::retry`].
     pub async fn ask_one<T: DeserializeOwned>(
         &self,
         endpoint: &str,
@@ -311,7 +310,7 @@ impl Client {
         decode(&self.attempt(endpoint, &call, None).await?)
     }
 
-    /// Sends a request as configured: with retries, and commands in the client's session.
+    /// Sends a request with the configured retry policy and, for commands, the client's session.
     pub async fn call<T: DeserializeOwned>(&self, call: Call) -> Result<T, ClientError> {
         let is_command = call.effect == Effect::Command;
         let answer = if is_command && self.shared.config.sessions == Sessions::Own {
@@ -322,11 +321,11 @@ impl Client {
         decode(&answer)
     }
 
-    /// A command with the session's next number. After an unknown end the next command begins a new session; when the
-    /// cluster does not know the session (any more), this one does, once.
+    /// Sends a command with the session's next sequence number. After an unknown outcome, the next command starts a new
+    /// session. If the cluster does not know the session, this command is retried once in a new one.
     ///
-    /// The ticket is taken before anything is sent and put back, advanced, when the end is known. Whoever drops the call
-    /// meanwhile leaves the session behind: its number may have been used, and must not name another command.
+    /// The ticket is removed before sending and put back, incremented, once the outcome is known. Dropping the future
+    /// in between abandons the session: its sequence number may have been used and must not identify another command.
     fn in_session<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(async move {
             let mut place = self.shared.session.lock().await;
@@ -394,12 +393,12 @@ impl Client {
                     refused = Some(error.clone());
                 }
                 if !goes_on || !self.pause(attempt, deadline).await {
-                    // A node that answered says more than one that did not.
+                    // An error response is more informative than a connection failure.
                     let error = match error {
                         ClientError::Unreachable { .. } => refused.unwrap_or(error),
                         error => error,
                     };
-                    // A quota is checked before the session could tell of an earlier attempt.
+                    // Quotas are checked before the session could detect an earlier attempt.
                     let is_full = error.refusal() == Some(ProblemKind::QuotaReached);
                     return Err(match unknown {
                         Some(unknown) if is_full && ticket.is_some() => unknown,
@@ -412,11 +411,11 @@ impl Client {
                     tell(&error);
                 }
             }
-            unreachable!("the attempts are not counted to an end")
+            unreachable!("the attempt counter is unbounded")
         })
     }
 
-    /// Waits before the attempt after `attempt`; not after `deadline`, and `false` then.
+    /// Backs off after attempt number `attempt`. Returns `false` without waiting if that would pass `deadline`.
     async fn pause(&self, attempt: usize, deadline: Moment) -> bool {
         let shared = &self.shared;
         let rounds = attempt / shared.config.endpoints.len();
@@ -452,7 +451,7 @@ impl Client {
                     endpoint: endpoint.to_owned(),
                     detail,
                 },
-                // A read that is not answered leaves nothing unknown.
+                // A read without a response has no side effects, so its outcome is not unknown.
                 Failed::AfterSending(detail) if call.method == Method::GET => {
                     ClientError::Unreachable {
                         endpoint: endpoint.to_owned(),
@@ -471,11 +470,12 @@ impl Client {
     }
 }
 
-/// The error of a call whose last attempt ended with `error`, and of which an earlier attempt may have succeeded.
+/// Returns the error of a call whose last attempt failed with `error`, given that an earlier attempt may have
+/// succeeded.
 fn overall(error: ClientError, unknown: Option<ClientError>) -> ClientError {
     let outlived = match &error {
         ClientError::Unreachable { .. } => true,
-        // The session was forgotten or went on: what became of the earlier attempt is no longer told.
+        // The session expired or advanced, so the outcome of the earlier attempt is no longer available.
         ClientError::Refused(problem) => {
             is_passing(problem.kind)
                 || matches!(
@@ -493,7 +493,7 @@ fn overall(error: ClientError, unknown: Option<ClientError>) -> ClientError {
     }
 }
 
-/// Whether a refusal has to do with the moment, not with the request.
+/// Whether an error is transient.
 fn is_passing(kind: ProblemKind) -> bool {
     matches!(
         kind,
@@ -516,12 +516,12 @@ fn refusal(answer: &Answer) -> ClientError {
             ClientError::Unknown(problem.detail)
         }
         Some(problem) => ClientError::Refused(problem),
-        // Not the words of a node: a proxy may have passed the request on.
-        None => ClientError::Unknown(format!("an answer with status {}", answer.status)),
+        // The response is not from a node. It may be from a proxy that did forward the request.
+        None => ClientError::Unknown(format!("unexpected response with status {}", answer.status)),
     }
 }
 
-/// Reads an error of Elasticsearch's API.
+/// Parses an error in Elasticsearch's format.
 fn in_words_of_elasticsearch(answer: &Answer) -> Option<Problem> {
     let body: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
     let kind = match answer.status.as_u16() {
@@ -532,18 +532,18 @@ fn in_words_of_elasticsearch(answer: &Answer) -> Option<Problem> {
     Some(Problem::new(kind, body["error"]["reason"].as_str()?))
 }
 
-/// Decodes an answer.
+/// Decodes a JSON response.
 ///
 /// # Errors
 /// [`ClientError::Unknown`] when the body is not a `T`.
 pub fn decode<T: DeserializeOwned>(answer: &Answer) -> Result<T, ClientError> {
-    // An answer of status 204 has no body.
+    // A 204 response has no body.
     let body = match answer.body.is_empty() {
         true => &b"null"[..],
         false => &answer.body[..],
     };
     serde_json::from_slice(body)
-        .map_err(|error| ClientError::Unknown(format!("an answer that does not decode: {error}")))
+        .map_err(|error| ClientError::Unknown(format!("cannot decode the response: {error}")))
 }
 
 impl Shared {
@@ -552,7 +552,8 @@ impl Shared {
         &endpoints[self.rotation.load(Ordering::Relaxed) % endpoints.len()]
     }
 
-    /// A session's first ticket: the place in the log where it opens, and a random name there.
+    /// Creates the first ticket of a session. The session id combines the log index at which it opens with a random
+    /// number.
     fn draw_session(&self, opens_at: u64) -> Ticket {
         let mut rng = self.rng.lock().expect("no panic under this lock");
         Ticket {

@@ -2,19 +2,19 @@ use super::{Client, ClientError, DELAYED, Retry, is_passing};
 use holdfast_host::Moment;
 use std::time::Duration;
 
-/// Decides whether and when a failed stream is opened again at another node. [`Retry`] sets the time limit, which runs
-/// from the first failure.
+/// Retry state for reopening a failed stream on another node. [`Retry`] sets the time limit, measured from the first
+/// failure.
 pub struct Retries<'a> {
     client: &'a Client,
     deadline: Option<Moment>,
     attempt: usize,
-    /// Called once when the attempts have gone on until `delayed`.
+    /// Called once if attempts are still failing at `delayed`.
     on_delay: Option<fn(&ClientError)>,
     delayed: Moment,
 }
 
 impl<'a> Retries<'a> {
-    /// No attempt has failed yet.
+    /// Creates the state before the first failure.
     pub fn new(client: &'a Client) -> Self {
         Retries {
             client,
@@ -25,10 +25,10 @@ impl<'a> Retries<'a> {
         }
     }
 
-    /// Waits until the next attempt after one that failed with `error`.
+    /// Backs off after an attempt that failed with `error`.
     ///
     /// # Errors
-    /// `error`, when there is no further attempt.
+    /// Returns `error` if there will be no further attempt.
     pub async fn after(&mut self, error: ClientError) -> Result<(), ClientError> {
         let shared = &self.client.shared;
         if let ClientError::Refused(problem) = &error

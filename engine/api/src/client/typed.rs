@@ -1,4 +1,4 @@
-//! The client's side of typed operations.
+//! Client support for typed operations.
 
 use super::{Answer, Call, Client, ClientError, Effect, decode};
 use crate::{
@@ -14,14 +14,14 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 impl Client {
-    /// Calls an operation. A change carries its own `Idempotency-Key`, so a retry is not carried out twice.
+    /// Calls an operation. A mutating call gets its own `Idempotency-Key`, so it is applied at most once.
     pub async fn ask<T: Typed>(&self, request: &T::Request) -> Result<T::Reply, ClientError> {
         let operation = const { T::OPERATION.for_callers() };
         self.ask_at(T::PATH, &operation, typed::members(request))
             .await
     }
 
-    /// Calls the operation at `path` of the route table, with the members of its request.
+    /// Calls the operation at `path` in the route table with the given request fields.
     pub async fn ask_at<R: DeserializeOwned>(
         &self,
         path: &str,
@@ -46,7 +46,7 @@ impl Client {
         }
     }
 
-    /// Sends a command with its own `Idempotency-Key`, so a retry is not carried out twice.
+    /// Sends a command with its own `Idempotency-Key`, so it is applied at most once.
     pub async fn once(&self, mut call: Call) -> Result<Answer, ClientError> {
         let key = {
             let mut rng = self.shared.rng.lock().expect("no panic under this lock");

@@ -1,4 +1,4 @@
-//! Answers gRPC methods whose messages are declared by hand.
+//! Helpers for serving gRPC methods with hand-written message types.
 
 use prost::Message;
 use std::task::{Context, Poll};
@@ -6,10 +6,10 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service, server::Grpc};
 use tonic_prost::ProstCodec;
 
-/// The largest message that a client may send, unless a method says otherwise.
+/// The default maximum size of a client message.
 const MESSAGE_BYTES: usize = 4 << 20;
 
-/// A method of a service, as tonic calls it.
+/// Adapts a function to the service interface that tonic calls.
 struct Method<F>(F);
 
 impl<F, Q, A, W> Service<Request<Q>> for Method<F>
@@ -30,7 +30,7 @@ where
     }
 }
 
-/// Answers one message with one.
+/// Serves a unary call.
 pub async fn unary<Q, A, W>(
     request: http::Request<Body>,
     answer: impl FnMut(Request<Q>) -> W,
@@ -43,7 +43,7 @@ where
     unary_up_to(MESSAGE_BYTES, request, answer).await
 }
 
-/// The same for a message of at most `bytes`.
+/// Serves a unary call whose request is at most `bytes` long.
 pub async fn unary_up_to<Q, A, W>(
     bytes: usize,
     request: http::Request<Body>,
@@ -58,7 +58,7 @@ where
     grpc.unary(Method(answer), request).await
 }
 
-/// Answers one message with a stream.
+/// Serves a server-streaming call.
 pub async fn stream<Q, A, S, W>(
     request: http::Request<Body>,
     answer: impl FnMut(Request<Q>) -> W,
@@ -73,7 +73,7 @@ where
     grpc.server_streaming(Method(answer), request).await
 }
 
-/// Answers a stream with a stream.
+/// Serves a bidirectional streaming call.
 pub async fn duplex<Q, A, S>(
     request: http::Request<Body>,
     answer: impl FnMut(Streaming<Q>) -> S + Send,
@@ -86,7 +86,7 @@ where
     duplex_up_to(MESSAGE_BYTES, request, answer).await
 }
 
-/// The same for messages of at most `bytes`.
+/// Serves a bidirectional streaming call whose client messages are at most `bytes` long.
 pub async fn duplex_up_to<Q, A, S>(
     bytes: usize,
     request: http::Request<Body>,

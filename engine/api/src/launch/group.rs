@@ -13,23 +13,24 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// Describes a Raft group whose state is in files.
+/// Describes a Raft group with on-disk state.
 pub struct GroupSpec {
     /// The name of the group and of its directory.
     pub name: &'static str,
     /// Its name in messages, such as "the ledger".
     pub title: &'static str,
-    /// The form of its state.
+    /// The storage format of its state.
     pub kind: StateKind,
     /// The subdirectory that holds the state.
     pub files: &'static str,
-    /// `Some`: the first write creates the group, once all members run this data version. `None`: the node's start creates it.
+    /// If `Some`, the first write creates the group, once all members run this data version. If `None`, it is created
+    /// at node startup.
     pub lazy_since: Option<u32>,
     /// Advice for a single-node cluster with a corrupt file.
     pub remedy: &'static str,
 }
 
-/// The form of a group's state, which decides how it is backed up and restored.
+/// The storage format of a group's state, which determines how it is backed up and restored.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum StateKind {
     /// A SQL database.
@@ -38,12 +39,12 @@ pub enum StateKind {
     Segments,
 }
 
-/// Opens a group's state. If the flag is set, any corrupt file is an error, so that the caller can fetch it from another member.
-/// Otherwise the machine opens without the files that it can do without.
+/// Opens a group's state. If the flag is set, any corrupt file is an error, so that the caller can fetch it from
+/// another member. Otherwise the state machine skips corrupt files that are not essential.
 pub type OpenMachine =
     Arc<dyn Fn(&mut dyn Disk, bool) -> Result<Box<dyn DiskMachine>, SegmentsError> + Send + Sync>;
 
-/// The cluster, as a service sees it.
+/// A service's handle to the cluster.
 pub trait ClusterHandle: Send + Sync {
     /// Watches the membership.
     fn members(&self) -> watch::Receiver<Arc<Cluster>>;
@@ -69,8 +70,8 @@ impl StartContext {
         self.cluster.directory(spec).join(spec.files)
     }
 
-    /// Like [`ClusterHandle::add_group`]. The future also returns what `subscribe` takes from the machine before the replica
-    /// owns it.
+    /// Like [`ClusterHandle::add_group`], but the future also returns the result of `subscribe`, which runs on the
+    /// state machine before the replica takes ownership of it.
     pub fn add_group<M: DiskMachine, T: Send + 'static>(
         &self,
         spec: &'static GroupSpec,

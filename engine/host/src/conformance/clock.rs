@@ -24,7 +24,7 @@ table! { "clock":
 
 const TICK: Duration = Duration::from_millis(5);
 
-/// Counts how often it was woken.
+/// A waker that counts its wake-ups.
 #[derive(Default)]
 struct Wakes(AtomicUsize);
 
@@ -145,7 +145,7 @@ async fn sleeps_run_beside_each_other(site: Site) {
     let took = site.host.now().since(before);
     assert!(
         took >= TICK * 6 && took < TICK * 4 * SLEEPERS,
-        "timers of different tasks run at the same time, not one after the other: {took:?}"
+        "timers of different tasks run concurrently: {took:?}"
     );
 }
 
@@ -180,14 +180,14 @@ async fn a_timeout_ends_and_drops_what_was_not(site: Site) {
             std::future::pending::<()>().await;
         })
         .await;
-    assert_eq!(result, Err(Elapsed), "timeout: at most the duration");
+    assert_eq!(result, Err(Elapsed), "timeout: fails after the duration");
     assert!(
         site.host.now().since(before) >= TICK,
-        "timeout: not before the time is over"
+        "timeout: does not expire early"
     );
     assert!(
         dropped.load(Ordering::SeqCst),
-        "timeout: the future is dropped when the time is over"
+        "timeout: drops the future on expiry"
     );
 }
 
@@ -196,7 +196,7 @@ async fn the_wall_clock_is_plausible_and_advances(site: Site) {
     let year = 1970 + site.host.unix_time().as_nanos() / 1_000_000_000 / SECONDS_PER_YEAR;
     assert!(
         (2000..2200).contains(&year),
-        "unix_time: nanoseconds since 1970, which makes this the year {year}"
+        "unix_time: nanoseconds since 1970, but the resulting year is {year}"
     );
     let (moment, time) = (site.host.now(), site.host.unix_time());
     site.within_patience(site.host.sleep(TICK * 10)).await;
@@ -210,6 +210,6 @@ async fn the_wall_clock_is_plausible_and_advances(site: Site) {
     let slack = Duration::from_millis(100).as_nanos() as u64;
     assert!(
         by_time >= by_moment / 2 - by_moment / 4 && by_time <= by_moment * 2 + slack,
-        "the two clocks run at about the same rate: {by_time} ns by the wall, {by_moment} ns by the other"
+        "the two clocks run at about the same rate: {by_time} ns wall, {by_moment} ns monotonic"
     );
 }

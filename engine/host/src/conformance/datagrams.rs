@@ -1,4 +1,4 @@
-//! Datagrams and names.
+//! Conformance tests for datagrams and name resolution.
 
 use super::{Site, on, once, pattern_from, table};
 use std::{
@@ -25,10 +25,10 @@ table! { "datagrams":
     no_such_name_is_not_found,
 }
 
-/// How long to wait before a datagram that may have been lost is sent again.
+/// The interval at which a possibly lost datagram is resent.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// A socket of the far host that sends the same datagrams in turn until it is dropped.
+/// A socket on the remote host that sends the same datagrams in a loop until it is dropped.
 struct Beacon {
     address: SocketAddr,
     _stop: oneshot::Sender<()>,
@@ -39,7 +39,7 @@ impl Beacon {
         let (host, ip) = site.far();
         let (address_to, address_of) = oneshot::channel();
         let (stop, mut stopped) = oneshot::channel::<()>();
-        // Detached: it ends with the beacon.
+        // The task is detached and stops when the beacon is dropped.
         drop(on(&host.clone(), async move {
             let socket = host
                 .network
@@ -68,16 +68,16 @@ impl Beacon {
 async fn a_datagram_arrives_with_its_senders_address(site: Site) {
     let socket = site.host.network.bind(site.any_port()).await.expect("bind");
     let address = socket.local_addr();
-    assert_eq!(address.ip(), site.ip, "local_addr: what was bound");
-    assert_ne!(address.port(), 0, "bind: port 0 picks a free one");
+    assert_eq!(address.ip(), site.ip, "local_addr: returns the bound address");
+    assert_ne!(address.port(), 0, "bind: port 0 picks a free port");
     let beacon = Beacon::start(&site, address, vec![b"hello".to_vec()]).await;
     let mut buffer = [9; 100];
     let (len, from) = site
         .within_patience(socket.receive(&mut buffer))
         .await
         .expect("receive");
-    assert_eq!(&buffer[..len], b"hello", "send_to: it arrives whole");
-    assert_eq!(from, beacon.address, "receive: and its sender");
+    assert_eq!(&buffer[..len], b"hello", "send_to: the datagram arrives intact");
+    assert_eq!(from, beacon.address, "receive: returns the sender's address");
     assert!(buffer[len..].iter().all(|&byte| byte == 9));
 }
 
@@ -91,10 +91,10 @@ async fn a_datagram_is_cut_to_the_buffer(site: Site) {
             .within_patience(socket.receive(&mut buffer))
             .await
             .expect("receive: a long datagram is not an error");
-        assert_eq!(len, 4, "receive: cut to the buffer's length");
+        assert_eq!(len, 4, "receive: truncates to the buffer's length");
         assert_eq!(
             &buffer, b"abcd",
-            "receive: the rest is not the next datagram"
+            "receive: the truncated part is discarded"
         );
     }
 }
@@ -113,7 +113,7 @@ async fn datagrams_arrive_one_by_one(site: Site) {
         let datagram = &buffer[..len];
         assert!(
             sent.iter().any(|one| one == datagram),
-            "send_to: it arrives whole, alone and unchanged: {datagram:?}"
+            "send_to: each datagram arrives separately and intact: {datagram:?}"
         );
         missing.remove(datagram);
     }
@@ -129,7 +129,7 @@ async fn the_largest_datagram_arrives_and_a_larger_one_is_refused(site: Site) {
         .within_patience(socket.receive(&mut buffer))
         .await
         .expect("receive");
-    assert!(buffer[..len] == largest, "send_to: it arrives whole: {len}");
+    assert!(buffer[..len] == largest, "send_to: the datagram arrives intact: {len}");
     socket
         .send_to(&[0; LARGEST + 1], socket.local_addr())
         .await
@@ -163,7 +163,7 @@ async fn a_bound_address_is_in_use_until_it_is_dropped(site: Site) {
     let first = network.bind(site.any_port()).await.expect("bind");
     let address = first.local_addr();
     let error = match network.bind(address).await {
-        Ok(_) => panic!("bind: AddrInUse when it is taken"),
+        Ok(_) => panic!("bind: AddrInUse if the address is already bound"),
         Err(error) => error,
     };
     assert_eq!(error.kind(), io::ErrorKind::AddrInUse, "{error}");
@@ -171,15 +171,15 @@ async fn a_bound_address_is_in_use_until_it_is_dropped(site: Site) {
     assert_ne!(
         second.local_addr(),
         address,
-        "bind: port 0 picks a free one"
+        "bind: port 0 picks a free port"
     );
-    // Another program's connection may have the port of the same number, so several are tried.
+    // Another process may be using the same TCP port number, so try several.
     let mut is_shared = false;
     for _ in 0..20 {
         let socket = network.bind(site.any_port()).await.expect("bind");
         is_shared |= network.listen(socket.local_addr()).await.is_ok();
     }
-    assert!(is_shared, "datagrams and streams have ports of their own");
+    assert!(is_shared, "datagrams and streams have separate port spaces");
     drop(first);
     let again = network
         .bind(address)
@@ -193,7 +193,7 @@ async fn a_dropped_receive_leaves_the_socket_working(site: Site) {
     for _ in 0..3 {
         let mut buffer = [0; 100];
         let mut receive = socket.receive(&mut buffer);
-        assert!(once(receive.as_mut()).await.is_pending(), "nobody sent yet");
+        assert!(once(receive.as_mut()).await.is_pending(), "nothing has been sent yet");
     }
     let datagrams = vec![b"now".to_vec()];
     let _beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
@@ -213,12 +213,12 @@ async fn one_task_polls_many_sockets_and_is_woken_by_each(site: Site) {
     for (socket, text) in [(&first, "first"), (&second, "second")] {
         let datagrams = vec![text.as_bytes().to_vec()];
         let beacon = Beacon::start(&site, socket.local_addr(), datagrams).await;
-        // Both are waited for; whichever has something wakes the task.
+        // Wait on both sockets; data on either one wakes the task.
         let received = site.within_patience(std::future::poll_fn(|cx| {
             for socket in [&first, &second] {
                 while let Poll::Ready(received) = socket.poll_receive(cx, &mut buffer) {
                     let (len, from) = received.expect("poll_receive");
-                    // What the beacon before has sent last may come late.
+                    // The previous beacon's last datagram may arrive late.
                     if from == beacon.address {
                         return Poll::Ready(len);
                     }
@@ -229,7 +229,7 @@ async fn one_task_polls_many_sockets_and_is_woken_by_each(site: Site) {
         assert_eq!(
             received.await,
             4,
-            "poll_receive: cut to the buffer's length"
+            "poll_receive: truncates to the buffer's length"
         );
         assert_eq!(&buffer[..], &text.as_bytes()[..4]);
     }
@@ -249,7 +249,7 @@ async fn what_is_sent_at_once_arrives(site: Site) {
         received = site.host.timeout(RETRY, receive).await.ok();
     }
     let (len, from) = received.expect("seen above").expect("receive");
-    assert_eq!(&buffer[..len], b"at once", "try_send_to: it arrives whole");
+    assert_eq!(&buffer[..len], b"at once", "try_send_to: the datagram arrives intact");
     assert_eq!(from, sender.local_addr());
     let error = sender
         .try_send_to(&[0; 65_508], socket.local_addr())
@@ -264,7 +264,7 @@ async fn an_address_resolves_to_itself(site: Site) {
         assert_eq!(
             resolved.expect("resolve"),
             [SocketAddr::new(ip, 4242)],
-            "resolve: a literal address is its own answer"
+            "resolve: a literal address resolves to itself"
         );
     }
     let own = site.host.network.resolve(&site.ip.to_string(), 1).await;
@@ -279,12 +279,12 @@ async fn a_name_resolves_in_a_stable_order(site: Site) {
     let first = network.resolve(name, 80).await.expect("resolve");
     assert!(
         first.contains(&SocketAddr::new(*ip, 80)),
-        "resolve: the addresses of a name: {first:?}"
+        "resolve: returns the addresses of a name: {first:?}"
     );
     assert!(first.iter().all(|address| address.port() == 80));
     for _ in 0..5 {
         let again = network.resolve(name, 80).await.expect("resolve");
-        assert_eq!(again, first, "resolve: in a stable order");
+        assert_eq!(again, first, "resolve: the order is stable");
     }
 }
 
@@ -297,7 +297,7 @@ async fn no_such_name_is_not_found(site: Site) {
         assert_eq!(
             error.kind(),
             io::ErrorKind::NotFound,
-            "resolve: NotFound for no such name: {name:?}: {error}"
+            "resolve: NotFound for an unknown name: {name:?}: {error}"
         );
     }
 }

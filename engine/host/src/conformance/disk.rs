@@ -1,4 +1,4 @@
-//! What a disk holds: names, directories, locks, file numbers.
+//! Conformance tests for the disk: names, directories, locks and file ids.
 
 use super::{Site, table};
 use crate::{Disk, Entry, FileId, OpenMode, read_file, write_all_at};
@@ -51,12 +51,12 @@ fn assert_kind<T>(result: io::Result<T>, kind: io::ErrorKind, promise: &str) {
 async fn a_path_is_described(site: Site) {
     with_directory(site, "described", |disk, directory| {
         let path = &directory.join("file");
-        assert_kind(disk.describe(path), io::ErrorKind::NotFound, "not there");
+        assert_kind(disk.describe(path), io::ErrorKind::NotFound, "the path does not exist");
         let file = write(disk, path, b"four");
         disk.close(file);
         assert!(
             matches!(disk.describe(path), Ok(Entry::File { bytes: 4, .. })),
-            "describe: a file and its length"
+            "describe: returns a file with its length"
         );
         assert_eq!(disk.describe(directory).ok(), Some(Entry::Directory));
         assert_eq!(disk.list_any(directory).expect("list_any"), ["file"]);
@@ -70,26 +70,26 @@ async fn modes_open_what_they_say(site: Site) {
         let path = &directory.join("file");
         for mode in [Read, Write] {
             let opened = disk.open(path, mode);
-            assert_kind(opened, io::ErrorKind::NotFound, "not there");
+            assert_kind(opened, io::ErrorKind::NotFound, "the file does not exist");
         }
         assert!(
             disk.list(directory).expect("list").is_empty(),
-            "Read and Write make nothing"
+            "Read and Write do not create the file"
         );
         let made = disk.open(path, Create).expect("Create: makes it");
-        assert_eq!(disk.len(made).expect("len"), 0, "Create: made empty");
+        assert_eq!(disk.len(made).expect("len"), 0, "Create: the new file is empty");
         write_all_at(disk, made, 0, b"kept").expect("Create: for writing");
         let opened = disk.open(path, CreateNew);
         assert_kind(
             opened,
             io::ErrorKind::AlreadyExists,
-            "CreateNew: it is there",
+            "CreateNew: the file already exists",
         );
         for mode in [Read, Write, Create] {
             let file = disk.open(path, mode).expect("open: it is there");
             let mut bytes = [0; 4];
             crate::read_exact_at(disk, file, 0, &mut bytes).expect("every mode reads");
-            assert_eq!(&bytes, b"kept", "{mode:?}: what is there is kept");
+            assert_eq!(&bytes, b"kept", "{mode:?}: existing contents are kept");
             if mode != Read {
                 write_all_at(disk, file, 0, b"kept").expect("every mode but Read writes");
             }
@@ -138,8 +138,8 @@ async fn a_rename_replaces_in_one_step(site: Site) {
         disk.rename(from, to).expect("rename");
         disk.sync_dir(directory).expect("sync_dir");
         assert_eq!(disk.list(directory).expect("list"), ["to"]);
-        assert_eq!(read(disk, to).expect("read"), b"new", "rename: replaces");
-        assert_kind(read(disk, from), io::ErrorKind::NotFound, "rename: moves");
+        assert_eq!(read(disk, to).expect("read"), b"new", "rename: replaces the target");
+        assert_kind(read(disk, from), io::ErrorKind::NotFound, "rename: removes the source");
 
         let mut bytes = [0; 3];
         crate::read_exact_at(disk, old, 0, &mut bytes).expect("open files stay readable");
@@ -151,7 +151,7 @@ async fn a_rename_replaces_in_one_step(site: Site) {
         assert_eq!(read(disk, to).expect("read"), b"newer");
 
         let missing = disk.rename(from, to);
-        assert_kind(missing, io::ErrorKind::NotFound, "rename: it is not there");
+        assert_kind(missing, io::ErrorKind::NotFound, "rename: the source does not exist");
         assert_eq!(
             read(disk, to).expect("a failed rename does nothing"),
             b"newer"
@@ -198,14 +198,14 @@ async fn a_removed_file_stays_readable_while_open(site: Site) {
         crate::read_exact_at(disk, open, 0, &mut bytes).expect("remove: open files stay readable");
         assert_eq!(
             &bytes, b"first",
-            "a new file of the same name is another file"
+            "a new file with the same name is a different file"
         );
         assert_eq!(disk.len(open).expect("len"), 5);
         disk.close(open);
         disk.close(second);
         disk.remove(path).expect("remove");
         let again = disk.remove(path);
-        assert_kind(again, io::ErrorKind::NotFound, "remove: it is not there");
+        assert_kind(again, io::ErrorKind::NotFound, "remove: the file does not exist");
     })
     .await;
 }
@@ -225,14 +225,14 @@ async fn names_are_listed_in_order(site: Site) {
         assert_eq!(
             disk.list(directory).expect("list"),
             ["-", "10", "9", "B", "a", "a.tmp", "b", "m", "z z", "é"],
-            "list: the names in a directory, sorted by bytes, and no names below"
+            "list: returns only direct entries, sorted bytewise"
         );
         assert_eq!(
             disk.list(&directory.join("m")).expect("list"),
             ["hidden", "inner"]
         );
         let missing = disk.list(&directory.join("no"));
-        assert_kind(missing, io::ErrorKind::NotFound, "list: it is not there");
+        assert_kind(missing, io::ErrorKind::NotFound, "list: the directory does not exist");
         disk.list(&directory.join("a"))
             .expect_err("list: a file is not a directory");
     })
@@ -253,7 +253,7 @@ async fn directories_are_made_with_their_parents(site: Site) {
         assert_eq!(
             read(disk, &deep.join("file")).expect("read"),
             b"stays",
-            "create_dir: nothing happens when it is there"
+            "create_dir: does nothing if the directory exists"
         );
         assert_eq!(
             disk.list(&directory.join("one/two")).expect("list"),
@@ -300,7 +300,7 @@ async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
     for _ in 0..2 {
         let second = path.clone();
         let refused = site.host.blocking(move |disk| disk.lock(&second)).await;
-        let promise = "lock: somebody, also this process, has it";
+        let promise = "lock: fails while the lock is held, even by this process";
         assert_kind(refused, io::ErrorKind::WouldBlock, promise);
     }
     site.host
@@ -308,7 +308,7 @@ async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
             let bystander = disk.open(&path, OpenMode::Write).expect("open");
             disk.close(bystander);
             let still = disk.lock(&path);
-            let promise = "lock: closing another opening does not give it up";
+            let promise = "lock: closing another handle does not release it";
             assert_kind(still, io::ErrorKind::WouldBlock, promise);
             disk.lock(&directory.join("another"))
                 .expect("lock: another file is another lock");
@@ -316,7 +316,7 @@ async fn a_lock_is_held_until_its_file_is_closed(site: Site) {
             let again = disk
                 .lock(&path)
                 .expect("close: gives up a lock that was taken");
-            assert_ne!(again, held, "a number is not used again");
+            assert_ne!(again, held, "file ids are not reused");
             disk.close(again);
         })
         .await;
@@ -331,7 +331,7 @@ async fn a_lock_does_not_touch_the_file(site: Site) {
         assert_eq!(
             disk.len(locked).expect("len"),
             5,
-            "lock: creates, not empties"
+            "lock: does not truncate the file"
         );
         disk.close(locked);
         assert_eq!(read(disk, path).expect("read"), b"owner");
@@ -346,16 +346,16 @@ async fn a_closed_file_is_gone_and_its_number_too(site: Site) {
         let path = &directory.join("file");
         let closed = write(disk, path, b"bytes");
         disk.close(closed);
-        let promise = "a stale number is an error";
+        let promise = "a stale file id is an error";
         for _ in 0..2 {
             disk.read_at(closed, 0, &mut [0; 5]).expect_err(promise);
             disk.write_at(closed, 0, b"x").expect_err(promise);
             disk.len(closed).expect_err(promise);
             disk.set_len(closed, 0).expect_err(promise);
             disk.sync(closed).expect_err(promise);
-            // The second round asks while another file is open, which must not be taken for it.
+            // The second round runs while another file is open, to which the stale id must not resolve.
             let open = disk.open(path, OpenMode::Write).expect("open");
-            assert_ne!(open, closed, "a number is not used again");
+            assert_ne!(open, closed, "file ids are not reused");
             disk.close(closed);
             assert_eq!(
                 disk.len(open).expect("closing twice closes nothing else"),

@@ -18,7 +18,7 @@ async fn every_generator_is_fresh(site: Site) {
     assert_eq!(
         firsts.len(),
         12,
-        "rng: a fresh generator for each call: other purposes and other calls give other numbers"
+        "rng: each call returns an independent generator, whatever the purpose"
     );
 }
 

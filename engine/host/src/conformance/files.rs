@@ -1,4 +1,4 @@
-//! What a file holds: reading, writing, lengths.
+//! Conformance tests for file contents: reads, writes and lengths.
 
 use super::{Site, pattern_from, table};
 use crate::{Disk, FileId, OpenMode, read_exact_at, read_file, write_all_at};
@@ -39,7 +39,7 @@ async fn with_file(
         .await;
 }
 
-/// Everything in a file, read in pieces until a read gives nothing, which must be at its length.
+/// Reads a whole file in chunks, and checks that the first empty read is at its length.
 fn contents(disk: &mut dyn Disk, file: FileId) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut buffer = [0xaa; 1000];
@@ -71,13 +71,13 @@ async fn reading_ends_at_the_end(site: Site) {
         let read = disk.read_at(file, 6, &mut buffer).expect("read_at");
         assert!(
             (1..=5).contains(&read),
-            "read_at: zero only at or past the end, and no more than there is: {read}"
+            "read_at: returns at least one byte and no more than remain: {read}"
         );
         assert_eq!(&buffer[..read], &b"world"[..read]);
         assert_eq!(
             &buffer[read..],
             &[9; 16][read..],
-            "read_at: writes no more of the buffer than it read"
+            "read_at: leaves the rest of the buffer untouched"
         );
         for offset in [11, 12, 1 << 20, 1 << 40] {
             let read = disk.read_at(file, offset, &mut buffer).expect("read_at");
@@ -115,14 +115,14 @@ async fn writing_nothing_does_nothing(site: Site) {
             let written = disk.write_at(file, offset, &[]).expect("write_at");
             assert_eq!(
                 written, 0,
-                "write_at: at least one byte unless there is none"
+                "write_at: returns zero for empty input"
             );
         }
         assert_eq!(contents(disk, file), b"ab");
         let written = disk.write_at(file, 2, b"cdef").expect("write_at");
         assert!(
             (1..=4).contains(&written),
-            "write_at: at least one byte, at most what there is: {written}"
+            "write_at: writes at least one byte and at most the input: {written}"
         );
         assert_eq!(contents(disk, file), &b"abcdef"[..2 + written]);
     })
@@ -139,7 +139,7 @@ async fn overwriting_keeps_what_is_around(site: Site) {
             expected[offset..offset + len].copy_from_slice(&new);
             assert!(
                 contents(disk, file) == expected,
-                "write_at: writes the bytes from the offset and no others: {len} at {offset}"
+                "write_at: changes only the given range: {len} bytes at {offset}"
             );
         }
     })
@@ -153,12 +153,12 @@ async fn a_cut_file_grows_again_with_zeros(site: Site) {
         for (cut, grown) in [(8999, 9001), (4097, 8192), (513, 600), (0, 4096)] {
             disk.set_len(file, cut).expect("set_len: cuts the file");
             expected.truncate(cut as usize);
-            assert!(contents(disk, file) == expected, "set_len: cuts at {cut}");
+            assert!(contents(disk, file) == expected, "set_len: truncates to {cut}");
             disk.set_len(file, grown).expect("set_len: extends");
             expected.resize(grown as usize, 0);
             assert!(
                 contents(disk, file) == expected,
-                "set_len: extends with zeros, also where bytes were before: {cut} to {grown}"
+                "set_len: extends with zeros, even over truncated data: {cut} to {grown}"
             );
             disk.sync(file).expect("sync");
         }
@@ -169,7 +169,7 @@ async fn a_cut_file_grows_again_with_zeros(site: Site) {
 async fn two_openings_see_the_same_bytes(site: Site) {
     with_file(site, "two", |disk, writer, path| {
         let reader = disk.open(path, OpenMode::Read).expect("open");
-        assert_ne!(reader, writer, "open: a number of its own");
+        assert_ne!(reader, writer, "open: each handle has its own id");
         write_all_at(disk, writer, 0, b"seen").expect("write_at");
         assert_eq!(contents(disk, reader), b"seen");
         disk.set_len(writer, 2).expect("set_len");
@@ -197,7 +197,7 @@ async fn synced_bytes_are_there(site: Site) {
     .await;
 }
 
-/// Random calls on a file and on a vector, around sector and page boundaries, must come to the same.
+/// Applies random operations near sector and page boundaries to a file and a vector, which must stay equal.
 async fn files_behave_like_byte_vectors(site: Site) {
     const SEEDS: u64 = 8;
     const CALLS: u32 = 150;
@@ -226,7 +226,7 @@ async fn files_behave_like_byte_vectors(site: Site) {
                 }
                 assert!(
                     contents(disk, file) == model,
-                    "a file is its bytes: differs after call {call} of seed {seed}"
+                    "the file differs from the model after call {call} of seed {seed}"
                 );
             }
         }
@@ -234,7 +234,7 @@ async fn files_behave_like_byte_vectors(site: Site) {
     .await;
 }
 
-/// A small number close to a multiple of the sector's or the page's size.
+/// Returns a small number close to a multiple of the sector or page size.
 fn near_a_boundary(rng: &mut ChaCha8Rng) -> usize {
     let unit = [512, 4096][rng.next_u32() as usize % 2];
     let boundary = unit * (rng.next_u32() as usize % 4);

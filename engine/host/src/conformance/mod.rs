@@ -1,10 +1,10 @@
-//! One suite for every host: what the traits promise, as assertions.
+//! The conformance suite for hosts: the contracts of the traits, as assertions.
 //!
-//! [`checks`] is a table of named checks. Whoever implements [`Host`] runs every one of them, each in a task of the
-//! host under test and with a time limit of the runner's own, on a quiet world: no faults, no clock steps. A check that
-//! finds a broken promise panics, and quotes the promise.
+//! [`checks`] is a table of named checks. Every implementation of [`Host`] runs all of them, each in a task of the host
+//! under test, with the runner's own timeout, and without faults or clock steps. A check that finds a violation panics
+//! with the violated guarantee.
 //!
-//! The suite itself knows no runtime: it spawns, sleeps and connects through the host only.
+//! The suite is independent of any runtime: it spawns, sleeps and connects only through the host.
 
 mod clock;
 mod datagrams;
@@ -26,27 +26,27 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// Where the suite runs.
+/// The environment in which the suite runs.
 ///
-/// Files are made below `conformance` in the host's root, which must not be there before the first check. A check
-/// makes no use of what another left behind, so they may run in any order, also at the same time.
+/// Files are created under `conformance` in the host's root, which must not exist before the first check. The checks
+/// are independent, so they can run in any order or concurrently.
 #[derive(Clone)]
 pub struct Site {
     /// The host under test. The checks run in its tasks.
     pub host: Host,
     /// An address of that host.
     pub ip: IpAddr,
-    /// A second host and its address, for the far ends of streams and datagrams; `host` talks to itself when there is
-    /// none. It runs its part in tasks of its own.
+    /// A second host and its address, for the remote end of streams and datagrams, which runs in that host's tasks. If
+    /// `None`, `host` connects to itself.
     pub other: Option<(Host, IpAddr)>,
     /// A name that resolves, and one of its addresses, if the host knows any.
     pub name: Option<(String, IpAddr)>,
 }
 
-/// One check. It returns when the host kept its promise and panics when it did not.
+/// A check. It returns if the host conforms, and panics otherwise.
 pub type Check = fn(Site) -> BoxFuture<'static, ()>;
 
-/// Every check with its name, `topic::what_is_promised`; grouped by topic, names unique.
+/// Returns all checks, grouped by topic, each with a unique name of the form `topic::what_is_promised`.
 pub fn checks() -> Vec<(&'static str, Check)> {
     [
         clock::CHECKS,
@@ -61,7 +61,7 @@ pub fn checks() -> Vec<(&'static str, Check)> {
     .concat()
 }
 
-/// The topic's table, from the functions that check.
+/// Builds a topic's table from its check functions.
 macro_rules! table {
     ($topic:literal: $($check:ident,)+) => {
         pub(super) const CHECKS: &[(&str, super::Check)] = &[
@@ -71,21 +71,21 @@ macro_rules! table {
 }
 use table;
 
-/// How long something may take that must happen. Long, since it decides nothing but when to give up.
+/// The timeout for an expected event. It is generous, because it only determines when a check gives up.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 impl Site {
-    /// The host of the far end and its address.
+    /// Returns the remote host and its address.
     fn far(&self) -> (Host, IpAddr) {
         self.other.clone().unwrap_or((self.host.clone(), self.ip))
     }
 
-    /// Some free port of the host under test.
+    /// Returns an address of the host under test with port 0, which binds any free port.
     fn any_port(&self) -> SocketAddr {
         SocketAddr::new(self.ip, 0)
     }
 
-    /// A new directory of the host under test, for one check alone.
+    /// Creates a private directory for one check on the host under test.
     async fn directory(&self, check: &str) -> PathBuf {
         let path = PathBuf::from("conformance").join(check);
         let made = path.clone();
@@ -96,7 +96,8 @@ impl Site {
         path
     }
 
-    /// A stream to the far host, which opened it and runs `far` over its end, and what `far` returns.
+    /// Accepts a stream from the remote host, which runs `far` on its end. Returns the stream and the future of `far`'s
+    /// result.
     async fn stream<T, F>(
         &self,
         far: impl FnOnce(Host, Stream) -> F + Send + 'static,
@@ -127,7 +128,7 @@ impl Site {
         (stream, far)
     }
 
-    /// Waits for what must happen.
+    /// Awaits `future`, and panics on timeout.
     async fn within_patience<F: Future>(&self, future: F) -> F::Output {
         self.host
             .timeout(PATIENCE, future)
@@ -136,36 +137,36 @@ impl Site {
     }
 }
 
-/// Runs `work` in a task of `host`, at once, and returns what it returned.
+/// Spawns `work` on `host` immediately, and returns a future of its result.
 fn on<T: Send + 'static>(
     host: &Host,
     work: impl Future<Output = T> + Send + 'static,
 ) -> BoxFuture<'static, T> {
     let (send, receive) = oneshot::channel();
     let task = host.spawn("conformance", async move {
-        // Nobody waits when the check failed first.
+        // The receiver is gone if the check has already failed.
         let _ = send.send(work.await);
     });
     Box::pin(async move {
-        assert_eq!(task.await, TaskEnd::Returned, "a part of this check failed");
+        assert_eq!(task.await, TaskEnd::Returned, "a task of this check failed");
         receive
             .await
             .expect("a task that returned has sent its result")
     })
 }
 
-/// Polls a future once, with the waker of the task that asks.
+/// Polls a future once, with the current task's waker.
 async fn once<F: Future + ?Sized>(mut future: Pin<&mut F>) -> Poll<F::Output> {
     std::future::poll_fn(|cx| Poll::Ready(future.as_mut().poll(cx))).await
 }
 
-/// The byte at `offset` of a sequence that does not look alike anywhere near.
+/// Returns the byte at `offset` of a test pattern that does not repeat over short distances.
 fn pattern(offset: u64) -> u8 {
     let mixed = (offset + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (mixed >> 56) as u8
 }
 
-/// The bytes of the pattern from `offset`.
+/// Returns `len` bytes of the pattern, starting at `offset`.
 fn pattern_from(offset: u64, len: usize) -> Vec<u8> {
     (offset..offset + len as u64).map(pattern).collect()
 }

@@ -1,4 +1,4 @@
-//! How streams begin and end.
+//! Conformance tests for opening and closing streams.
 
 use super::{PATIENCE, Site, on, once, table};
 use crate::{Host, Listener, Stream};
@@ -40,7 +40,7 @@ async fn connect(host: &Host, address: SocketAddr) -> Stream {
         .expect("connect: opens a stream")
 }
 
-/// Why a read or write may fail when the far end is gone.
+/// Asserts that `error` is one that a disconnected peer can cause.
 fn assert_gone(error: &io::Error) {
     assert!(
         matches!(
@@ -49,14 +49,14 @@ fn assert_gone(error: &io::Error) {
                 | io::ErrorKind::ConnectionAborted
                 | io::ErrorKind::BrokenPipe
         ),
-        "the far end is gone, but the error is {error:?}"
+        "unexpected error for a disconnected peer: {error:?}"
     );
 }
 
 async fn both_ends_know_their_addresses(site: Site) {
     let (mut listener, address) = listen(&site).await;
-    assert_eq!(address.ip(), site.ip, "local_addr: what was bound");
-    assert_ne!(address.port(), 0, "listen: port 0 picks a free one");
+    assert_eq!(address.ip(), site.ip, "local_addr: returns the bound address");
+    assert_ne!(address.port(), 0, "listen: port 0 picks a free port");
     let (host, _) = site.far();
     let far = on(&host.clone(), async move {
         let mut stream = connect(&host, address).await;
@@ -71,21 +71,21 @@ async fn both_ends_know_their_addresses(site: Site) {
     let (near_local, near_peer) = (stream.local_addr(), stream.peer_addr());
     drop(stream);
     let (far_local, far_peer) = site.within_patience(far).await;
-    assert_eq!(far_peer, address, "peer_addr: what was connected to");
-    assert_eq!(near_local, address, "local_addr: this end's address");
-    assert_eq!(near_peer, far_local, "peer_addr: the far end's address");
-    assert_eq!(from, far_local, "accept: the next stream and its far end");
+    assert_eq!(far_peer, address, "peer_addr: returns the address passed to connect");
+    assert_eq!(near_local, address, "local_addr: returns the local address");
+    assert_eq!(near_peer, far_local, "peer_addr: returns the peer's address");
+    assert_eq!(from, far_local, "accept: returns the peer's address");
 }
 
 async fn a_listeners_address_is_in_use_until_it_is_dropped(site: Site) {
     let (first, address) = listen(&site).await;
     let error = match site.host.network.listen(address).await {
-        Ok(_) => panic!("listen: AddrInUse when it is taken"),
+        Ok(_) => panic!("listen: AddrInUse if the address is already bound"),
         Err(error) => error,
     };
     assert_eq!(error.kind(), io::ErrorKind::AddrInUse, "{error}");
     let (_second, other) = listen(&site).await;
-    assert_ne!(other, address, "listen: port 0 picks a free one");
+    assert_ne!(other, address, "listen: port 0 picks a free port");
     drop(first);
     let again = site
         .host
@@ -111,7 +111,7 @@ async fn a_dropped_listen_is_undone(site: Site) {
         .expect("every future may be dropped at any await; what was begun is then undone");
 }
 
-/// A port of the far host on which nobody listens any more.
+/// Returns an address of the remote host that no longer has a listener.
 async fn nobody(site: &Site) -> SocketAddr {
     let (host, ip) = site.far();
     let address = on(&host.clone(), async move {
@@ -122,7 +122,7 @@ async fn nobody(site: &Site) -> SocketAddr {
 }
 
 async fn nobody_listening_refuses(site: Site) {
-    // On a real machine somebody else may take the port just now; not three times.
+    // On a real machine another process may take the port in between, but hardly three times.
     for _ in 0..3 {
         let address = nobody(&site).await;
         match site
@@ -131,13 +131,13 @@ async fn nobody_listening_refuses(site: Site) {
         {
             Ok(_) => {}
             Err(error) => {
-                let promise = "connect: ConnectionRefused when nobody listens there";
+                let promise = "connect: ConnectionRefused if there is no listener";
                 assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{promise}");
                 return;
             }
         }
     }
-    panic!("connect: ConnectionRefused when nobody listens there");
+    panic!("connect: ConnectionRefused if there is no listener");
 }
 
 async fn a_dropped_listener_refuses_but_its_streams_live_on(site: Site) {
@@ -164,7 +164,7 @@ async fn a_dropped_listener_refuses_but_its_streams_live_on(site: Site) {
     site.within_patience(stream.read_to_end(&mut received))
         .await
         .expect("read");
-    assert_eq!(received, b"alive", "those accepted live on");
+    assert_eq!(received, b"alive", "accepted streams outlive the listener");
     site.within_patience(far).await;
 }
 
@@ -172,7 +172,7 @@ async fn a_dropped_accept_loses_no_connection(site: Site) {
     const CLIENTS: u8 = 12;
     let (mut listener, address) = listen(&site).await;
     let mut accept = listener.accept();
-    assert!(once(accept.as_mut()).await.is_pending(), "nobody came yet");
+    assert!(once(accept.as_mut()).await.is_pending(), "no client has connected yet");
     drop(accept);
     let (host, _) = site.far();
     let far = on(&host.clone(), async move {
@@ -189,9 +189,9 @@ async fn a_dropped_accept_loses_no_connection(site: Site) {
     while seen.len() < usize::from(CLIENTS) {
         assert!(
             site.host.now().since(started) < PATIENCE,
-            "a dropped accept loses no connection, but of {CLIENTS} only {seen:?} came"
+            "a dropped accept loses no connection, but of {CLIENTS} only {seen:?} arrived"
         );
-        // Most of these accepts are polled once and dropped, at any stage of a connection's coming.
+        // Most of these accepts are polled once and dropped, at any stage of connection setup.
         match site.host.timeout(Duration::ZERO, listener.accept()).await {
             Err(_) => site.host.sleep(Duration::from_micros(50)).await,
             Ok(accepted) => {
@@ -264,7 +264,7 @@ async fn shutdown_ends_one_direction_only(site: Site) {
     assert_eq!(answer, b"answer after the end of the question");
     for _ in 0..2 {
         let read = stream.read(&mut [0; 10]).await.expect("read");
-        assert_eq!(read, 0, "the end stays the end");
+        assert_eq!(read, 0, "reads keep returning EOF");
     }
     site.within_patience(far).await;
 }
@@ -278,7 +278,7 @@ async fn shutdown_sends_what_was_written(site: Site) {
             stream.shutdown().await.expect("shutdown");
         })
         .await;
-    // The far end is dropped by now, or soon: also then everything arrives.
+    // All data must arrive even if the peer has dropped its stream by now.
     site.host.sleep(Duration::from_millis(5)).await;
     let mut received = Vec::new();
     site.within_patience(stream.read_to_end(&mut received))
@@ -286,7 +286,7 @@ async fn shutdown_sends_what_was_written(site: Site) {
         .expect("shutdown: sends what was written and then the end");
     assert!(
         received == super::pattern_from(0, LEN),
-        "shutdown: sends what was written: {} of {LEN} bytes came",
+        "shutdown: flushes written data: {} of {LEN} bytes arrived",
         received.len()
     );
     site.within_patience(far).await;
@@ -306,12 +306,12 @@ async fn reading_from_a_dropped_peer_ends(site: Site) {
         assert_eq!(
             error.kind(),
             io::ErrorKind::ConnectionReset,
-            "dropping a stream sends a reset or an end"
+            "dropping a stream sends a reset or EOF"
         );
     }
     assert!(
         b"last words".starts_with(&received),
-        "what arrives is a beginning of what was written"
+        "the received data is a prefix of the written data"
     );
     site.within_patience(far).await;
 }
@@ -326,5 +326,5 @@ async fn writing_to_a_dropped_peer_fails_in_the_end(site: Site) {
         }
         site.host.sleep(Duration::from_millis(1)).await;
     }
-    panic!("ten seconds of writing to a far end that is gone, and no error");
+    panic!("no error after ten seconds of writing to a disconnected peer");
 }

@@ -17,13 +17,13 @@ table! { "tasks":
     many_blocking_jobs_end,
 }
 
-/// The end of a task, asked for twice.
+/// Awaits the end of a task, and checks that a second poll gives the same result.
 async fn end_of(site: &Site, mut task: TaskHandle) -> TaskEnd {
     let end = site.within_patience(&mut task).await;
     assert_eq!(
         once(Pin::new(&mut task)).await,
         Poll::Ready(end),
-        "poll_end: may be polled again after the end"
+        "poll_end: can be polled again after completion"
     );
     end
 }
@@ -78,7 +78,7 @@ async fn aborting_after_the_end_changes_nothing(site: Site) {
     assert_eq!(
         end_of(&site, task).await,
         TaskEnd::Returned,
-        "abort: nothing happens when the task has ended"
+        "abort: does nothing if the task has ended"
     );
 }
 
@@ -156,7 +156,7 @@ async fn a_blocking_job_ends_although_its_future_is_dropped(site: Site) {
     assert_eq!(
         written,
         Ok(64 * 4096),
-        "blocking: once begun, a job runs to its end even when the future is dropped"
+        "blocking: a started job runs to completion even if the future is dropped"
     );
 }
 
@@ -168,10 +168,10 @@ async fn a_panic_in_a_blocking_job_goes_on_in_the_caller(site: Site) {
     assert_eq!(
         end_of(&site, caller).await,
         TaskEnd::Panicked,
-        "blocking: when the job panicked, the panic goes on in the caller"
+        "blocking: a panic in the job propagates to the caller"
     );
     let after = site.host.blocking(|_| 1).await;
-    assert_eq!(after, 1, "a panic in one job does not harm the next");
+    assert_eq!(after, 1, "a panic in one job does not affect the next");
 }
 
 async fn many_blocking_jobs_end(site: Site) {

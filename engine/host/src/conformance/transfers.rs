@@ -1,4 +1,4 @@
-//! What streams carry.
+//! Conformance tests for data transfer over streams.
 
 use super::{Site, on, once, pattern, pattern_from, table};
 use crate::Stream;
@@ -20,7 +20,7 @@ table! { "transfers":
 
 const MEBIBYTE: usize = 1 << 20;
 
-/// Reads to the end, checking every byte against the pattern; returns how many there were.
+/// Reads to EOF, checking every byte against the pattern. Returns the number of bytes.
 async fn read_pattern(stream: &mut (impl AsyncReadExt + Unpin)) -> u64 {
     let mut buffer = vec![0; 10_000];
     let mut offset = 0;
@@ -36,7 +36,7 @@ async fn read_pattern(stream: &mut (impl AsyncReadExt + Unpin)) -> u64 {
     }
 }
 
-/// Sends back whatever comes until the end.
+/// Echoes all input until EOF.
 async fn echo(mut stream: Stream) {
     let mut buffer = [0; 4096];
     loop {
@@ -62,7 +62,7 @@ async fn an_echo_comes_back(site: Site) {
     }
     stream.shutdown().await.expect("shutdown");
     let rest = site.within_patience(stream.read(&mut [0; 10])).await;
-    assert_eq!(rest.expect("read"), 0, "nothing that was not written");
+    assert_eq!(rest.expect("read"), 0, "no extra bytes arrive");
     site.within_patience(far).await;
 }
 
@@ -117,7 +117,7 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
     loop {
         assert!(
             site.host.now().since(started) < super::PATIENCE,
-            "the end never came"
+            "timed out waiting for EOF"
         );
         let mut piece = [0; 2];
         match site
@@ -135,7 +135,7 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
     assert_eq!(
         received,
         pattern_from(0, 20),
-        "a dropped read takes nothing"
+        "a dropped read consumes no data"
     );
     site.within_patience(far).await;
 }
@@ -143,7 +143,7 @@ async fn a_dropped_read_loses_no_byte(site: Site) {
 async fn a_mebibyte_arrives_in_order(site: Site) {
     let (mut stream, far) = site
         .stream(|host, mut stream| async move {
-            // Late, so that the writer runs into whatever buffers there are.
+            // Start late, so that the writer fills any buffers.
             host.sleep(Duration::from_millis(20)).await;
             read_pattern(&mut stream).await
         })
@@ -154,7 +154,7 @@ async fn a_mebibyte_arrives_in_order(site: Site) {
         .expect("write");
     stream.shutdown().await.expect("shutdown");
     let received = site.within_patience(far).await;
-    assert_eq!(received, MEBIBYTE as u64, "reliable: all of it arrives");
+    assert_eq!(received, MEBIBYTE as u64, "reliable: all data arrives");
 }
 
 async fn both_directions_flow_at_once(site: Site) {
@@ -174,9 +174,9 @@ async fn both_directions_flow_at_once(site: Site) {
 }
 
 async fn a_reader_that_stops_stops_the_writer(site: Site) {
-    /// More than any host may buffer on the way.
+    /// An upper bound on the bytes that any host may buffer in transit.
     const BUFFERS_MAX: u64 = 64 << 20;
-    /// A write that waits this long waits for the reader.
+    /// A write that blocks this long is considered to be under backpressure.
     const STALLED: Duration = Duration::from_millis(200);
     let (resume, go) = oneshot::channel();
     let (mut stream, far) = site
@@ -206,7 +206,7 @@ async fn a_reader_that_stops_stops_the_writer(site: Site) {
     assert_eq!(
         site.within_patience(far).await,
         written + 1000,
-        "everything that a write reported as written arrives, and nothing of a dropped write"
+        "all bytes reported as written arrive, and none from a dropped write"
     );
 }
 

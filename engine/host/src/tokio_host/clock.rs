@@ -7,14 +7,14 @@ use std::{
 };
 use tokio::runtime::Handle;
 
-/// The monotonic clock that goes on while the machine is suspended: a lease must be over when the machine wakes, and
-/// [`Instant`] would not have moved.
+/// The monotonic clock that keeps running during system suspend. A lease must have expired when the machine resumes,
+/// but [`Instant`] would not have advanced.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 const MONOTONIC: ClockId = ClockId::Boottime;
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 const MONOTONIC: ClockId = ClockId::Monotonic;
 
-/// The operating system's clocks, with the monotonic one counted from the host's start.
+/// The operating system's clocks. The monotonic clock counts from the host's start.
 #[derive(Clone)]
 pub(super) struct TokioClock {
     runtime: Handle,
@@ -22,7 +22,7 @@ pub(super) struct TokioClock {
 }
 
 impl TokioClock {
-    /// A clock whose origin is now.
+    /// Creates a clock whose origin is now.
     pub(super) fn start(runtime: Handle) -> Self {
         TokioClock {
             runtime,
@@ -33,7 +33,7 @@ impl TokioClock {
 
 fn since_boot() -> Duration {
     let time = clock_gettime(MONOTONIC);
-    // Neither is ever negative.
+    // Neither field is ever negative.
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
@@ -50,7 +50,7 @@ impl Clock for TokioClock {
         UnixTime::from_nanos(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX))
     }
 
-    /// The runtime's timers stand still while the machine is suspended: what is due meanwhile may come later by that.
+    /// The runtime's timers pause during system suspend, so a sleep may complete late by the suspended time.
     fn sleep_until(&self, deadline: Moment) -> Sleep {
         let clock = self.clone();
         let left = deadline.since(clock.now());
@@ -60,8 +60,8 @@ impl Clock for TokioClock {
             Box::pin(tokio::time::sleep_until(at.into()))
         };
         Box::pin(std::future::poll_fn(move |cx| {
-            // Asked first: the timer wheel counts in whole milliseconds, and a task that used up its cooperative
-            // budget is told to wait although the deadline has passed.
+            // Check the clock first: the timer wheel has millisecond granularity, and the timer returns `Pending` past
+            // its deadline if the task has exhausted its cooperative budget.
             if clock.now() >= deadline {
                 return Poll::Ready(());
             }

@@ -10,12 +10,12 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-/// What a sync does.
+/// The effect of a sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Durability {
-    /// It makes bytes and names outlive a crash of the machine.
+    /// A sync makes data and directory entries survive a machine crash.
     Synced,
-    /// Nothing.
+    /// A sync does nothing.
     None,
 }
 
@@ -24,8 +24,8 @@ pub(super) struct Files {
     root: PathBuf,
     durability: Durability,
     open: Mutex<OpenFiles>,
-    /// Directories whose sync failed once. Linux reports a failed write-back once and then forgets it, so a second
-    /// sync would call names durable that were lost.
+    /// Directories whose sync has ever failed. Linux reports a write-back error only once, so a second sync would
+    /// report lost entries as durable.
     failed_directories: Mutex<BTreeSet<PathBuf>>,
 }
 
@@ -37,13 +37,13 @@ struct OpenFiles {
 
 struct OpenFile {
     file: File,
-    /// Why an earlier sync of this file failed. Held while syncing, so that of two threads which sync at the same
-    /// time neither can miss the one error that the kernel hands out.
+    /// The error of an earlier failed sync. The lock is held while syncing, so that concurrent syncs cannot miss an
+    /// error that the kernel reports only once.
     failed_sync: Mutex<Option<io::ErrorKind>>,
 }
 
 impl Files {
-    /// No files, under `root`.
+    /// Creates an empty file table for `root`.
     pub(super) fn new(root: PathBuf, durability: Durability) -> Self {
         Files {
             root,
@@ -53,7 +53,7 @@ impl Files {
         }
     }
 
-    /// Where the operating system finds `path`. A `..` could leave the root, and is refused.
+    /// Resolves `path` against the root. Rejects `..`, which could escape it.
     fn locate(&self, path: &Path) -> io::Result<PathBuf> {
         if path.components().any(|part| part == Component::ParentDir) {
             return Err(io::Error::new(
@@ -79,11 +79,11 @@ impl Files {
             failed_sync: Mutex::default(),
         };
         let previous = table.by_id.insert(id, Arc::new(file));
-        assert!(previous.is_none(), "file numbers are never used again");
+        assert!(previous.is_none(), "file ids are never reused");
         id
     }
 
-    /// The file itself, so that the table is not locked during I/O.
+    /// Returns a shared reference to the file, so that the table is not locked during I/O.
     fn get(&self, id: FileId) -> io::Result<Arc<OpenFile>> {
         self.table().by_id.get(&id).cloned().ok_or_else(|| {
             io::Error::new(
@@ -93,7 +93,7 @@ impl Files {
         })
     }
 
-    /// Makes the names in `directory` durable; `directory` is as the operating system understands it.
+    /// Makes the entries of `directory` durable. `directory` must already be resolved against the root.
     fn sync_directory(&self, directory: &Path) -> io::Result<()> {
         let mut failed = self
             .failed_directories
@@ -101,7 +101,7 @@ impl Files {
             .expect("nothing panics while it syncs a directory");
         if failed.contains(directory) {
             return Err(io::Error::other(format!(
-                "an earlier sync of {} failed, its names cannot be trusted",
+                "an earlier sync of {} failed; its entries may not be durable",
                 directory.display()
             )));
         }
@@ -118,19 +118,19 @@ impl Files {
     }
 }
 
-/// A handle on the operating system's files.
+/// A handle to the operating system's files.
 pub(super) struct OsDisk {
     files: Arc<Files>,
 }
 
 impl OsDisk {
-    /// One more handle on the same files.
+    /// Creates another handle to the same files.
     pub(super) fn new(files: Arc<Files>) -> Self {
         OsDisk { files }
     }
 }
 
-/// An open file and its length. The system caches its pages, and takes them back when memory is short.
+/// An open file and its length. Reads go through the page cache, which the system reclaims under memory pressure.
 struct OsFrozenFile(File, u64);
 
 impl FrozenFile for OsFrozenFile {
@@ -160,7 +160,7 @@ impl Disk for OsDisk {
             OpenMode::CreateNew => options.write(true).create_new(true),
         };
         let file = options.open(self.files.locate(path)?)?;
-        // Linux opens a directory for reading without a word.
+        // Linux allows opening a directory for reading.
         if file.metadata()?.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());
         }
@@ -170,8 +170,8 @@ impl Disk for OsDisk {
     fn close(&mut self, file: FileId) {
         let closed = self.files.table().by_id.remove(&file);
         if let Some(closed) = closed {
-            // The descriptor closes with its last user, which may be a read on another thread; the lock goes now.
-            // Nothing can be done about a failure, and then closing still unlocks.
+            // Unlock now: the descriptor is closed only by its last user, which may be a read on another thread. If
+            // unlocking fails, closing still releases the lock.
             let _ = closed.file.unlock();
         }
     }
@@ -207,14 +207,14 @@ impl Disk for OsDisk {
         if let Some(kind) = *failed {
             return Err(io::Error::new(
                 kind,
-                "an earlier sync of this file failed, its bytes cannot be trusted",
+                "an earlier sync of this file failed; its contents may not be durable",
             ));
         }
         if self.files.durability == Durability::None {
             return Ok(());
         }
-        // fdatasync: besides the bytes it covers the metadata without which they could not be read back, which
-        // includes a changed length and newly allocated blocks, and spares the journal the time stamps.
+        // fdatasync covers the data and the metadata needed to read it back, including the length and newly allocated
+        // blocks, but avoids journaling timestamps.
         open.file
             .sync_data()
             .inspect_err(|error| *failed = Some(error.kind()))
@@ -232,7 +232,7 @@ impl Disk for OsDisk {
         let not_text = |name: OsString| {
             io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("the name {} is not UTF-8", name.display()),
+                format!("the name {} is not valid UTF-8", name.display()),
             )
         };
         let names = self.list_any(directory)?.into_iter();
@@ -258,8 +258,8 @@ impl Disk for OsDisk {
             missing.push(there);
             there = parent(there).ok_or(io::ErrorKind::NotFound)?;
         }
-        // The name that is there may be one that a process made before it was killed short of syncing it. Those above
-        // it are durable: each is synced before anything is made below it.
+        // The existing directory may have been created by a process that was killed before syncing it. Its ancestors
+        // are durable, because each is synced before anything is created below it.
         if let Some(parent) = parent(there) {
             self.files
                 .sync_directory(parent)
@@ -291,8 +291,8 @@ impl Disk for OsDisk {
             .create(true)
             .truncate(false)
             .open(self.files.locate(path)?)?;
-        // flock: it belongs to the open file and not to the process, so that a second open in this process is kept out
-        // too, and the kernel lets go of it when the process ends.
+        // flock belongs to the open file, not the process, so it also excludes a second open in this process. The
+        // kernel releases it when the process exits.
         match file.try_lock() {
             Ok(()) => Ok(self.files.insert(file)),
             Err(TryLockError::WouldBlock) => Err(io::ErrorKind::WouldBlock.into()),
@@ -302,7 +302,7 @@ impl Disk for OsDisk {
 
     fn free_bytes(&mut self, path: &Path) -> Option<u64> {
         let device = rustix::fs::statvfs(self.files.locate(path).ok()?).ok()?;
-        // Some file systems in user space tell no sizes.
+        // Some user-space file systems report no sizes.
         (device.f_blocks > 0).then(|| device.f_bavail.saturating_mul(device.f_frsize))
     }
 
@@ -323,7 +323,7 @@ impl Disk for OsDisk {
     }
 }
 
-/// Whether a directory is at `path`; false when nothing is, an error when something else is.
+/// Whether `path` is a directory. Returns false if it does not exist, and an error if it is something else.
 fn is_directory(path: &Path) -> io::Result<bool> {
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_dir() => Ok(true),
@@ -333,7 +333,7 @@ fn is_directory(path: &Path) -> io::Result<bool> {
     }
 }
 
-/// The directory that holds `path`'s name; none for `/`. A bare relative name lies in the working directory.
+/// Returns the parent directory, or `None` for `/`. The parent of a bare relative name is the working directory.
 fn parent(path: &Path) -> Option<&Path> {
     let parent = path.parent()?;
     Some(if parent.as_os_str().is_empty() {
@@ -343,7 +343,7 @@ fn parent(path: &Path) -> Option<&Path> {
     })
 }
 
-/// Lets pass that a directory above ours, which somebody else made and mounted, cannot be read or synced.
+/// Ignores errors from an externally managed ancestor directory that cannot be read or synced.
 fn excuse_foreign_directory(error: io::Error) -> io::Result<()> {
     match error.kind() {
         io::ErrorKind::PermissionDenied
@@ -353,7 +353,7 @@ fn excuse_foreign_directory(error: io::Error) -> io::Result<()> {
     }
 }
 
-/// Repeats a call for as long as a signal interrupts it.
+/// Retries a call that a signal interrupts.
 fn uninterrupted(mut call: impl FnMut() -> io::Result<usize>) -> io::Result<usize> {
     loop {
         match call() {

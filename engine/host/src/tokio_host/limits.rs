@@ -1,6 +1,6 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Lets the process open as many files and connections as the system allows it at most. Returns that number.
+/// Raises the limit on open files and connections to the hard limit. Returns the resulting limit.
 pub fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum {
@@ -8,13 +8,13 @@ pub fn raise_open_files() -> u64 {
             current: limit.maximum,
             maximum: limit.maximum,
         };
-        // Without it, the process goes on with the smaller number.
+        // On failure, the process continues with the lower limit.
         let _ = setrlimit(Resource::Nofile, raised);
     }
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// From now on, only the user of the process may read the files and folders that it makes.
+/// Sets the umask so that new files and directories are accessible only to the process's user.
 pub fn make_files_private() {
     rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
 }

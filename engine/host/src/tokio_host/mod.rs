@@ -1,9 +1,9 @@
-//! The production host: an operating system, reached through tokio.
+//! The production host: the operating system, accessed through tokio.
 //!
-//! The one module of `engine/` that may read a clock, open a socket or a file, or ask the system for entropy. It adds
-//! to tokio and `std` only what the contracts ask for and those do not give: sleeps that are over at the first poll
-//! after their deadline, task handles that may be polled after the end, file numbers that are never used again, and a
-//! file whose sync failed once never reporting a later sync as good.
+//! This is the only module in `engine/` that may read a clock, open a socket or file, or get entropy from the system.
+//! It adds to tokio and `std` only what the contracts require: sleeps complete at the first poll after their deadline,
+//! task handles can be polled after completion, file ids are never reused, and once a file's sync has failed, all later
+//! syncs fail.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod clock;
@@ -20,27 +20,27 @@ use tokio::runtime::Handle;
 
 pub use limits::{make_files_private, raise_open_files};
 
-/// Lets other threads run first. Long jobs call it now and then; it changes nothing in a simulation.
+/// Yields to other threads. Long jobs call it periodically; it has no effect on a simulation.
 pub fn yield_thread() {
     std::thread::yield_now();
 }
 
-/// A host on this operating system whose relative paths lie under `root`.
+/// Creates a host on this operating system, with relative paths resolved against `root`.
 ///
-/// Tasks, timers and sockets belong to `runtime`, which needs its I/O and time drivers enabled and must outlive what
-/// is done with the host; the host's futures may be polled on any thread, also outside the runtime. `root` itself is
-/// not created: [`Disk::create_dir`](crate::Disk::create_dir) of the empty path does that.
+/// Tasks, timers and sockets belong to `runtime`, which must have its I/O and time drivers enabled and must outlive all
+/// use of the host. The host's futures can be polled on any thread, even outside the runtime. `root` is not created; to
+/// create it, call [`Disk::create_dir`](crate::Disk::create_dir) with the empty path.
 ///
-/// Two hosts share nothing but the operating system: each has its own clock origin and its own file numbers, and their
-/// locks exclude each other. Files that are still open are closed when the last clone of the host is gone.
+/// Two hosts share only the operating system: each has its own clock origin and file ids, and their locks are mutually
+/// exclusive. Open files are closed when the last clone of the host is dropped.
 pub fn host(root: PathBuf, runtime: Handle) -> Host {
     with_durability(root, runtime, Durability::Synced)
 }
 
-/// The same for files that need not outlive the process: a sync does nothing, and costs nothing.
+/// Creates a host for temporary files, on which a sync is a no-op.
 ///
-/// What such a host writes is no more than what the operating system cares to keep. It is for programs that keep their
-/// data in a folder which they remove themselves.
+/// Its writes have no durability guarantee. It is for programs that keep their data in a temporary directory that they
+/// remove themselves.
 pub fn scratch_host(root: PathBuf, runtime: Handle) -> Host {
     with_durability(root, runtime, Durability::None)
 }
@@ -54,7 +54,7 @@ fn with_durability(root: PathBuf, runtime: Handle, durability: Durability) -> Ho
     }
 }
 
-/// Seeds from the operating system; the purpose is for simulation only.
+/// Seeds generators from the operating system. The purpose matters only in simulation.
 struct OsEntropy;
 
 impl Entropy for OsEntropy {

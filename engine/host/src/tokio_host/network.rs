@@ -15,7 +15,7 @@ use tokio::{
     runtime::Handle,
 };
 
-/// The most bytes that one UDP datagram carries over IPv4; the contract has the same bound for IPv6.
+/// The maximum UDP payload over IPv4. The contract applies the same limit to IPv6.
 const DATAGRAM_MAX: usize = 65_507;
 
 /// The operating system's sockets.
@@ -24,13 +24,13 @@ pub(super) struct TokioNetwork {
 }
 
 impl TokioNetwork {
-    /// Sockets that `runtime` wakes.
+    /// Creates a network whose sockets are driven by `runtime`.
     pub(super) fn new(runtime: Handle) -> Self {
         TokioNetwork { runtime }
     }
 }
 
-/// Polls `future` inside `runtime`, where sockets can be registered, whoever polls it.
+/// Polls `future` in the context of `runtime`, so that it can register sockets from any thread.
 fn entered<'a, T>(
     runtime: &Handle,
     future: impl Future<Output = T> + Send + 'a,
@@ -48,7 +48,7 @@ impl Network for TokioNetwork {
         entered(&self.runtime, async move {
             let socket = datagram_socket(address)?;
             let local = socket.local_addr()?;
-            // Only now does tokio know that there is room to send, and `try_send_to` may rely on it.
+            // Wait until tokio has seen the socket become writable, which `try_send_to` relies on.
             socket.writable().await?;
             Ok(Box::new(TokioDatagrams { socket, local }) as Datagrams)
         })
@@ -57,7 +57,7 @@ impl Network for TokioNetwork {
     fn listen(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Listener>> {
         let runtime = self.runtime.clone();
         entered(&self.runtime, async move {
-            // tokio sets SO_REUSEADDR, so that a restarted node is not kept out by its predecessor's old connections.
+            // tokio sets SO_REUSEADDR, so that connections left from the previous run do not block a restart.
             let socket = TcpListener::bind(address).await?;
             let local = socket.local_addr()?;
             let listener = TokioListener {
@@ -72,11 +72,11 @@ impl Network for TokioNetwork {
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<Stream>> {
         entered(&self.runtime, async move {
             let stream = TcpStream::connect(address).await?;
-            // The far end may be gone again; then the first read tells.
+            // The peer may already have disconnected; the first read then reports it.
             let peer = stream.peer_addr().unwrap_or(address);
             let stream = TokioStream::new(stream, peer)?;
-            // On one machine TCP can connect a socket to itself, when the port asked for is free and is picked as the
-            // source. Nobody listened.
+            // TCP can connect a local socket to itself if the destination port is free and is chosen as the source
+            // port. There was no listener.
             if stream.local == stream.peer {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
@@ -97,14 +97,14 @@ impl Network for TokioNetwork {
             let lookup = runtime.spawn_blocking(move || look_up(&name, port));
             match lookup.await {
                 Ok(answer) => answer,
-                // The lookup does not panic, so the runtime is shutting down, and the caller with it.
+                // The lookup does not panic, so the runtime is shutting down and will drop the caller too.
                 Err(_cancelled) => std::future::pending().await,
             }
         })
     }
 }
 
-/// Asks the system's resolver, which blocks. Sorted, since name servers rotate their answers.
+/// Queries the system resolver, which blocks. The result is sorted, because name servers rotate their records.
 fn look_up(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let mut addresses: Vec<_> = (name, port)
         .to_socket_addrs()
@@ -131,15 +131,15 @@ fn no_such_name(name: &str) -> io::Error {
     )
 }
 
-/// RFC 6761, section 6.4: names under `invalid` do not exist and are not worth a query.
+/// Whether the name is under `invalid`. Such names never exist and need no query (RFC 6761, section 6.4).
 fn is_reserved_as_invalid(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
     let top = name.rsplit('.').next().unwrap_or(name);
     top.eq_ignore_ascii_case("invalid")
 }
 
-/// Whether the resolver's words mean EAI_NONAME or EAI_NODATA: the standard library passes on its text, not its code.
-/// The texts are those of glibc, musl and the BSDs; Rust programs run in the C locale, so they are not translated.
+/// Whether a resolver message means EAI_NONAME or EAI_NODATA. The standard library exposes only the text, not the code.
+/// The messages are those of glibc, musl and the BSDs; Rust programs run in the C locale, so they are not translated.
 fn says_no_such_name(message: &str) -> bool {
     [
         "Name or service not known",
@@ -152,7 +152,7 @@ fn says_no_such_name(message: &str) -> bool {
     .any(|known| message.contains(known))
 }
 
-/// A socket of the address's own family: without being told, systems differ in what `[::]` takes beside IPv6.
+/// Binds a socket for only the address's own family. By default, systems differ in whether `[::]` also accepts IPv4.
 fn datagram_socket(address: SocketAddr) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
     if address.is_ipv6() {
@@ -221,11 +221,11 @@ fn check_length(bytes: &[u8]) -> io::Result<()> {
         return Ok(());
     }
     let length = bytes.len();
-    let detail = format!("a datagram of {length} bytes, at most {DATAGRAM_MAX} fit");
+    let detail = format!("datagram of {length} bytes exceeds the maximum of {DATAGRAM_MAX}");
     Err(io::Error::new(io::ErrorKind::InvalidInput, detail))
 }
 
-/// Some systems report at a receive that an earlier datagram found no receiver.
+/// Whether a receive error only reports that an earlier datagram was undeliverable, as some systems do.
 fn concerns_an_earlier_datagram(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionRefused, ConnectionReset};
     matches!(error.kind(), ConnectionRefused | ConnectionReset)
@@ -244,7 +244,7 @@ impl ListenerSocket for TokioListener {
             loop {
                 match socket.accept().await {
                     Ok((stream, peer)) => {
-                        // Fails when the far end is gone by now: not a connection any more.
+                        // This fails if the peer has already disconnected, in which case the connection is skipped.
                         if let Ok(stream) = TokioStream::new(stream, peer) {
                             return Ok((Stream::new(stream), peer));
                         }
@@ -261,8 +261,8 @@ impl ListenerSocket for TokioListener {
     }
 }
 
-/// Whether an error of accept is that of the connection that would have come next, and not of the listener: Linux
-/// hands those over too (accept(2), "Error handling").
+/// Whether an accept error belongs to the pending connection and not to the listener. Linux reports both (accept(2),
+/// "Error handling").
 fn concerns_the_connection(error: &io::Error) -> bool {
     matches!(
         error.kind(),

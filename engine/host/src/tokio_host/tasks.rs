@@ -12,14 +12,14 @@ use tokio::{
     task::{JoinError, JoinHandle},
 };
 
-/// Tasks on the runtime, jobs on its blocking pool.
+/// Runs tasks on the runtime, and jobs on its blocking pool.
 pub(super) struct TokioTasks {
     runtime: Handle,
     files: Arc<Files>,
 }
 
 impl TokioTasks {
-    /// Relative paths of the jobs' disk lie under `root`.
+    /// Creates the spawner. Jobs resolve relative paths against `root`.
     pub(super) fn new(runtime: Handle, root: PathBuf, durability: Durability) -> Self {
         TokioTasks {
             runtime,
@@ -41,19 +41,19 @@ impl Tasks for TokioTasks {
         let runtime = self.runtime.clone();
         let files = self.files.clone();
         Box::pin(async move {
-            // Dropping tokio's handle lets the job run on, as the contract asks.
+            // Dropping tokio's handle detaches the job, as the contract requires.
             let job = runtime.spawn_blocking(move || job(&mut OsDisk::new(files)));
             match job.await.map_err(JoinError::try_into_panic) {
                 Ok(()) => {}
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
-                // The runtime is shutting down and dropped the job unbegun; the caller goes the same way.
+                // The runtime is shutting down and dropped the job before it started; it will drop the caller too.
                 Err(Err(_cancelled)) => std::future::pending().await,
             }
         })
     }
 }
 
-/// Names the task that panicked, since tokio knows it by a number only.
+/// Logs the name of a task that panics, because tokio identifies it only by number.
 struct PanicWitness(&'static str);
 
 impl Drop for PanicWitness {
@@ -64,7 +64,7 @@ impl Drop for PanicWitness {
     }
 }
 
-/// A task of tokio's; it remembers its end, since tokio's handle must not be polled again after that.
+/// A tokio task that caches its result, because tokio's handle must not be polled after completion.
 enum TokioTask {
     Running(JoinHandle<()>),
     Ended(TaskEnd),

@@ -23,8 +23,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "keys",
-    about: "API keys that every node of the cluster takes. A key can be given no scope that the key does not have which \
-            asks for it, but it may outlive that one. Keys that a node's configuration lists are not among these.",
+    about: "API keys that every node of the cluster accepts. A new key cannot have a scope that the creating key lacks, but \
+     it can outlive that key. Keys in a node's configuration are not included.",
     paths: &[
         Path {
             template: ALL,
@@ -63,32 +63,32 @@ operations! {
         Operation::read::<Self>(
             "keysList",
             Scope::KEYS_READ,
-            "List the cluster's API keys, the newest first",
+            "List the cluster's API keys, newest first",
             "A page of keys.",
         )
         .refusing(&[&[P::InvalidCursor], READ])
         .verb("list", &[]),
         show: |reply| reply.keys.iter().map(row).collect();
 
-    /// Makes a key. The node that is asked generates it; the log and the tables get its hash.
+    /// Creates a key. The node that receives the request generates it; the log and tables store only its hash.
     Create: NewKeyRequest => CreatedKey, at ALL, by create,
         Operation::change::<Self>(
             Method::POST,
             "keysCreate",
             Scope::KEYS_WRITE,
-            "Make an API key",
+            "Create an API key",
             Reply {
                 status: 201,
                 headers: &[
-                    ("Location", "Where is told of the key."),
-                    ("Cache-Control", "`no-store`: the answer is a secret."),
+                    ("Location", "The URL of the key's metadata."),
+                    ("Cache-Control", "`no-store`, because the response contains a secret."),
                 ],
                 ..Reply::json::<CreatedKey>(
-                    "The key, which is told this once. Other nodes take it once they have heard of it.",
+                    "The new key, which is shown only once. Other nodes accept it once it has replicated to them.",
                 )
             },
         )
-        .with_body::<Self>("What it may be used for.")
+        .with_body::<Self>("The key's scopes, name and expiry time.")
         .refusing(&[&[P::QuotaReached], COMMAND])
         .verb("create", &[("scopes", "scope"), ("expires_at", "expires")]),
         show: show_create,
@@ -99,8 +99,8 @@ operations! {
         Operation::read::<Self>(
             "keysGet",
             Scope::KEYS_READ,
-            "Read what is told of an API key",
-            "What is told of the key.",
+            "Show an API key's metadata",
+            "The key's metadata.",
         )
         .refusing(&[&[P::NotFound], READ])
         .verb("show", &[]),
@@ -112,10 +112,10 @@ operations! {
             Method::DELETE,
             "keysRevoke",
             Scope::KEYS_WRITE,
-            "Take an API key back, for good",
+            "Revoke an API key permanently",
             Reply::nothing(
-                "It is revoked. Other nodes refuse it within `auth.cache_ttl` after they have heard of it; a watch that it has \
-                 opened ends then. It is still listed.",
+                "The key is revoked but remains listed. Other nodes reject it within `auth.cache_ttl` of applying the \
+                 revocation, and watches opened with it then end.",
             ),
         )
         .refusing(&[&[P::NotFound], COMMAND])
@@ -162,8 +162,8 @@ async fn create(asked: Asked<'_>, request: NewKeyRequest) -> HandlerResult<Creat
         key: is_ours.then(|| key.reveal().to_owned()),
         // What is remembered of a request is its outcome, and that knows no secret.
         note: (!is_ours).then(|| {
-            "made by an earlier request with this Idempotency-Key, whose answer held the key; it is not kept. If \
-             it is lost, revoke it and make another"
+            "created by an earlier request with this Idempotency-Key, whose response contained the key; it is not \
+             stored. If it is lost, revoke it and create another"
                 .to_owned()
         }),
         info: info(*record),
@@ -180,7 +180,7 @@ fn show_create(reply: &CreatedKey) -> String {
     match (&reply.key, &reply.note) {
         // The key on a line of its own, for scripts.
         (Some(key), _) => {
-            format!("{key}\n\n{info}The key stands above, and is not shown again.\n")
+            format!("{key}\n\n{info}Save the key above: it will not be shown again.\n")
         }
         (None, _) => info,
     }
@@ -191,16 +191,16 @@ fn create_failure(reply: &CreatedKey) -> Option<String> {
     reply
         .key
         .is_none()
-        .then(|| format!("the key is not told: {note}"))
+        .then(|| format!("the key cannot be shown: {note}"))
 }
 
-/// Names the key to read.
+/// Identifies the key to read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {
     /// The key's id: the part between `hf_` and the secret.
     pub id: KeyId,
-    /// `linearizable` sees every write that was acknowledged before the read began; `stale` sees what the node asked has.
+    /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
     pub consistency: Consistency,
 }
@@ -215,7 +215,7 @@ async fn get(asked: Asked<'_>, request: GetRequest) -> HandlerResult<ApiKeyInfo>
     Ok(info(record).into())
 }
 
-/// Names the key to revoke.
+/// Identifies the key to revoke.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeRequest {
@@ -245,7 +245,8 @@ fn granted(asked: &Asked<'_>, scopes: &[String]) -> Result<Grants, Problem> {
         .any(|grant| spelling::stored(grant).len() > MAX_SCOPE_BYTES)
     {
         let reason = format!(
-            "each has at most {MAX_SCOPE_BYTES} bytes; in a prefix, all but lower-case letters, digits, `-` and `:` count three times"
+            "each must be at most {MAX_SCOPE_BYTES} bytes; in a prefix, bytes other than lower-case letters, digits, \
+             `-` and `:` count as three"
         );
         return Err(invalid("scopes", &reason));
     }
@@ -276,7 +277,7 @@ fn row(key: &ApiKeyInfo) -> String {
     let state = match (&key.revoked_at, &key.expires_at) {
         (Some(at), _) => format!("revoked {at}"),
         (None, Some(at)) => format!("expires {at}"),
-        (None, None) => "no end".to_owned(),
+        (None, None) => "no expiry".to_owned(),
     };
     let (scopes, name) = (key.scopes.join(" "), &key.name);
     format!("{}\t{scopes}\t{state}\t{name}\n", key.id)
@@ -311,7 +312,7 @@ fn refusal(refusal: Refusal) -> Problem {
         Refusal::NotFound(_) => Problem::new(
             P::NotFound,
             format!(
-                "{detail} among those that the cluster keeps; those of a configuration are changed there"
+                "{detail} in the cluster; keys from a node's configuration must be changed there"
             ),
         ),
         // By chance, which is next to none: asked again, another id is drawn.

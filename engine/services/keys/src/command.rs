@@ -74,10 +74,10 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// There is no such key.
-    #[error("there is no key {0}")]
+    #[error("API key {0} not found")]
     NotFound(KeyId),
     /// A key has this id already. Ids are drawn at random, so that this is next to never.
-    #[error("there is a key {0} already")]
+    #[error("API key {0} already exists")]
     Taken(KeyId),
     /// What was said of a new key cannot be.
     #[error("{field}: {reason}")]
@@ -88,6 +88,6 @@ pub enum Refusal {
         reason: String,
     },
     /// There are so many keys that can be used, and no more are kept; some must be revoked first.
-    #[error("there are {0} keys in use, and no more are kept")]
+    #[error("too many API keys: the limit is {0} active keys")]
     TooMany(u64),
 }

@@ -115,25 +115,25 @@ fn invalid(field: &str, reason: impl Into<String>) -> Fault<Refusal> {
 
 fn check(new: &NewKey, now: u64) -> Result<(), Fault<Refusal>> {
     if new.name.len() > MAX_NAME_BYTES || new.name.chars().any(char::is_control) {
-        let reason = format!("must have at most {MAX_NAME_BYTES} bytes and no control characters");
+        let reason = format!("must be at most {MAX_NAME_BYTES} bytes, without control characters");
         return Err(invalid("name", reason));
     }
     if new.scopes.is_empty() || new.scopes.len() > MAX_SCOPES {
         return Err(invalid(
             "scopes",
-            format!("there must be 1 to {MAX_SCOPES} of them"),
+            format!("must have 1 to {MAX_SCOPES} entries"),
         ));
     }
     if !new.scopes.iter().all(|scope| is_scope(scope)) {
         let reason = format!(
-            "each has 1 to {MAX_SCOPE_BYTES} lower-case letters, digits, `:`, `*`, `_` and `-`"
+            "each must consist of 1 to {MAX_SCOPE_BYTES} lower-case letters, digits, `:`, `*`, `_` or `-`"
         );
         return Err(invalid("scopes", reason));
     }
     match new.expires_at {
-        Some(at) if at <= now => Err(invalid("expires_at", "is past")),
+        Some(at) if at <= now => Err(invalid("expires_at", "must be in the future")),
         // What SQLite's integers hold; the year 2262.
-        Some(at) if i64::try_from(at).is_err() => Err(invalid("expires_at", "is too far away")),
+        Some(at) if i64::try_from(at).is_err() => Err(invalid("expires_at", "is too far in the future")),
         _ => Ok(()),
     }
 }

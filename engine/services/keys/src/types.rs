@@ -5,57 +5,57 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A new key.
+/// A request to create a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewKeyRequest {
-    /// What it may be used for: scopes, or wildcards such as `kv:*`, or `kv:*:app/` for the keys that begin with `app/`;
-    /// nothing that the key that asks may not.
+    /// The scopes to grant: scopes, wildcards such as `kv:*`, or `kv:*:app/` for keys with the prefix `app/`. The
+    /// calling key must have them all.
     #[schemars(with = "Vec<Grant>")]
     pub scopes: Vec<String>,
-    /// Whose it is, for people.
+    /// A human-readable label, such as the key's owner.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// From when on it opens nothing, such as `2027-01-01T00:00:00Z`; never when it is left out.
+    /// The expiry time, such as `2027-01-01T00:00:00Z`. If omitted, the key never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub expires_at: Option<String>,
 }
 
-/// What is told of a key. The key itself cannot be: nobody knows it any more.
+/// A key's metadata. The secret is not included, because it is not stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ApiKeyInfo {
-    /// The part of the key that is no secret, and names it.
+    /// The public part of the key, which identifies it.
     pub id: String,
-    /// Whose it is, for people.
+    /// A human-readable label, such as the key's owner.
     pub name: String,
-    /// What it may be used for.
+    /// The granted scopes.
     pub scopes: Vec<String>,
-    /// When it was made.
+    /// The creation time.
     #[schemars(extend("format" = "date-time"))]
     pub created_at: String,
-    /// With which key it was made: its id, or `anonymous`.
+    /// The id of the key that created it, or `anonymous`.
     pub created_by: String,
-    /// From when on it opens nothing.
+    /// The expiry time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub expires_at: Option<String>,
-    /// When it was taken back.
+    /// The revocation time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "date-time"))]
     pub revoked_at: Option<String>,
 }
 
-/// A key that was made.
+/// A newly created key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedKey {
-    /// What is told of it.
+    /// The key's metadata.
     #[serde(flatten)]
     pub info: ApiKeyInfo,
-    /// The key. It is told here and never again.
+    /// The key itself. It is returned only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Why `key` is missing: an earlier request with the same `Idempotency-Key` made it, and was told.
+    /// The reason that `key` is missing: an earlier request with the same `Idempotency-Key` created and returned it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -71,7 +71,7 @@ impl fmt::Debug for CreatedKey {
     }
 }
 
-/// A page of keys, the newest first; revoked and expired ones among them.
+/// A page of keys, newest first, including revoked and expired ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct KeysReply {
     /// The keys.
