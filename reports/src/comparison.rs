@@ -182,7 +182,7 @@ fn answered<'a>(
 /// The comparison as text for a terminal: a table for each group of questions, and the upkeep.
 pub fn text(comparison: &Comparison) -> String {
     let mut out = format!(
-        "seed {}: {} nodes, {} of them ultrapeers; flooding answers {} of {} questions, and only those count\n",
+        "seed {}: {} nodes, {} of them ultrapeers; flooding answers {} of {} searches, and only those are counted\n",
         comparison.seed,
         grouped(comparison.nodes.into()),
         grouped(comparison.ultrapeers.into()),
@@ -206,8 +206,8 @@ pub fn text(comparison: &Comparison) -> String {
         upkeep.row(vec![way.name.clone(), count(way.upkeep)]);
     }
     format!(
-        "{out}\nUpkeep\n{upkeep}\nTimes are medians; the other figures are means. \
-         A satisfied question got {} results, or all there are.\n",
+        "{out}\nMaintenance traffic\n{upkeep}\nTimes are medians; the other figures are means. A search is satisfied \
+         if it returned {} results, or all that exist.\n",
         comparison.wanted
     )
 }
@@ -263,7 +263,7 @@ pub(crate) mod tests {
             "50.0|5.00 %|3.33|3.0|0.40 s|0.80 s|44.6 %|66.7 %"
         );
         assert_eq!(row(Words::Rare), "100|10.0 %|100|-|-|-|0.00 %|0.00 %");
-        assert!(text(&comparison).contains("flooding answers 4 of 5 questions"));
+        assert!(text(&comparison).contains("flooding answers 4 of 5 searches"));
     }
 
     #[test]

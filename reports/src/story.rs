@@ -26,7 +26,7 @@ const ORDERED: &str = "was told to campaign";
 const LEADER_LINES: usize = 6;
 
 /// The beginning of the note at a run's turning point.
-const TURN: &str = "from here on it cannot be avoided";
+const TURN: &str = "point of no return";
 
 /// Creates the event that marks a run's turning point.
 pub fn turning(turn: &TurnInfo) -> TimelineEvent {
@@ -37,8 +37,8 @@ pub fn turning(turn: &TurnInfo) -> TimelineEvent {
         forks,
     } = turn;
     let label = format!(
-        "{TURN}: with other luck and no more faults {broken} of {forks} runs break that go on from here, and {broken_before} \
-         that go on from just before"
+        "{TURN}: with other seed offsets and no further faults, {broken} of {forks} runs forked here fail, against \
+         {broken_before} forked just before"
     );
     TimelineEvent::Note {
         at: *at_ns,
@@ -107,7 +107,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
     if more > 0 {
         told.insert(
             0,
-            format!("{:>8}    {more} earlier events are left out", "..."),
+            format!("{:>8}    {more} earlier events omitted", "..."),
         );
     }
     told
@@ -116,7 +116,7 @@ fn told(timeline: &Timeline, is_told: impl Fn(&TimelineEvent) -> bool) -> Vec<St
 /// Keeps only the last lines of a long row of changes of the leader.
 fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
     let is_change = |line: &str| {
-        [" leads (term", HANDOVER, ORDERED]
+        [" becomes leader (term", HANDOVER, ORDERED]
             .iter()
             .any(|words| line.contains(words))
     };
@@ -127,7 +127,7 @@ fn fold_leaders(lines: &[(u64, bool, String)]) -> Vec<(u64, bool, String)> {
             (
                 *at,
                 false,
-                "leaders change, and nothing else happens".into(),
+                "further leader changes omitted".into(),
             )
         }));
         folded.extend_from_slice(last);
@@ -154,7 +154,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
         }
         TimelineEvent::State {
             lane, state, term, ..
-        } if state == "leader" => format!("{} leads (term {term})", name(*lane)),
+        } if state == "leader" => format!("{} becomes leader (term {term})", name(*lane)),
         TimelineEvent::Operation {
             at,
             until,
@@ -166,7 +166,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
                 name(*lane),
                 (until - at) as f64 / 1e9
             ),
-            None => format!("{}: {label}, without an answer", name(*lane)),
+            None => format!("{}: {label}, no response", name(*lane)),
         },
         TimelineEvent::Note { lane, label, .. }
             if NOTES.iter().any(|note| label.starts_with(note)) =>
@@ -185,7 +185,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
                 .unwrap_or_default();
             let first = message.lines().next().unwrap_or_default();
             let first: String = first.chars().take(LONGEST).collect();
-            format!("{property} breaks{place}: {first}")
+            format!("{property} violated{place}: {first}")
         }
         TimelineEvent::Message {
             at,
@@ -196,7 +196,7 @@ fn sentence(event: &TimelineEvent, timeline: &Timeline) -> Option<String> {
         } if !label.ends_with(" bytes") => {
             let end = match arrives.map(|arrives| arrives - at) {
                 Some(flight) if flight < LATE_NS => String::new(),
-                Some(flight) => format!(", sent {:.3} s before", flight as f64 / 1e9),
+                Some(flight) => format!(", sent {:.3} s earlier", flight as f64 / 1e9),
                 None => ", lost".to_owned(),
             };
             format!("{} to {}: {label}{end}", name(*from), name(*to))
@@ -213,16 +213,16 @@ fn happens(fault: &str, detail: &str, lasts: Option<f64>) -> String {
         .map(|lasts| format!(" for {lasts:.3} s"))
         .unwrap_or_default();
     match fault {
-        "kill" => format!("{detail}: killed, and down{lasts}"),
-        "power_cut" => format!("{detail}: without power{lasts}, at once or at a disk operation"),
+        "kill" => format!("{detail}: killed, down{lasts}"),
+        "power_cut" => format!("{detail}: power cut{lasts}, immediately or at a disk operation"),
         "lose_disk" => format!("{detail}, and is down{lasts}"),
-        "pause" => format!("{detail}: frozen{lasts}"),
-        "partition" | "bridge" | "isolate" => format!("the network is cut{lasts}: {detail}"),
-        "sync_error" => format!("{detail}: the next sync fails"),
-        "loss" => format!("packets are lost{lasts}: {detail}"),
-        "clock_step" => format!("the clock is set: {detail}"),
-        "clock_drift" => format!("the clock runs wrong{lasts}: {detail}"),
-        "slow_disk" => format!("a slow disk{lasts}: {detail}"),
+        "pause" => format!("{detail}: paused{lasts}"),
+        "partition" | "bridge" | "isolate" => format!("network partition{lasts}: {detail}"),
+        "sync_error" => format!("{detail}: the next fsync fails"),
+        "loss" => format!("packet loss{lasts}: {detail}"),
+        "clock_step" => format!("clock step: {detail}"),
+        "clock_drift" => format!("clock drift{lasts}: {detail}"),
+        "slow_disk" => format!("slow disk{lasts}: {detail}"),
         _ => format!("{detail}{lasts}"),
     }
 }
@@ -275,10 +275,10 @@ mod tests {
         assert_eq!(
             story(&timeline),
             [
-                "   0.100 s  node 1 leads (term 1)",
-                "   0.150 s  client 1: put key 1, without an answer",
-                "   0.200 s  node 2: without power for 0.500 s, at once or at a disk operation",
-                "   0.900 s  durable-promise breaks on node 2: its vote is gone",
+                "   0.100 s  node 1 becomes leader (term 1)",
+                "   0.150 s  client 1: put key 1, no response",
+                "   0.200 s  node 2: power cut for 0.500 s, immediately or at a disk operation",
+                "   0.900 s  durable-promise violated on node 2: its vote is gone",
             ]
         );
         let elections = Timeline {

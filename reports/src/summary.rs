@@ -274,12 +274,12 @@ impl Summary {
     fn failures_table(&self) -> Table {
         use Align::{Left, Right};
         let mut table = Table::new(&[
-            ("broken property", Left),
+            ("violated property", Left),
             ("scenario", Left),
             ("lane", Left),
             ("seeds", Right),
             ("first seed", Right),
-            ("what was seen there", Left),
+            ("message", Left),
         ]);
         for row in &self.failures {
             table.row(vec![

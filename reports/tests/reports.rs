@@ -295,6 +295,6 @@ fn runs_are_compared_on_their_common_seeds() {
     assert!(!disjoint.status.success());
     assert_eq!(
         String::from_utf8_lossy(&disjoint.stderr),
-        "the runs have no seed in common\n"
+        "the runs have no seeds in common\n"
     );
 }

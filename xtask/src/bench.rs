@@ -1,4 +1,4 @@
-//! `cargo xtask bench`: speed, beside a rival's where there is one.
+//! `cargo xtask bench`: performance measurements, compared with a baseline where one exists.
 
 mod links;
 
@@ -9,11 +9,11 @@ use holdfast_reports::table::{Align, Table, short, wrapped};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The benchmarks, with what each measures.
+/// The name and description of each benchmark.
 pub const BENCHES: [(&str, &str); 27] = [
     (
         "together",
-        "all services on one cluster: memory and CPU while nobody asks; each service beside the others, and alone",
+        "all services on one cluster: idle memory and CPU; each service under mixed load and alone",
     ),
     (
         "sim",
@@ -21,11 +21,11 @@ pub const BENCHES: [(&str, &str); 27] = [
     ),
     (
         "echo",
-        "the simulated network: round trips per CPU second, beside bare madsim and turmoil",
+        "the simulated network: round trips per CPU second, vs. plain madsim and turmoil",
     ),
     (
         "log",
-        "the log: records appended and synced, beside SQLite on the same disk",
+        "the log: records appended and fsynced, vs. SQLite on the same disk",
     ),
     (
         "raft",
@@ -33,98 +33,99 @@ pub const BENCHES: [(&str, &str); 27] = [
     ),
     (
         "etcd",
-        "the key-value store beside etcd 3.5.1, three members each: puts, reads, 10,000 watchers, a compaction of 2 GB",
+        "the key-value store vs. etcd 3.5.1, three members each: puts, reads, 10,000 watchers, a 2 GB compaction",
     ),
     (
         "large",
-        "the key-value store with 10 GB on members of 1 GB each; it needs 45 GB of disk, and root for the limit",
+        "the key-value store with 10 GB of data and 1 GB of memory per member; needs 45 GB of disk, and root to set the limit",
     ),
     (
         "groups",
-        "a hundred Raft groups on three nodes that nobody asks for anything: what they cost",
+        "the cost of 100 idle Raft groups on three nodes",
     ),
     (
         "ledger",
-        "the ledger: transfers by its rules alone, and durable on one node and on three, beside the bare disk",
+        "the ledger: transfers in the state machine alone, and durable on one and three nodes, vs. the raw disk",
     ),
     (
         "snapshots",
-        "tables of five gigabytes: a snapshot, and a new member, beside copying the file",
+        "5 GB of tables: taking a snapshot and adding a member, vs. copying the file",
     ),
     (
         "operations",
-        "a day of rewriting one key: memory and disk; a gigabyte of keys backed up and restored, beside copying the file",
+        "memory and disk after a day of rewriting one key; backup and restore of 1 GB of keys, vs. copying the file",
     ),
     (
         "http",
-        "the HTTP client and a node's HTTP and gRPC: requests per CPU second, beside bare hyper",
+        "the HTTP client and a node's HTTP and gRPC servers: requests per CPU second, vs. plain hyper",
     ),
     (
         "page",
-        "the links of a page: megabytes per CPU second, beside html5ever's tokenizer",
+        "link extraction: megabytes per CPU second, vs. html5ever's tokenizer",
     ),
     (
         "job",
-        "a job of 100,000 links: memory of the node, and how long a page of results takes",
+        "a job of 100,000 links: node memory, and latency of a page of results",
     ),
     (
         "kademlia",
-        "the DHT: lookups on loopback beside libtorrent's, and among up to 100,000 simulated nodes, some of them dead",
+        "the DHT: lookups on loopback vs. libtorrent, and among up to 100,000 simulated nodes, some of them dead",
     ),
     (
         "gnutella",
-        "Gnutella: questions among 10,000 nodes beside flooding; the CPU time and memory of a simulated hour",
+        "Gnutella: searches among 10,000 nodes vs. flooding; CPU time and memory per simulated hour",
     ),
     (
         "clocks",
-        "vector clocks: comparing two of them, beside rust-crdt's",
+        "vector clock comparison, vs. rust-crdt",
     ),
     (
         "documents",
-        "documents: edits beside yrs, loro and diamond-types; a node at which a thousand people type",
+        "documents: edits vs. yrs, loro and diamond-types; a node with 1,000 concurrent editors",
     ),
     (
         "flags",
-        "feature flags: evaluations beside flagd's evaluator for Node.js, over HTTP beside a plain read, and 10,000 listeners",
+        "feature flags: evaluations vs. flagd's Node.js evaluator, over HTTP vs. a plain read, and 10,000 listeners",
     ),
     (
         "search",
-        "full-text search: WordNet indexed and searched beside bare tantivy; the memory of a million documents",
+        "full-text search: indexing and querying WordNet vs. plain tantivy; memory for a million documents",
     ),
     (
         "columns",
-        "the column store: TPC-H at scale 1, loaded and asked beside DuckDB",
+        "the column store: TPC-H load and queries at scale 1, vs. DuckDB",
     ),
     (
         "crawl",
-        "the crawler beside Scrapy on 20,000 pages; ten million URLs as sitemaps, and in the frontier",
+        "the crawler vs. Scrapy on 20,000 pages; ten million URLs in sitemaps and in the frontier",
     ),
     (
         "invoices",
-        "invoices: our validator beside the official rules in Saxon; a thousand PDFs; lists of a million invoices",
+        "invoices: our validator vs. the official rules in Saxon; 1,000 PDFs; listing a million invoices",
     ),
     (
         "payouts",
-        "payouts: 100,000 from a list to files, and their reconciliation, beside lxml's check of the same files; memory as the history grows",
+        "payouts: 100,000 from list to bank files, and their reconciliation, vs. lxml validating the same files; \
+         memory as history grows",
     ),
     (
         "experiments",
-        "experiments: ten million exposures and fifty million events beside the same joins in polars; false alarms of each test",
+        "experiments: ten million exposures and fifty million events vs. the same joins in polars; false positives of each test",
     ),
     (
         "models",
-        "model serving: trees and networks beside ONNX Runtime; the server's CPU time for a request; batching beside full batches",
+        "model serving: trees and networks vs. ONNX Runtime; server CPU time per request; batching vs. full batches",
     ),
     (
         "links",
-        "the link checker, beside lychee and linkchecker on one faulty site",
+        "the link checker, vs. lychee and linkchecker on one faulty site",
     ),
 ];
 
-/// Measure speed, beside rivals where there are any; without a name, list what can be measured
+/// Run a benchmark against its baselines, or list the benchmarks if no name is given
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Which benchmark
+    /// The benchmark to run
     pub name: Option<String>,
     /// Print one JSON document instead of a table
     #[arg(long)]
@@ -142,7 +143,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         return Ok(Verdict::Passed);
     };
     if !BENCHES.iter().any(|(known, _)| known == name) {
-        let problem = format!("there is no benchmark `{name}`; there are\n{}", list());
+        let problem = format!("benchmark `{name}` not found; available benchmarks:\n{}", list());
         return Err(XtaskError::Usage(problem.trim_end().to_string()));
     }
     if name == "links" {
@@ -184,7 +185,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         arguments.extend(["--etcd", home]);
     }
     output.note(&format!(
-        "measuring {name}; leave the machine alone meanwhile"
+        "measuring {name}; keep the machine otherwise idle"
     ));
     let spinner = output.spinner(&format!("measuring {name}"));
     let mut rows: Vec<BenchRow> = Vec::new();
@@ -199,14 +200,14 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::Passed)
 }
 
-/// Installs a client that a service declares, and tells where it is.
+/// Installs a client that a service declares, and returns its location.
 fn declared_client(root: &Path, name: &str, output: Output) -> Result<Option<PathBuf>, XtaskError> {
     let declared = clients::declared(root)?;
     let client = declared.iter().find(|client| client.program == name);
     clients::ensure(root, client.expect("a service declares it"), output)
 }
 
-/// The programs of a benchmark. All are release builds, in which our code and its peers are optimised alike.
+/// Builds the programs of a benchmark. All are release builds, so that our code and the baselines are optimised alike.
 fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, XtaskError> {
     if name == "echo" {
         let options = ["--features", "rivals", "--release"];
@@ -241,7 +242,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     };
     if let Some((home, rival)) = python {
         let home =
-            home.ok_or_else(|| XtaskError::Usage(format!("this needs Python, for {rival}")))?;
+            home.ok_or_else(|| XtaskError::Usage(format!("this benchmark requires Python to run {rival}")))?;
         let engine = cargo::build_release(root, "holdfast-node", "engine", output)?;
         return Ok(vec![
             Worker::new(home.join("bin/python3")).with_engine(engine),
@@ -259,7 +260,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     }
     let binaries: &[&str] = match name {
         "kademlia" => &["dht"],
-        // They start a node.
+        // These benchmarks start a node.
         "documents" | "job" | "flags" | "operations" => &["benches", "engine"],
         _ => &["benches"],
     };
@@ -278,7 +279,7 @@ fn programs(root: &Path, name: &str, output: Output) -> Result<Vec<Worker>, Xtas
     Ok(programs)
 }
 
-/// Builds binaries of `holdfast-benches`, and the engine if it is named, into one directory.
+/// Builds binaries of `holdfast-benches`, and the engine if requested, into one directory.
 fn build(
     root: &Path,
     binaries: &[&str],
@@ -300,15 +301,15 @@ fn list() -> String {
     lines.concat()
 }
 
-/// The measurements as a table, with their notes below.
+/// Formats the measurements as a table, followed by their notes.
 pub fn table(rows: &[BenchRow]) -> String {
     use Align::{Left, Right};
     let mut table = Table::new(&[
         ("measured", Left),
         ("value", Right),
         ("unit", Left),
-        ("rival", Left),
-        ("its value", Right),
+        ("baseline", Left),
+        ("baseline value", Right),
         ("ratio", Right),
     ]);
     let none = || "-".to_string();
@@ -356,7 +357,7 @@ mod tests {
             lines[2].starts_with("appends   1.23 M  entries/s  -"),
             "{text}"
         );
-        assert!(lines[3].ends_with("SQLite     1.00 k  2.50×"), "{text}");
+        assert!(lines[3].ends_with("SQLite            1.00 k  2.50×"), "{text}");
         assert_eq!(lines[4], "appends:  synced each time");
     }
 }

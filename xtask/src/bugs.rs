@@ -1,7 +1,7 @@
-//! `cargo xtask bugs`: the simulator measured by bugs that are known to be there.
+//! `cargo xtask bugs`: measures how well the simulator finds known bugs.
 //!
-//! Each bug of the zoo is documented in some other system and planted in ours behind a run-time switch. A simulator that
-//! does not find one of them within its seeds has a hole, and its tests prove less than they seem to.
+//! Each planted bug is documented in another system and reproduced in ours behind a run-time switch. If the simulator
+//! misses one within its seeds, it has a coverage gap and its tests prove less than they appear to.
 
 mod hunter;
 mod table;
@@ -14,34 +14,34 @@ use hunter::Hunter;
 use serde::Serialize;
 use std::path::Path;
 
-/// Plant documented bugs of other systems one at a time, and tell which seed finds each
+/// Plant documented bugs from other systems one at a time, and report which seed finds each
 ///
-/// Runs seeds 0, 1, 2, ... in the lane of its scenario for each bug until a property breaks, and again with only those properties
-/// that are seen from outside: in what clients were told, in what replicas applied, in silence. A seed that kills its
-/// worker has found the bug, too. Fails (exit code 1) if one is not found by any property.
+/// For each bug, runs seeds 0, 1, 2, ... in its scenario and lane until a property is violated. Then repeats the search
+/// with black-box properties only: client responses, the entries that replicas applied, and progress. A seed that
+/// crashes its worker also counts as finding the bug. Exits with code 1 if any bug is not found.
 ///
-/// A seed has reached a bug if its trace differs from the one without the bug. A bug that is never reached needs more seeds, or other faults or
-/// requests; one that is reached and not found may need another check.
+/// A seed reaches a bug if its trace differs from the trace without the bug. A bug that is never reached needs more
+/// seeds, or different faults or requests. A bug that is reached but not found may need an additional check.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Arguments {
-    /// Only the bugs of this scenario
+    /// Run only the bugs of this scenario
     pub scenario: Option<String>,
-    /// Only those of this lane: `fast` or `full`
+    /// Run only the bugs of this lane: `fast` or `full`
     #[arg(long, value_name = "LANE")]
     pub lane: Option<Lane>,
-    /// Only this one, by name or number
+    /// Run only this bug, by name or number
     #[arg(long, value_name = "NAME")]
     pub mutant: Option<String>,
-    /// How many seeds to try for each
+    /// Maximum number of seeds per bug
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
-    /// Do not hunt again from outside, which takes most of the time
+    /// Skip the black-box search, which takes most of the time
     #[arg(long)]
     pub no_outside: bool,
-    /// Shrink each failure, and tell how much is left
+    /// Shrink each failure and report its remaining size
     #[arg(long)]
     pub shrink: bool,
-    /// How many workers to run at a time [default: one a processor]
+    /// Number of parallel workers [default: one per CPU]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
     /// Print one JSON document instead of a table
@@ -49,34 +49,34 @@ pub struct Arguments {
     pub json: bool,
 }
 
-/// What became of the hunts; `--json` prints it as it is.
+/// The results for all bugs, as printed by `--json`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
-    /// How many bugs were found.
+    /// The number of bugs found.
     pub found: usize,
-    /// How many were planted.
+    /// The number of bugs planted.
     pub planted: usize,
-    /// One hunt a bug, in the zoo's order.
+    /// One result per bug, in catalog order.
     pub hunts: Vec<Hunt>,
 }
 
-/// The hunt for one bug.
+/// The result of searching for one bug.
 #[derive(Clone, Debug, Serialize)]
 pub struct Hunt {
     /// The bug.
     #[serde(flatten)]
     pub bug: MutantInfo,
-    /// How many seeds were run, the one that found it included.
+    /// The number of seeds run, including the one that found the bug.
     pub seeds_tried: u64,
-    /// The first seed whose trace differs from the one without the bug.
+    /// The first seed whose trace differs from the trace without the bug.
     pub reached: Option<u64>,
-    /// Where it was found, if it was.
+    /// The first seed that found the bug, if any.
     pub found: Option<Found>,
-    /// Where it was found when only properties counted that are seen from outside.
+    /// The first seed that found the bug with black-box properties only.
     pub found_from_outside: Option<Found>,
-    /// The command that runs the seed again.
+    /// The command that reproduces the failure.
     pub reproduce: Option<String>,
-    /// The shrunk run, if it was asked for and its plan passes without the bug.
+    /// The shrunk run, if requested and if its plan passes without the bug.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smallest: Option<Shrunk>,
 }
@@ -86,9 +86,9 @@ pub struct Hunt {
 pub struct Found {
     /// The seed.
     pub seed: u64,
-    /// What broke; `no-panic` if an assertion did.
+    /// The violated property, or `no-panic` for a failed assertion.
     pub property: String,
-    /// What was seen.
+    /// The failure message.
     pub message: String,
 }
 
@@ -104,7 +104,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::of(report.found == report.planted))
 }
 
-/// Runs the command with a worker that is there.
+/// Runs the command with an existing worker.
 pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskError> {
     let mut bugs = chosen(worker.mutants()?, arguments.mutant.as_deref())?;
     let places = simulate::places(
@@ -119,7 +119,7 @@ pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskE
     });
     if bugs.is_empty() {
         return Err(XtaskError::Usage(
-            "no such bug is planted in that scenario and lane".into(),
+            "no matching planted bug in that scenario and lane".into(),
         ));
     }
     let (output, count) = (Output::of(arguments.json), bugs.len() as u64);
@@ -131,8 +131,8 @@ pub fn run_with(worker: &Worker, arguments: &Arguments) -> Result<Report, XtaskE
     })?;
     bar.finish_and_clear();
     if arguments.shrink {
-        // One after the other, since each takes all processors.
-        let bar = output.bar(count, "smallest stories");
+        // Sequential, because each shrink uses all CPUs.
+        let bar = output.bar(count, "shrinking");
         for hunt in &mut hunts {
             hunt.smallest = hunter.smallest(hunt)?;
             bar.inc(1);
@@ -159,7 +159,7 @@ fn chosen(all: Vec<MutantInfo>, name: Option<&str>) -> Result<Vec<MutantInfo>, X
             .map(|bug| format!("  {:<4} {:<28} {}", bug.id, bug.name, bug.description))
             .collect();
         let problem = format!(
-            "there is no planted bug `{name}`; there are\n{}",
+            "planted bug `{name}` not found; available bugs:\n{}",
             lines.join("\n")
         );
         return Err(XtaskError::Usage(problem));

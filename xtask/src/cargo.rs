@@ -1,4 +1,4 @@
-//! Cargo, as a command.
+//! Helpers for invoking Cargo.
 
 use crate::{Output, XtaskError};
 use cargo_metadata::{Artifact, Message, MetadataCommand, Package};
@@ -39,10 +39,10 @@ pub(crate) fn tree(
     Ok(packages.collect())
 }
 
-/// A `cargo` command in the workspace at `root`.
+/// Returns a `cargo` command for the workspace at `root`.
 ///
-/// Without what the outer `cargo run` tells this process about the package xtask: build scripts that look at those
-/// variables would otherwise run again each time that xtask and a plain `cargo` take turns.
+/// Removes the variables that the outer `cargo run` set for the xtask package. Otherwise, build scripts that read them
+/// would rerun whenever xtask and plain `cargo` are used alternately.
 pub fn command(root: &Path) -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
@@ -64,7 +64,7 @@ pub fn command(root: &Path) -> Command {
     command
 }
 
-/// Builds binaries of the engine's side and tells where they are, by name. Cargo's progress goes to standard error.
+/// Builds workspace binaries and returns their paths by name. Cargo's progress goes to standard error.
 pub fn build(
     root: &Path,
     binaries: &[&str],
@@ -78,7 +78,7 @@ pub fn build(
     built(&mut cargo, binaries, output)
 }
 
-/// Builds a package's binary as `cargo install` does, and tells where it is.
+/// Builds a package's binary as `cargo install` does, and returns its path.
 pub fn build_release(
     root: &Path,
     package: &str,
@@ -88,7 +88,7 @@ pub fn build_release(
     build_alone(root, package, binary, &["--release"], output)
 }
 
-/// Builds a package's binary with these options and without the rest of the workspace, and tells where it is.
+/// Builds a package's binary with `options`, without the rest of the workspace, and returns its path.
 pub fn build_alone(
     root: &Path,
     package: &str,
@@ -123,7 +123,7 @@ pub(crate) fn executables(
 
     let mut executables = Vec::new();
     for message in Message::parse_stream(&finished.stdout[..]) {
-        let message = message.map_err(XtaskError::io("read what cargo built"))?;
+        let message = message.map_err(XtaskError::io("read cargo's build messages"))?;
         if let Message::CompilerArtifact(artifact) = message
             && let Some(path) = artifact.executable.clone()
         {
@@ -150,13 +150,13 @@ pub(crate) fn built(
     Ok(built)
 }
 
-/// Builds one binary and tells where it is.
+/// Builds one binary and returns its path.
 pub fn build_one(root: &Path, binary: &str, output: Output) -> Result<PathBuf, XtaskError> {
     let mut built = build(root, &[binary], output)?;
     Ok(built.remove(binary).expect("build checks that it is there"))
 }
 
-/// How many processes to run at a time.
+/// Returns the default number of parallel processes.
 pub fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }

@@ -1,28 +1,27 @@
-//! `cargo xtask check`: whether a history that some system has left is consistent.
+//! `cargo xtask check`: checks the consistency of a history recorded from any system.
 
 use crate::{Output, Verdict, XtaskError, cargo};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Judge a history of clients' operations: is it linearizable, or serializable?
+/// Check a history of client operations for linearizability or serializability
 ///
-/// The file has one event a line, in JSON or EDN, as Jepsen and Maelstrom write them. `-` is standard input.
+/// The file has one event per line, in JSON or EDN, as written by Jepsen and Maelstrom. `-` reads standard input.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-Registers:     {\"process\": 0, \"type\": \"invoke\", \"f\": \"write\", \"value\": 3}
+#[command(after_help = "Registers:     {\"process\": 0, \"type\": \"invoke\", \"f\": \"write\", \"value\": 3}
                {\"process\": 0, \"type\": \"ok\", \"f\": \"write\", \"value\": 3}
-               `f` is read, write or cas, whose value is [from, to]; of several registers each value is [key, value]
+               `f` is read, write or cas (with value [from, to]); with several registers, each value is [key, value]
 Transactions:  {\"process\": 1, \"type\": \"invoke\", \"f\": \"txn\", \"value\": [[\"append\", \"x\", 1], [\"r\", \"y\", null]]}
                {\"process\": 1, \"type\": \"ok\", \"f\": \"txn\", \"value\": [[\"append\", \"x\", 1], [\"r\", \"y\", [4]]]}
-               steps are r, append (to a list) and w
-A call ends with ok, with fail (it has not happened), or with info (nobody knows).
+               operations are r, append (to a list) and w
+A call completes with ok, fail (it did not take effect), or info (the outcome is unknown).
 
-Levels, the strongest first: linearizable (or strict-serializable), sessions, serializable, snapshot-isolation,
-read-committed. Exit code 1 when the history does not keep to the one that is asked for.")]
+Levels, strongest first: linearizable (or strict-serializable), sessions, serializable, snapshot-isolation,
+read-committed. Exits with code 1 if the history violates the expected level.")]
 pub struct Arguments {
-    /// The history
+    /// The history file
     pub file: PathBuf,
-    /// What it has to keep to
+    /// The consistency level that the history must satisfy
     #[arg(long, value_name = "LEVEL", default_value = "linearizable")]
     pub expect: String,
 }
@@ -34,11 +33,11 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         .arg(&arguments.file)
         .arg(&arguments.expect)
         .status()
-        .map_err(XtaskError::io("start the judge"))?;
+        .map_err(XtaskError::io("start the checker"))?;
     match status.code() {
         Some(0) => Ok(Verdict::Passed),
         Some(1) => Ok(Verdict::Failed),
-        // It has said why.
-        _ => Err(XtaskError::Usage("the history was not judged".into())),
+        // The checker has already printed the reason.
+        _ => Err(XtaskError::Usage("the history could not be checked".into())),
     }
 }

@@ -1,45 +1,45 @@
-//! Programs and libraries of others, from PyPI, npm and conda-forge, that tests, benchmarks and lint use:
-//! each in one version, in an environment of its own under `target/clients`, installed when it is first asked for.
+//! Third-party programs and libraries from PyPI, npm and conda-forge, used by tests, benchmarks and lint. Each is
+//! pinned to one version and installed on first use, in its own environment under `target/clients`.
 
 use crate::{Output, XtaskError, cargo};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Where a package comes from, and what of it is used.
+/// The registry of a package, and the kind of artifact that it provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Source {
-    /// PyPI; a program of the client's name, in the environment's `bin`.
+    /// A program from PyPI, named after the client, in the environment's `bin`.
     PythonProgram,
-    /// PyPI; a library for the Python of the environment, whose folder is told.
+    /// A library from PyPI. Its location is the virtual environment's directory.
     PythonLibrary,
-    /// npm; a library in `node_modules` of the environment, whose folder is told.
+    /// A library from npm. Its location is the directory that contains `node_modules`.
     NodeLibrary,
-    /// conda-forge, through micromamba; a program in the environment's `bin`.
+    /// A program from conda-forge, installed by micromamba in the environment's `bin`.
     CondaProgram,
 }
 
-/// A client from a package index.
+/// A client from a package registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client {
-    /// Its name: of a program, as it is started.
+    /// The client's name. For a program, the name of its executable.
     pub program: &'static str,
-    /// Where it comes from.
+    /// The registry and kind of artifact.
     pub source: Source,
-    /// The package that has it.
+    /// The package that provides the client.
     pub package: &'static str,
-    /// The version that is installed, and no other.
+    /// The pinned version.
     pub version: &'static str,
-    /// Further packages beside it, each with its version.
+    /// Additional packages to install, each with its version.
     pub with: &'static [&'static str],
-    /// The variable that tells tests where it is.
+    /// The environment variable that passes the client's location to tests.
     pub variable: &'static str,
-    /// What needs it.
+    /// The tests or benchmarks that need the client.
     pub needed_for: &'static str,
 }
 
-/// A link checker: a client that reads everything that a site serves.
+/// A link checker, used as a client that fetches everything a site serves.
 pub const LYCHEE: Client = Client {
     program: "lychee",
     source: Source::PythonProgram,
@@ -47,10 +47,10 @@ pub const LYCHEE: Client = Client {
     version: "0.24.2",
     with: &[],
     variable: "HOLDFAST_LYCHEE",
-    needed_for: "the model web, checked by a link checker that we did not write",
+    needed_for: "checking the model web with a third-party link checker",
 };
 
-/// A link checker that crawls.
+/// A crawling link checker.
 pub const LINKCHECKER: Client = Client {
     program: "linkchecker",
     source: Source::PythonProgram,
@@ -58,10 +58,10 @@ pub const LINKCHECKER: Client = Client {
     version: "10.6.0",
     with: &[],
     variable: "HOLDFAST_LINKCHECKER",
-    needed_for: "the benchmark of link checkers, as a rival that crawls",
+    needed_for: "the link checker benchmark, as a crawling baseline",
 };
 
-/// A client of whatever has an OpenAPI document.
+/// A client that tests any API with an OpenAPI document.
 pub const SCHEMATHESIS: Client = Client {
     program: "schemathesis",
     source: Source::PythonProgram,
@@ -69,10 +69,10 @@ pub const SCHEMATHESIS: Client = Client {
     version: "4.32.5",
     with: &[],
     variable: "HOLDFAST_SCHEMATHESIS",
-    needed_for: "the engine's API, asked by a client that reads its OpenAPI document",
+    needed_for: "testing the engine's API against its OpenAPI document",
 };
 
-/// A BitTorrent client's library: the DHT that most of the network runs.
+/// A BitTorrent library, whose DHT implementation most of the network runs.
 pub const LIBTORRENT: Client = Client {
     program: "libtorrent",
     source: Source::PythonLibrary,
@@ -80,7 +80,7 @@ pub const LIBTORRENT: Client = Client {
     version: "2.1.1",
     with: &[],
     variable: "HOLDFAST_LIBTORRENT",
-    needed_for: "a network of the DHT with nodes of libtorrent's",
+    needed_for: "a DHT network with libtorrent nodes",
 };
 
 /// A crawler in Python, and gRPC for the frontier.
@@ -91,7 +91,7 @@ pub const SCRAPY: Client = Client {
     version: "2.19.0",
     with: &["grpcio==1.76.0"],
     variable: "HOLDFAST_SCRAPY",
-    needed_for: "the benchmark of the crawler",
+    needed_for: "the crawler benchmark",
 };
 
 /// Data frames in Python.
@@ -102,7 +102,7 @@ pub const POLARS: Client = Client {
     version: "2.2.0",
     with: &["numpy==2.4.6"],
     variable: "HOLDFAST_POLARS",
-    needed_for: "the benchmark of experiments",
+    needed_for: "the experiments benchmark",
 };
 
 /// A DHT in JavaScript.
@@ -113,17 +113,17 @@ pub const BITTORRENT_DHT: Client = Client {
     version: "11.0.12",
     with: &[],
     variable: "HOLDFAST_BITTORRENT_DHT",
-    needed_for: "a network of the DHT with nodes of bittorrent-dht's",
+    needed_for: "a DHT network with bittorrent-dht nodes",
 };
 
-/// The clients that packages of the workspace declare for their tests, each in `[package.metadata.clients.<name>]` of its
-/// manifest, with the fields of a [`Client`].
+/// Returns the clients that workspace packages declare for their tests. Each is a `[package.metadata.clients.<name>]`
+/// table in a manifest, with the fields of a [`Client`].
 pub fn declared(root: &Path) -> Result<Vec<Client>, XtaskError> {
     let mut clients = Vec::new();
     for package in &cargo::members(root)? {
         let declared = package.metadata["clients"].as_object();
         for (program, client) in declared.into_iter().flatten() {
-            // Each is read once.
+            // Each field is read only once, so leaking it is harmless.
             let text = |field: &str| -> &'static str {
                 client[field].as_str().unwrap_or_default().to_owned().leak()
             };
@@ -186,7 +186,7 @@ fn installed(home: &Path, client: &Client) -> Option<PathBuf> {
     (packages == client.with.join(" ") && location.exists()).then_some(location)
 }
 
-/// The commands that install `client` in `home`.
+/// Returns the commands that install `client` in `home`.
 fn installers(home: &Path, client: &Client) -> Vec<Command> {
     let Client {
         package,
@@ -200,7 +200,7 @@ fn installers(home: &Path, client: &Client) -> Vec<Command> {
             venv.args(["-m", "venv"]).arg(home);
             let mut pip = Command::new(home.join("bin/python3"));
             pip.args(["-m", "pip", "install", "--disable-pip-version-check"]);
-            // Python compiles the few modules that a test imports.
+            // Skip precompilation: Python compiles the few modules that a test imports on demand.
             pip.args(["--no-compile", "--retries", "1", "--timeout", "20"]);
             pip.arg(format!("{package}=={version}")).args(with);
             vec![venv, pip]

@@ -1,4 +1,5 @@
-//! Several workers at a time: jobs as they are asked for, a process for each processor, records as they come.
+//! Runs jobs on parallel workers: jobs are taken on demand, one process per CPU, and records are delivered as they
+//! arrive.
 
 use crate::XtaskError;
 use crate::worker::{Job, Worker};
@@ -6,8 +7,9 @@ use holdfast_record::SeedRecord;
 use std::sync::Mutex;
 use std::sync::mpsc::channel;
 
-/// Runs all jobs, `parallel` at a time, and hands over each record with its job's place in `jobs`, which are taken when a
-/// worker is free. Records of one job come in its order, those of different jobs mixed. The first error ends everything.
+/// Runs all jobs, `parallel` at a time, and passes each record to `each` with the index of its job. A job is taken from
+/// `jobs` when a worker is free. Records of one job arrive in order; those of different jobs are interleaved. The first
+/// error stops the run.
 pub fn run(
     worker: &Worker,
     jobs: impl IntoIterator<Item = Job, IntoIter: Send>,
@@ -25,7 +27,7 @@ pub fn run(
             let sender = sender.clone();
             scope.spawn(move || {
                 while let Some((place, job)) = next() {
-                    // The receiver goes away after an error: then nobody wants to know any more.
+                    // The receiver is dropped after an error, and later records are then discarded.
                     let done = worker.run(&job, |record| {
                         let _ = sender.send(Ok((place, record)));
                     });
@@ -49,7 +51,7 @@ pub fn run(
     })
 }
 
-/// Does `work` for all items, `parallel` at a time, and returns the results in their order.
+/// Applies `work` to all items, `parallel` at a time, and returns the results in input order.
 pub fn map<I: Sync, T: Send>(
     items: &[I],
     parallel: usize,

@@ -1,4 +1,4 @@
-//! `cargo xtask explore`: a page on which a person plays a simulated run, goes back in it, and breaks things.
+//! `cargo xtask explore`: a web page for stepping through a simulated run, rewinding it and injecting faults.
 
 use crate::simulate::known;
 use crate::worker::Worker;
@@ -7,35 +7,35 @@ use holdfast_record::Lane;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Where plans are saved, relative to the workspace's root.
+/// The directory for saved plans, relative to the workspace root.
 const FOLDER: &str = "reports/runs/explored";
 
-/// Play a simulated cluster in the browser: step, pause, go back, cut lines, kill nodes, and save it as a plan
+/// Explore a simulated cluster in the browser: step, pause, rewind, cut links, kill nodes, and save the result as a
+/// plan
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-Examples:
-  cargo xtask explore raft-kv                                three nodes, and nothing has happened to them yet
-  cargo xtask explore raft-kv --seed 42                      what that seed does to them
+#[command(after_help = "Examples:
+  cargo xtask explore raft-kv                                three nodes, no faults yet
+  cargo xtask explore raft-kv --seed 42                      start with the faults of seed 42
   cargo xtask explore --replay scenarios/regressions/keep-torn-tail.json --mutant keep-torn-tail
 
-Stop it with Ctrl+C. Saved plans are in reports/runs/explored; `cargo xtask simulate --replay FILE` plays them.")]
+Press Ctrl+C to stop. Plans are saved in reports/runs/explored; replay one with `cargo xtask simulate --replay FILE`.")]
 pub struct Arguments {
     /// The scenario
     #[arg(default_value = "raft-kv")]
     pub scenario: String,
-    /// Where to run: `fast` or `full`
+    /// The lane: `fast` or `full`
     #[arg(long, default_value = "fast")]
     pub lane: Lane,
-    /// Begin with what this seed draws
+    /// Start with the plan that this seed generates
     #[arg(long, value_name = "S", conflicts_with = "replay")]
     pub seed: Option<u64>,
-    /// Begin with a saved plan
+    /// Start with a saved plan
     #[arg(long, value_name = "FILE")]
     pub replay: Option<PathBuf>,
-    /// Plant a bug of the zoo (see `cargo xtask bugs`)
+    /// Enable a planted bug (see `cargo xtask bugs`)
     #[arg(long, value_name = "NAME")]
     pub mutant: Option<String>,
-    /// The port on this machine; 0 takes a free one
+    /// The local port; 0 picks a free one
     #[arg(long, default_value_t = 7700)]
     pub port: u16,
 }
@@ -61,10 +61,10 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         command.args(["--mutant", mutant]);
     }
     let status = command.current_dir(root).status();
-    let status = status.map_err(XtaskError::io("start the page"))?;
+    let status = status.map_err(XtaskError::io("start the explorer"))?;
     match status.success() {
         true => Ok(Verdict::Passed),
-        // It has said why.
-        false => Err(XtaskError::Usage("nothing can be explored".into())),
+        // The explorer has already printed the reason.
+        false => Err(XtaskError::Usage("the explorer exited with an error".into())),
     }
 }

@@ -1,9 +1,9 @@
-//! The development commands of the workspace: `cargo xtask --help` lists them.
+//! The workspace's development commands. `cargo xtask --help` lists them.
 //!
-//! The tools link the reports and know the engine only as binaries that they build and run: editing a protocol rebuilds
-//! the worker, never this. Nothing here is shipped. The types that matter are [`worker::Worker`], which turns
-//! processes into records and survives their deaths, and [`lint::Finding`], which says what is wrong, where, and what
-//! to do instead.
+//! This crate links the reports library, and uses the engine only through binaries that it builds and runs, so editing
+//! a protocol rebuilds the worker but not xtask. Nothing here is shipped. The main types are [`worker::Worker`], which
+//! collects records from worker processes and handles their crashes, and [`lint::Finding`], which describes a problem,
+//! its location and its fix.
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -32,17 +32,17 @@ pub mod worker;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What a command came to, if it could do its work at all.
+/// The result of a command that ran to completion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All is well.
+    /// No problems were found.
     Passed,
-    /// It found what it looks for: a broken property, a failing test, a finding.
+    /// A problem was found: a violated property, a failing test or a lint finding.
     Failed,
 }
 
 impl Verdict {
-    /// The verdict over something that has passed or not.
+    /// Converts a pass/fail flag to a verdict.
     pub fn of(passed: bool) -> Self {
         if passed {
             Verdict::Passed
@@ -52,50 +52,50 @@ impl Verdict {
     }
 }
 
-/// Why a command could not do its work.
+/// An error that prevented a command from completing.
 #[derive(Debug, thiserror::Error)]
 pub enum XtaskError {
-    /// What was asked for makes no sense; says what would.
+    /// The arguments are invalid. The message explains what is expected.
     #[error("{0}")]
     Usage(String),
-    /// A process could not be started, or a file not be read or written.
+    /// A process could not be started, or a file could not be read or written.
     #[error("cannot {what}: {source}")]
     Io {
-        /// What was being done, e.g. `write reports/runs/x/summary.json`.
+        /// The operation that failed, e.g. `write reports/runs/x/summary.json`.
         what: String,
-        /// Why not.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// Cargo did not build what is needed; it has said why.
+    /// A build failed. Cargo has already printed the reason.
     #[error("cargo could not build {0}")]
     Build(String),
-    /// The worker did not keep to the protocol of `holdfast_record::worker`, or gave up.
+    /// The worker violated the protocol of `holdfast_record::worker`, or exited with an error.
     #[error("the worker `{command}` {problem}")]
     Worker {
-        /// Its command line.
+        /// The worker's command line.
         command: String,
-        /// What was wrong, with its last words.
+        /// The problem, with the worker's last lines of standard error.
         problem: String,
     },
     /// `cargo metadata` failed.
     #[error("{0}")]
     Metadata(#[from] cargo_metadata::Error),
-    /// A report could not be made.
+    /// A report could not be generated.
     #[error("{0}")]
     Report(#[from] holdfast_reports::ReportError),
 }
 
 impl XtaskError {
-    /// Wraps an I/O error with what was being done.
+    /// Wraps an I/O error with the operation that failed.
     pub fn io(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> XtaskError {
         let what = what.into();
         move |source| XtaskError::Io { what, source }
     }
 }
 
-/// The root of the workspace that contains the current directory.
+/// Returns the root of the workspace that contains the current directory.
 pub fn workspace_root() -> Result<PathBuf, XtaskError> {
-    let here = std::env::current_dir().map_err(XtaskError::io("tell the current directory"))?;
+    let here = std::env::current_dir().map_err(XtaskError::io("determine the current directory"))?;
     here.ancestors()
         .find(|dir| dir.join("xtask/Cargo.toml").is_file() && dir.join("engine").is_dir())
         .map(PathBuf::from)
@@ -129,22 +129,22 @@ fn parse_json<T: serde::de::DeserializeOwned>(path: &Path, text: &str) -> Result
         .map_err(|error| XtaskError::Usage(format!("{}: {error}", path.display())))
 }
 
-/// How a command tells what it found.
+/// The output format of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Tables for a person, progress on standard error.
+    /// Human-readable tables, with progress on standard error.
     Text,
     /// One JSON document on standard output and nothing else.
     Json,
 }
 
 impl Output {
-    /// The output that a `--json` switch asks for.
+    /// Returns the format that the `--json` flag selects.
     pub fn of(json: bool) -> Self {
         if json { Output::Json } else { Output::Text }
     }
 
-    /// A progress bar over `length` steps, on standard error; invisible unless a person watches a terminal.
+    /// Returns a progress bar of `length` steps on standard error. It is drawn only for text output to a terminal.
     pub fn bar(self, length: u64, what: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
         let target = match self {
@@ -160,7 +160,8 @@ impl Output {
             .with_prefix(what.to_string())
     }
 
-    /// A bar that fills up until a moment comes, with the number of steps done beside it; drawn as [`Output::bar`] is.
+    /// Returns a bar that fills up until a deadline and shows the number of completed steps. It is drawn like
+    /// [`Output::bar`].
     pub fn countdown(self, until: std::time::Instant, what: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressState, ProgressStyle};
         let began = std::time::Instant::now();
@@ -185,8 +186,8 @@ impl Output {
         bar
     }
 
-    /// Says what is being done and for how long already, on standard error, where nobody can tell how long it will take;
-    /// invisible unless a person watches a terminal. Gone when the bar is dropped or finished.
+    /// Returns a spinner on standard error that shows the task and elapsed time, for work of unknown duration. It is
+    /// drawn only for text output to a terminal, and cleared when dropped or finished.
     pub fn spinner(self, what: &str) -> indicatif::ProgressBar {
         use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
         let target = match self {
@@ -203,7 +204,7 @@ impl Output {
         bar
     }
 
-    /// Prints a line for a person, on standard error.
+    /// Prints a status line to standard error, unless the output is JSON.
     pub fn note(self, line: &str) {
         if self == Output::Text {
             eprintln!("{line}");
@@ -211,7 +212,7 @@ impl Output {
     }
 }
 
-/// What `--json` prints.
+/// Serializes a document for `--json`.
 pub fn json<T: serde::Serialize>(document: &T) -> String {
     serde_json::to_string_pretty(document).expect("documents have texts for keys")
 }

@@ -11,10 +11,10 @@ use xtask::{
 #[command(
     name = "cargo xtask",
     bin_name = "cargo xtask",
-    about = "The tools of the Holdfast workspace"
+    about = "Development tools for the Holdfast workspace"
 )]
 #[command(
-    after_help = "Exit codes: 0 all is well; 1 something was found; 2 the tool itself failed."
+    after_help = "Exit codes: 0 success; 1 a problem was found; 2 the tool itself failed."
 )]
 struct Arguments {
     #[command(subcommand)]

@@ -1,4 +1,4 @@
-//! Programs that tests need beside cargo's crates: found, installed where that is possible, or missed aloud.
+//! System programs that tests need: locates them, installs them where possible, and reports those that are missing.
 
 use crate::{Output, XtaskError};
 use rustix::process::geteuid;
@@ -7,15 +7,15 @@ use std::process::{Command, Stdio};
 /// A program that some tests start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tool {
-    /// Its name in the search path, or the whole path of one of its files.
+    /// The program's name in `PATH`, or the absolute path of one of its files.
     pub program: &'static str,
-    /// The Debian package that has it.
+    /// The Debian package that provides the program.
     pub package: &'static str,
-    /// Which tests need it.
+    /// The tests that need the program.
     pub needed_for: &'static str,
 }
 
-/// Every such program.
+/// All system programs that tests use.
 pub const TOOLS: [Tool; 12] = [
     Tool {
         program: "ip",
@@ -25,32 +25,32 @@ pub const TOOLS: [Tool; 12] = [
     Tool {
         program: "curl",
         package: "curl",
-        needed_for: "the engine's HTTP, asked by a client that we did not write",
+        needed_for: "testing the engine's HTTP API with a third-party client",
     },
     Tool {
         program: "chromium",
         package: "chromium",
-        needed_for: "the console, used in a browser",
+        needed_for: "testing the console in a browser",
     },
     Tool {
         program: "hledger",
         package: "hledger",
-        needed_for: "exports of the ledger, checked by hledger",
+        needed_for: "checking ledger exports with hledger",
     },
     Tool {
         program: "qpdf",
         package: "qpdf",
-        needed_for: "the structure of invoices in PDF",
+        needed_for: "checking the structure of PDF invoices",
     },
     Tool {
         program: "pdfdetach",
         package: "poppler-utils",
-        needed_for: "the text and the attachment of invoices in PDF",
+        needed_for: "checking the text and attachment of PDF invoices",
     },
     Tool {
         program: "zbarimg",
         package: "zbar-tools",
-        needed_for: "the QR code of invoices in PDF",
+        needed_for: "checking the QR code of PDF invoices",
     },
     Tool {
         program: "javac",
@@ -60,33 +60,33 @@ pub const TOOLS: [Tool; 12] = [
     Tool {
         program: "/usr/share/maven-repo/org/apache/lucene/lucene-core/8.x/lucene-core-8.x.jar",
         package: "liblucene8-java",
-        needed_for: "queries and scores, compared with Lucene's",
+        needed_for: "comparing queries and scores with Lucene",
     },
     Tool {
         program: "psql",
         package: "postgresql-client",
-        needed_for: "the column store, used by PostgreSQL's own client",
+        needed_for: "testing the column store with PostgreSQL's client",
     },
     Tool {
         program: "/usr/share/java/postgresql.jar",
         package: "libpostgresql-jdbc-java",
-        needed_for: "the column store, used through JDBC",
+        needed_for: "testing the column store through JDBC",
     },
     Tool {
         program: "/usr/bin/etcdctl",
         package: "etcd-client",
-        needed_for: "the key-value store, used by etcdctl 3.4",
+        needed_for: "testing the key-value store with etcdctl 3.4",
     },
 ];
 
-/// The text that the benchmark of search indexes.
+/// The corpus that the search benchmark indexes.
 pub const WORDNET: Tool = Tool {
     program: "/usr/share/wordnet/data.noun",
     package: "wordnet-base",
-    needed_for: "the benchmark of search",
+    needed_for: "the search benchmark",
 };
 
-/// Installs the missing `tools` if this is root on a system with apt. Returns those that are still missing.
+/// Installs the missing `tools` when running as root on a system with apt. Returns those that are still missing.
 pub fn provide(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> {
     if geteuid().is_root() {
         install(tools, output)
@@ -95,7 +95,7 @@ pub fn provide(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> 
     }
 }
 
-/// Works like [`provide`], and uses passwordless sudo for other users than root.
+/// Works like [`provide`], but uses passwordless sudo when not running as root.
 pub(crate) fn install(tools: &[Tool], output: Output) -> Result<Vec<Tool>, XtaskError> {
     let missing = missing(tools);
     if missing.is_empty() || !is_there("apt-get") {
@@ -103,7 +103,8 @@ pub(crate) fn install(tools: &[Tool], output: Output) -> Result<Vec<Tool>, Xtask
     }
     let packages: Vec<&str> = missing.iter().map(|tool| tool.package).collect();
     output.note(&format!("installing {}", packages.join(", ")));
-    // The lists may be there and fresh: updating them takes longest. Failing twice is an answer, too.
+    // Updating the package lists is slow and often unnecessary, so try without it first. A second failure leaves the
+    // tools missing.
     if !apt_get(&["install", "--yes", "--no-install-recommends"], &packages)? {
         apt_get(&["update"], &[])?;
         apt_get(&["install", "--yes", "--no-install-recommends"], &packages)?;
@@ -117,7 +118,7 @@ pub(crate) fn missing(tools: &[Tool]) -> Vec<Tool> {
     missing.copied().collect()
 }
 
-/// Whether a program is in the search path.
+/// Returns whether a program is in `PATH`.
 pub fn is_there(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|folder: std::path::PathBuf| folder.join(program).is_file())

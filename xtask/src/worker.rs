@@ -1,8 +1,8 @@
-//! Processes that run seeds, and what becomes of seeds whose process dies.
+//! Runs seeds in worker processes, and handles workers that die.
 //!
-//! The protocol is that of [`holdfast_record::worker`]. A worker that panics, aborts, is killed or says nothing for too
-//! long has found something: the seed that it was running gets a record that says so, and a new process goes on with
-//! the rest. A worker that exits with an error of its own ends the run.
+//! The protocol is defined in [`holdfast_record::worker`]. A worker that panics, aborts, is killed or times out has
+//! found a failure: the seed that it was running gets a failure record, and a new process continues with the rest. A
+//! worker that exits with its own error ends the run.
 
 use crate::XtaskError;
 use holdfast_record::worker::{MutantInfo, ScenarioInfo, Shrunk, Varied};
@@ -17,30 +17,30 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// The longest time for shrinking one failure.
+/// The time limit for shrinking one failure.
 pub const SHRINK_SECONDS: u64 = 30;
-/// How many of a worker's last lines on standard error are kept for a report.
+/// The number of trailing lines of a worker's standard error to keep for a report.
 const LAST_WORDS: usize = 30;
-/// Records that may wait between the reader of a pipe and whoever uses them.
+/// The number of records buffered between the pipe reader and the consumer.
 const RECORDS_IN_FLIGHT: usize = 256;
 /// The exit code of a Rust program whose main thread panicked.
 const PANICKED: i32 = 101;
 
-/// In which order the seeds of a range run.
+/// The order in which the seeds of a range run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// From the lowest.
+    /// Ascending.
     Up,
-    /// From the highest.
+    /// Descending.
     Down,
 }
 
-/// What to do after a seed that failed.
+/// The action to take after a seed fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterFailure {
-    /// Run the rest.
+    /// Run the remaining seeds.
     Continue,
-    /// Leave the rest.
+    /// Skip the remaining seeds.
     Stop,
 }
 
@@ -53,35 +53,35 @@ pub struct Job {
     pub lane: Lane,
     /// The seeds.
     pub seeds: Range<u64>,
-    /// In which order.
+    /// The order in which the seeds run.
     pub order: Order,
-    /// A planted bug to run with.
+    /// The planted bug to enable, if any.
     pub mutant: Option<String>,
-    /// Let only properties count that are seen from outside.
+    /// Whether to check only externally visible properties.
     pub black_box: bool,
-    /// Whether to go on after a failure.
+    /// Whether to continue after a failure.
     pub after_failure: AfterFailure,
 }
 
-/// A run that failed.
+/// A failed run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// The scenario.
     pub scenario: String,
     /// The lane.
     pub lane: Lane,
-    /// The bug that was planted.
+    /// The planted bug, if any.
     pub mutant: Option<String>,
     /// The seed or the plan of the run.
     pub source: Source,
 }
 
-/// A seed, or a fault plan as it is written.
+/// A seed or a saved fault plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     /// A seed.
     Seed(u64),
-    /// A plan's file.
+    /// The path of a plan.
     Plan(PathBuf),
 }
 
@@ -103,7 +103,7 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// A worker that may be silent for five minutes before it is taken to hang.
+    /// Creates a worker that is considered hung after five minutes without output.
     pub fn new(program: PathBuf) -> Self {
         Worker {
             program,
@@ -112,12 +112,12 @@ impl Worker {
         }
     }
 
-    /// Changes how long one seed may take, in real time.
+    /// Sets the wall-clock timeout for one seed.
     pub fn with_patience(self, patience: Duration) -> Self {
         Worker { patience, ..self }
     }
 
-    /// Tells a benchmark where the engine is.
+    /// Sets the path of the engine binary, for benchmarks.
     pub fn with_engine(self, engine: PathBuf) -> Self {
         Worker {
             engine: Some(engine),
@@ -125,12 +125,12 @@ impl Worker {
         }
     }
 
-    /// What there is to run.
+    /// Lists the scenarios.
     pub fn scenarios(&self) -> Result<Vec<ScenarioInfo>, XtaskError> {
         self.ask(&["list"])
     }
 
-    /// The planted bugs.
+    /// Lists the planted bugs.
     pub fn mutants(&self) -> Result<Vec<MutantInfo>, XtaskError> {
         self.ask(&["mutants"])
     }
@@ -140,7 +140,7 @@ impl Worker {
         self.answer(arguments, Stdio::piped())
     }
 
-    /// Works like [`Worker::ask`], and lets the user see the program's standard error.
+    /// Works like [`Worker::ask`], but passes the program's standard error through to the user.
     pub fn ask_with_progress<T: DeserializeOwned>(
         &self,
         arguments: &[&str],
@@ -168,10 +168,10 @@ impl Worker {
             return Err(broken(&command, format!("{}: {words}", output.status)));
         }
         serde_json::from_slice(&output.stdout)
-            .map_err(|e| broken(&command, format!("printed what is not its protocol: {e}")))
+            .map_err(|e| broken(&command, format!("printed invalid output: {e}")))
     }
 
-    /// Runs a job and hands over each record as it comes. In the full lane each seed has a process of its own.
+    /// Runs a job and passes each record to `each` as it arrives. In the full lane, each seed runs in its own process.
     pub fn run(&self, job: &Job, mut each: impl FnMut(SeedRecord)) -> Result<(), XtaskError> {
         let mut left = job.all();
         while !left.is_empty() {
@@ -194,8 +194,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Runs one seed, and has it write its timeline to `timeline`. The record says `no-panic` if the process died, and
-    /// then there is no timeline.
+    /// Runs one seed and writes its timeline to `timeline`. If the process dies, the record reports `no-panic` and no
+    /// timeline is written.
     pub fn run_one(&self, job: &Job, seed: u64, timeline: &Path) -> Result<SeedRecord, XtaskError> {
         let mut command = self.command(job);
         command.args(["--seed", &seed.to_string()]);
@@ -206,7 +206,7 @@ impl Worker {
         Ok(record.expect("follow answers for every seed that it takes"))
     }
 
-    /// Runs a fault plan as it is written.
+    /// Replays a saved fault plan.
     pub fn replay(
         &self,
         scenario: &str,
@@ -232,12 +232,12 @@ impl Worker {
             None if !died(status) => Err(XtaskError::Usage(
                 last_words.trim_start_matches("seeds: ").into(),
             )),
-            // Whose seed and lane it was only the plan knows, and that is the worker's to read.
+            // No record can be synthesized: the seed and lane are in the plan, which only the worker parses.
             None => Err(broken(&command, format!("died, {status}:\n{last_words}"))),
         }
     }
 
-    /// Finds a small plan that fails in the same way. `None` if this run cannot be made smaller.
+    /// Finds a small plan that fails in the same way. Returns `None` if the run cannot be shrunk.
     pub fn shrink(&self, cause: &Cause, seconds: u64) -> Option<Shrunk> {
         let (lane, seconds) = (cause.lane.to_string(), seconds.to_string());
         let source = match &cause.source {
@@ -271,7 +271,7 @@ impl Worker {
         self.ask(&arguments)
     }
 
-    /// Whether a plan passes when no bug is planted.
+    /// Returns whether a plan passes without a planted bug.
     pub fn passes(&self, scenario: &str, plan: &str) -> Result<bool, XtaskError> {
         let file = temporary(plan.as_bytes())?;
         let record: SeedRecord =
@@ -303,8 +303,8 @@ impl Worker {
         }
     }
 
-    /// Takes up to `expected` seeds off `left`, in order, as the process answers for them; answers itself for the one
-    /// that a process dies of. Returns whether the last one failed.
+    /// Removes up to `expected` seeds from `left`, in order, as the process reports them. Synthesizes a record for a
+    /// seed that kills the process. Returns whether the last seed failed.
     fn follow(
         &self,
         command: &mut Command,
@@ -323,7 +323,7 @@ impl Worker {
                     return Ok(true);
                 }
                 if !hung && !died(status) {
-                    let problem = format!("ended before seed {}, {status}:\n{last_words}", left[0]);
+                    let problem = format!("exited before seed {}, {status}:\n{last_words}", left[0]);
                     return Err(broken(command, problem));
                 }
                 let seed = left.pop_front().expect("not all seeds are answered for");
@@ -334,7 +334,7 @@ impl Worker {
             let seed = left.pop_front().expect("not all seeds are answered for");
             if record.seed != seed || record.lane != job.lane {
                 let problem = format!(
-                    "answered for {} seed {} when it was {} seed {seed}'s turn",
+                    "reported {} seed {}, but {} seed {seed} was expected",
                     record.lane, record.seed, job.lane
                 );
                 return Err(broken(command, problem));
@@ -356,7 +356,7 @@ impl Worker {
     }
 }
 
-/// A file with these bytes, gone when dropped.
+/// Creates a temporary file with these bytes. It is deleted on drop.
 fn temporary(bytes: &[u8]) -> Result<tempfile::NamedTempFile, XtaskError> {
     let file =
         tempfile::NamedTempFile::new().and_then(|file| std::fs::write(&file, bytes).map(|()| file));
@@ -367,7 +367,7 @@ fn parse(command: &Command, line: &str) -> Result<SeedRecord, XtaskError> {
     serde_json::from_str(line).map_err(|e| {
         broken(
             command,
-            format!("printed what is not a record: {e}: {line}"),
+            format!("printed an invalid record: {e}: {line}"),
         )
     })
 }
@@ -381,17 +381,17 @@ fn broken(command: &Command, problem: String) -> XtaskError {
     }
 }
 
-/// Whether a process was ended by a panic or a signal, not by itself.
+/// Returns whether a process was terminated by a panic or a signal.
 fn died(status: ExitStatus) -> bool {
     status.code().is_none_or(|code| code == PANICKED)
 }
 
-/// The record of a seed whose process died.
+/// Builds the failure record for a seed whose process died.
 fn obituary(job: &Job, seed: u64, hung: bool, status: ExitStatus, last_words: &str) -> SeedRecord {
     let (property, how) = if hung {
         (
             "terminates",
-            "the worker said nothing for too long".to_string(),
+            "the worker timed out without output".to_string(),
         )
     } else {
         ("no-panic", format!("the worker died, {status}"))
@@ -419,7 +419,7 @@ fn obituary(job: &Job, seed: u64, hung: bool, status: ExitStatus, last_words: &s
     }
 }
 
-/// A running worker: its lines come over a channel, so that waiting for one can end. Killed when dropped.
+/// A running worker, killed on drop. Its output lines arrive over a channel, so that reads can time out.
 struct Process {
     child: Child,
     lines: Receiver<String>,
@@ -454,14 +454,14 @@ impl Process {
         })
     }
 
-    /// The next line; `None` when there will be none, because the process ended or because it hung and was killed.
+    /// Returns the next line, or `None` if the process exited or was killed after a timeout.
     fn record(&mut self, patience: Duration) -> Option<String> {
         match self.lines.recv_timeout(patience) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
             Err(RecvTimeoutError::Timeout) => {
                 self.hung = true;
-                // It may have ended by itself just now; either way it is waited for.
+                // The process may have just exited; it is reaped either way.
                 let _ = self.child.kill();
                 None
             }
@@ -477,7 +477,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Both fail only if it has ended, which is what they are for.
+        // Both calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -30,7 +30,7 @@ impl std::str::FromStr for Lane {
         match name {
             "fast" => Ok(Lane::Fast),
             "full" => Ok(Lane::Full),
-            other => Err(format!("no lane `{other}`: there are `fast` and `full`")),
+            other => Err(format!("unknown lane `{other}`: expected `fast` or `full`")),
         }
     }
 }

@@ -8,7 +8,7 @@ pub fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
             .map(|pair| order([pair[0], pair[1]]))
             .collect();
         String::from_utf16(&units)
-            .map_err(|_| "it begins as UTF-16 and does not go on so".to_owned())
+            .map_err(|_| "invalid UTF-16 after the byte order mark".to_owned())
     };
     match &bytes[..] {
         [0xff, 0xfe, ..] => return wide(u16::from_le_bytes),
@@ -19,6 +19,6 @@ pub fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|error| {
         let good = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
-        format!("line {line}: not UTF-8")
+        format!("line {line}: invalid UTF-8")
     })
 }

@@ -14,7 +14,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     };
     match compare(before, after) {
-        Ok(table) if table.is_empty() => eprintln!("the runs have no seed in common"),
+        Ok(table) if table.is_empty() => eprintln!("the runs have no seeds in common"),
         Ok(table) => {
             print!("{table}");
             return ExitCode::SUCCESS;

@@ -1,4 +1,4 @@
-//! Link checkers side by side.
+//! The benchmark that compares link checkers.
 
 use crate::worker::Worker;
 use crate::{Output, Verdict, XtaskError, clients, tools};
@@ -6,7 +6,7 @@ use holdfast_record::worker::CheckerRow;
 use holdfast_reports::table::{Align, Table, wrapped};
 use std::path::{Path, PathBuf};
 
-/// Gives the benchmark the checkers that there are, and prints what came of it.
+/// Runs the benchmark with the available checkers and prints the results.
 pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
     let mut programs = super::build(root, &["benches", "engine"], output)?;
     let mut take = |name: &str| programs.remove(name).expect("the build checks");
@@ -18,13 +18,13 @@ pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
             arguments.push(program.to_string_lossy().into_owned());
         }
         None => output.note(&format!(
-            "SKIPPED: {name} is not here, and cannot be installed"
+            "SKIPPED: {name} was not found and cannot be installed"
         )),
     };
     give("engine", Some(take("engine")));
     give("lychee", clients::ensure(root, &clients::LYCHEE, output)?);
     give("linkchecker", linkchecker(root, output)?);
-    output.note("measuring links; leave the machine alone meanwhile");
+    output.note("measuring links; keep the machine otherwise idle");
     let spinner = output.spinner("measuring links");
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let rows: Vec<CheckerRow> = worker.ask(&arguments)?;
@@ -36,8 +36,8 @@ pub fn run(root: &Path, output: Output) -> Result<Verdict, XtaskError> {
     Ok(Verdict::Passed)
 }
 
-/// The system's own where there is one: started by root it becomes nobody, who cannot read an environment of ours
-/// everywhere.
+/// Locates linkchecker, preferring the system package. When started as root it switches to the user `nobody`, which may
+/// be unable to read our virtual environment.
 fn linkchecker(root: &Path, output: Output) -> Result<Option<PathBuf>, XtaskError> {
     let tool = tools::Tool {
         program: "linkchecker",
@@ -50,7 +50,7 @@ fn linkchecker(root: &Path, output: Output) -> Result<Option<PathBuf>, XtaskErro
     clients::ensure(root, &clients::LINKCHECKER, output)
 }
 
-/// The checkers as a table, with what they missed below.
+/// Formats the results as a table, followed by the faults that each checker missed.
 pub fn table(rows: &[CheckerRow]) -> String {
     use Align::{Left, Right};
     let mut table = Table::new(&[
@@ -63,7 +63,7 @@ pub fn table(rows: &[CheckerRow]) -> String {
         ("twice", Right),
         ("forbidden", Right),
         ("faults found", Right),
-        ("false alarms", Right),
+        ("false positives", Right),
     ]);
     for row in rows.iter().filter(|row| row.skipped.is_none()) {
         table.row(vec![
@@ -93,7 +93,7 @@ pub fn table(rows: &[CheckerRow]) -> String {
                 list(format!("{}:", row.name), words);
                 list(format!("{} missed:", row.name), row.missed.clone());
                 list(
-                    format!("{} false alarms:", row.name),
+                    format!("{} false positives:", row.name),
                     row.false_alarms.clone(),
                 );
             }

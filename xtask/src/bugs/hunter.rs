@@ -29,7 +29,7 @@ impl<'a> Hunter<'a> {
         let records = self.records(&job(bug, 0..self.arguments.seeds))?;
         let found = failure(&records);
         let mut found_from_outside = None;
-        // A seed that breaks no property breaks none that is seen from outside.
+        // Earlier seeds violated no property, so they cannot violate a black-box one.
         if let Some(found) = found.as_ref().filter(|_| !self.arguments.no_outside) {
             let job = Job {
                 black_box: true,
@@ -107,7 +107,7 @@ fn job(bug: &MutantInfo, seeds: Range<u64>) -> Job {
     }
 }
 
-/// The failure that ended a job.
+/// Returns the failure that ended a job, if any.
 fn failure(records: &[SeedRecord]) -> Option<Found> {
     let last = records.last()?;
     let failure = last.failure.clone()?;

@@ -4,7 +4,7 @@ use super::{Found, Hunt, Report};
 use holdfast_reports::table::{Align, Table, grouped};
 use std::fmt;
 
-/// A column's heading and alignment, and its cell for a hunt. A column without any cell is left out.
+/// A column's heading, alignment and cell function. Columns with no cells are omitted.
 type Column = (&'static str, Align, fn(&Hunt) -> Option<String>);
 
 const COLUMNS: [Column; 13] = {
@@ -23,17 +23,17 @@ const COLUMNS: [Column; 13] = {
             )
         }),
         ("seeds tried", Right, |h| Some(grouped(h.seeds_tried))),
-        ("what broke", Left, |h| Some(h.found.as_ref()?.what_broke())),
-        ("from outside", Right, |h| {
+        ("violation", Left, |h| Some(h.found.as_ref()?.what_broke())),
+        ("black-box seed", Right, |h| {
             Some(h.found_from_outside.as_ref()?.seed.to_string())
         }),
-        ("what broke", Left, |h| {
+        ("violation", Left, |h| {
             Some(h.found_from_outside.as_ref()?.what_broke())
         }),
         ("faults", Right, |h| {
             Some(h.smallest.as_ref()?.faults.1.to_string())
         }),
-        ("nodes struck", Right, |h| {
+        ("nodes hit", Right, |h| {
             Some(h.smallest.as_ref()?.struck_nodes.to_string())
         }),
         ("calls", Right, |h| {
@@ -74,11 +74,11 @@ impl fmt::Display for Report {
             match reached {
                 Some(seed) => writeln!(
                     f,
-                    "  not checked: it changes the run of seed {seed}, and no property breaks in these seeds"
+                    "  not detected: it changes the trace of seed {seed}, but no property is violated in these seeds"
                 )?,
                 None => writeln!(
                     f,
-                    "  never reached: every run is the same as without it; try more --seeds"
+                    "  never reached: every trace is the same as without the bug; try more --seeds"
                 )?,
             }
         }
@@ -93,19 +93,19 @@ impl fmt::Display for Report {
             self.found, self.planted
         )?;
         if let Some(again) = self.hunts.iter().find_map(|hunt| hunt.reproduce.as_ref()) {
-            writeln!(f, "see one: {again}")?;
+            writeln!(f, "reproduce one: {again}")?;
         }
         Ok(())
     }
 }
 
 impl Found {
-    /// The property; for a panic, what it said.
+    /// Returns the violated property, or the message of a panic.
     fn what_broke(&self) -> String {
         if self.property != "no-panic" {
             return self.property.clone();
         }
-        // Behind "the worker died" and the place of the panic comes its message.
+        // The panic message follows the "worker died" line and the panic location.
         let mut lines = self
             .message
             .lines()
@@ -115,7 +115,7 @@ impl Found {
     }
 }
 
-/// A text that is at most `longest` characters long.
+/// Truncates `text` to at most `longest` characters.
 fn cut(text: &str, longest: usize) -> String {
     if text.chars().count() <= longest {
         return text.to_string();

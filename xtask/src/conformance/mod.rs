@@ -1,13 +1,14 @@
-//! `cargo xtask conformance`: suites that need a large outside program, which they install and start on loopback.
+//! `cargo xtask conformance`: test suites that install a large third-party program and start it on loopback.
 
 mod upgrade;
 
 use crate::{Verdict, XtaskError, test};
 use std::path::Path;
 
-/// Run a suite against a large outside program or an earlier release
+/// Run a test suite against a third-party program or an earlier release
 ///
-/// A suite installs what it needs and starts it on loopback. It fails, and does not skip, if something is missing.
+/// Each suite installs what it needs and starts it on loopback. A missing prerequisite fails the suite instead of
+/// skipping it.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     #[command(subcommand)]

@@ -1,6 +1,6 @@
-//! `cargo xtask dist`: the engine as others install it, a Debian package and a tarball.
+//! `cargo xtask dist`: packages the engine as a Debian package and a tarball.
 //!
-//! What goes in lies in `engine/deploy`: the unit of systemd, a sample configuration, and what Debian wants to know.
+//! The other contents are in `engine/deploy`: the systemd unit, a sample configuration, and the Debian metadata.
 
 mod notices;
 
@@ -10,19 +10,18 @@ use crate::{Output, Verdict, XtaskError, cargo, stdout_of, tools};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The name of the packages.
+/// The package name.
 const NAME: &str = "holdfast";
 /// The file with the licences of all linked crates.
 const NOTICES: &str = "THIRD-PARTY-NOTICES";
 
-/// Build the fully optimised binary and pack it: a .deb and a tarball in target/dist
+/// Build the fully optimised binary and package it as a .deb and a tarball in target/dist
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-Both hold the engine, its systemd unit, a sample configuration and third-party licence notices.
-engine/deploy/README.md says how to install them.
-The Debian package is left out where there is no dpkg-deb.")]
+#[command(after_help = "Both contain the engine, its systemd unit, a sample configuration and third-party licence notices.
+See engine/deploy/README.md for installation instructions.
+The Debian package is skipped if dpkg-deb is not installed.")]
 pub struct Arguments {
-    /// Print one JSON document: the files
+    /// Print the file paths as JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -63,7 +62,7 @@ pub fn pack(
     output: Output,
 ) -> Result<Vec<PathBuf>, XtaskError> {
     let version = env!("CARGO_PKG_VERSION");
-    let work = tempfile::tempdir().map_err(XtaskError::io("make a temporary folder"))?;
+    let work = tempfile::tempdir().map_err(XtaskError::io("create a temporary directory"))?;
     let stripped = work.path().join("engine");
     stdout_of(Command::new("strip").arg("-o").arg(&stripped).arg(engine))?;
     std::fs::create_dir_all(out).map_err(XtaskError::io(format!("make {}", out.display())))?;
@@ -97,7 +96,7 @@ pub fn pack(
     if tools::is_there("dpkg-deb") {
         files.push(debian(root, &stripped, work.path(), out, level)?);
     } else {
-        output.note("no Debian package: dpkg-deb is missing");
+        output.note("skipping the Debian package: dpkg-deb is not installed");
     }
     Ok(files)
 }
@@ -162,7 +161,7 @@ fn debian(
     Ok(package)
 }
 
-/// The oldest C library that has every symbol of a program: the highest version that its table of symbols names.
+/// Returns the minimum glibc version that a program needs: the highest version in its symbol table.
 fn glibc(program: &[u8]) -> String {
     const PREFIX: &[u8] = b"GLIBC_2.";
     let versions = program

@@ -5,7 +5,7 @@ use cargo_metadata::{MetadataCommand, Package};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// Parts of the names of files that hold licence terms or attributions.
+/// Substrings of the names of files that hold licence terms or attributions.
 const FILE_NAMES: [&str; 6] = [
     "LICENSE",
     "LICENCE",
@@ -58,7 +58,8 @@ pub fn notices(root: &Path, package: &str) -> Result<String, XtaskError> {
     Ok(notices)
 }
 
-/// Searches subdirectories too, where bundled C libraries and fonts keep their own licences.
+/// Returns the licence texts of a package. Also searches subdirectories, where bundled C libraries and fonts keep their
+/// own licences.
 fn licence_texts(package: &Package) -> Result<BTreeSet<String>, XtaskError> {
     let directory = package.manifest_path.as_std_path().with_file_name("");
     let mut texts = BTreeSet::new();

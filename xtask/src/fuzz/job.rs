@@ -1,4 +1,4 @@
-//! A process of libFuzzer's, and what it says of itself on standard error.
+//! Runs a libFuzzer process and parses its standard error.
 
 use crate::XtaskError;
 use std::collections::VecDeque;
@@ -8,27 +8,27 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 
-/// Lines of what it says that are remembered.
+/// The number of output lines to keep.
 const REMEMBERED: usize = 60;
-/// Of a panic's lines, how many are shown.
+/// The number of lines of a panic message to show.
 const SHOWN: usize = 6;
 
-/// How far it is.
+/// The progress of a fuzzing process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// Inputs that were run.
+    /// The number of inputs executed.
     pub executed: u64,
-    /// Edges that were reached.
+    /// The number of edges covered.
     pub edges: u64,
-    /// Inputs of its corpus.
+    /// The number of inputs in the corpus.
     pub inputs: u64,
-    /// Inputs that it runs a second.
+    /// Executions per second.
     pub per_second: u64,
 }
 
 impl Status {
-    /// Takes in a line such as `#4096 NEW    cov: 70 ft: 90 corp: 7/10Kb lim: 4 exec/s: 12 rss: 30Mb`; others say
-    /// nothing of it.
+    /// Parses a line such as `#4096 NEW    cov: 70 ft: 90 corp: 7/10Kb lim: 4 exec/s: 12 rss: 30Mb`. Other lines are
+    /// ignored.
     fn read(&mut self, line: &str) {
         let Some(executed) = line.strip_prefix('#') else {
             return;
@@ -53,14 +53,14 @@ impl Status {
     }
 }
 
-/// What it has said.
+/// The parsed output of the process.
 #[derive(Debug, Default)]
 struct Said {
     status: Status,
-    /// Where it wrote an input that breaks something.
+    /// The path to which the process wrote a failing input.
     artifact: Option<PathBuf>,
     lines: VecDeque<String>,
-    /// The first lines of what it broke by.
+    /// The first lines of the panic or crash report.
     panic: Vec<String>,
     has_ended: bool,
 }
@@ -82,18 +82,18 @@ impl Said {
     }
 }
 
-/// What became of it.
+/// The result of a finished process.
 #[derive(Debug)]
 pub struct Ended {
-    /// Inputs that it has run.
+    /// The number of inputs executed.
     pub executed: u64,
-    /// The input by which something broke, as it was told to name it.
+    /// The path of the failing input, under the configured artifact prefix.
     pub artifact: Option<PathBuf>,
-    /// What it said of that.
+    /// The start of the panic or crash report.
     pub last_words: String,
 }
 
-/// A process that fuzzes.
+/// A running libFuzzer process.
 #[derive(Debug)]
 pub struct Job {
     child: Mutex<Child>,
@@ -108,7 +108,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Job {
-    /// Starts it.
+    /// Starts the process.
     pub fn start(mut command: Command) -> Result<Job, XtaskError> {
         let mut child = command
             .stdin(Stdio::null())
@@ -133,41 +133,41 @@ impl Job {
         })
     }
 
-    /// How far it is.
+    /// Returns the current progress.
     pub fn status(&self) -> Status {
         lock(&self.said).status
     }
 
-    /// Whether it says nothing any more.
+    /// Returns whether the process has closed its standard error.
     pub fn has_ended(&self) -> bool {
         lock(&self.said).has_ended
     }
 
-    /// Whether it has broken something.
+    /// Returns whether the process ended with a failing input.
     pub fn has_failed(&self) -> bool {
         let said = lock(&self.said);
         said.has_ended && said.artifact.is_some()
     }
 
-    /// Ends it. What it has found is on the disk already.
+    /// Kills the process. Its findings are already on disk.
     pub fn stop(&self) {
-        // One that is over already cannot be ended, and need not be.
+        // This fails only if the process has already exited.
         let _ = lock(&self.child).kill();
     }
 
-    /// Waits until it is over. A process that fails and has found nothing is one that could not do its work.
+    /// Waits for the process to exit. A nonzero exit code without a failing input is an error of the fuzzer itself.
     pub fn wait(self) -> Result<Ended, XtaskError> {
         let status = lock(&self.child)
             .wait()
             .map_err(XtaskError::io("wait for libFuzzer"))?;
         let _ = self.reader.join();
         let said = lock(&self.said);
-        // One that was ended has no code.
+        // A killed process has no exit code.
         if said.artifact.is_none() && status.code().is_some_and(|code| code != 0) {
             let words: Vec<&str> = said.lines.iter().map(String::as_str).collect();
             return Err(XtaskError::Worker {
                 command: "libFuzzer".to_string(),
-                problem: format!("ended with {status}:\n{}", words.join("\n")),
+                problem: format!("exited with {status}:\n{}", words.join("\n")),
             });
         }
         Ok(Ended {

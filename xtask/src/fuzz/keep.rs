@@ -1,33 +1,33 @@
-//! Which of all inputs are kept in the repository: the fewest that reach what all of them reach, and those that once
-//! broke something.
+//! Selects the inputs to keep in the repository: a minimal set with the same coverage as the whole corpus, plus all
+//! inputs that once caused a failure.
 
 use crate::XtaskError;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// How the names of inputs begin that have broken something; they are kept whatever they reach.
+/// File name prefixes of inputs that caused a failure. These are kept regardless of coverage.
 const BROKE: [&str; 4] = ["crash-", "timeout-", "oom-", "slow-unit-"];
 
-/// What is kept.
+/// Statistics of the kept inputs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Merged {
-    /// Edges that the inputs reach together.
+    /// The number of edges that the inputs cover together.
     pub edges: u64,
-    /// How many inputs.
+    /// The number of inputs.
     pub inputs: usize,
-    /// Their bytes.
+    /// The total size in bytes.
     pub bytes: u64,
 }
 
-/// Replaces what is in `kept` by the fewest inputs of `corpus` and `kept` that reach as much; with `counts` it counts,
-/// too, how often an edge is passed.
+/// Replaces the contents of `kept` with a minimal subset of `corpus` and `kept` that has the same coverage. With
+/// `counts`, edge hit counts are part of the coverage.
 pub fn merge(
     program: &Path,
     counts: bool,
     corpus: &Path,
     kept: &Path,
 ) -> Result<Merged, XtaskError> {
-    let fewest = tempfile::tempdir().map_err(XtaskError::io("make a folder for what is kept"))?;
+    let fewest = tempfile::tempdir().map_err(XtaskError::io("create a directory for the minimised corpus"))?;
     let merging = Command::new(program)
         .arg("-set_cover_merge=1")
         .arg(format!("-use_counters={}", u8::from(counts)))
@@ -39,7 +39,7 @@ pub fn merge(
     if !merging.status.success() {
         return Err(XtaskError::Worker {
             command: format!("{} -set_cover_merge=1", program.display()),
-            problem: format!("ended with {}:\n{said}", merging.status),
+            problem: format!("exited with {}:\n{said}", merging.status),
         });
     }
     replace(kept, fewest.path())?;
@@ -62,14 +62,14 @@ pub fn measure(kept: &Path, edges: u64) -> Result<Merged, XtaskError> {
     Ok(merged)
 }
 
-/// The edges that the inputs reached before some were left out, from lines such as `#71 DONE  cov: 1445 exec/s: 0`.
+/// Returns the edge coverage before minimisation, from lines such as `#71 DONE  cov: 1445 exec/s: 0`.
 fn edges(said: &str) -> u64 {
     let told = said.split("cov: ").skip(1);
     let numbers = told.filter_map(|rest| rest.split_whitespace().next()?.parse().ok());
     numbers.max().unwrap_or(0)
 }
 
-/// Makes `kept` what `fewest` is, but for what once broke something.
+/// Replaces the contents of `kept` with those of `fewest`, but keeps inputs that once caused a failure.
 fn replace(kept: &Path, fewest: &Path) -> Result<(), XtaskError> {
     let name = |file: &Path| file.file_name().unwrap_or_default().to_os_string();
     for file in files(kept)? {

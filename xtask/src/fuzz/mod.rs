@@ -1,4 +1,4 @@
-//! `cargo xtask fuzz`: what strangers send, changed again and again by what it reaches, until something breaks.
+//! `cargo xtask fuzz`: coverage-guided fuzzing of the code that handles untrusted input.
 //!
 //! The targets are functions of `holdfast-fuzz` and `holdfast-kademlia-fuzz`, linked with LLVM's libFuzzer. Inputs that reach
 //! new code stay in `target/fuzz/corpus`. `cargo xtask test` runs the inputs in `fixtures/fuzz`.
@@ -21,13 +21,12 @@ use targets::{Suite, TARGETS, Target};
 const COMPILER: Tool = Tool {
     program: "c++",
     package: "g++",
-    needed_for: "libFuzzer, which is C++",
+    needed_for: "libFuzzer, which is written in C++",
 };
 
-/// Fuzz what reads bytes of strangers, by what inputs reach; keep those that reach something new
+/// Fuzz the code that handles untrusted input, and keep the inputs that add coverage
 ///
-/// Without a name all targets are fuzzed, one after another. Needs a C++ compiler. Changes in fixtures/fuzz belong in the
-/// repository.
+/// Without a target name, fuzzes all targets in turn. Requires a C++ compiler. Commit any changes in fixtures/fuzz.
 #[derive(Debug, clap::Args)]
 #[command(after_help = format!("\
 Targets:
@@ -38,30 +37,30 @@ fails until the bug is fixed; leave it there afterwards.", targets::list()))]
 pub struct Arguments {
     /// The target; see the list below
     pub target: Option<String>,
-    /// For how long each target is fuzzed
+    /// Minutes to fuzz each target
     #[arg(long, default_value_t = 10)]
     pub minutes: u64,
-    /// How many processes fuzz a target at a time
+    /// Number of parallel processes per target
     #[arg(long, default_value_t = 1)]
     pub jobs: usize,
-    /// Print one JSON document instead of lines for a person
+    /// Print one JSON document instead of text
     #[arg(long)]
     pub json: bool,
 }
 
-/// What came of fuzzing one target.
+/// The result of fuzzing one target.
 #[derive(Debug, Serialize)]
 struct Report {
     target: &'static str,
-    /// Inputs that were run, all processes together.
+    /// The number of inputs executed by all processes.
     executions: u64,
-    /// Edges of the program that inputs have reached.
+    /// The number of edges covered.
     edges: u64,
-    /// Inputs that are kept.
+    /// The number of inputs kept.
     kept: usize,
-    /// Their bytes.
+    /// The total size of the kept inputs, in bytes.
     kept_bytes: u64,
-    /// Inputs that break something, relative to the root.
+    /// The paths of failing inputs, relative to the workspace root.
     broken_by: Vec<PathBuf>,
 }
 
@@ -70,12 +69,11 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
     let targets = chosen(arguments.target.as_deref())?;
     if arguments.jobs == 0 || arguments.minutes == 0 {
-        let problem = "nothing is fuzzed in no time, or by nobody";
+        let problem = "--minutes and --jobs must be at least 1";
         return Err(XtaskError::Usage(problem.to_string()));
     }
     if std::env::var_os("CXX").is_none() && !tools::provide(&[COMPILER], output)?.is_empty() {
-        let problem = "there is no C++ compiler (`c++`), which libFuzzer needs: install one (on Debian the \
-                       package g++), or say in CXX where it is";
+        let problem = "no C++ compiler (`c++`) found, and libFuzzer requires one: install it (g++ on Debian), or set CXX to its path";
         return Err(XtaskError::Usage(problem.to_string()));
     }
     let mut reports = Vec::new();
@@ -98,7 +96,7 @@ fn chosen(name: Option<&str>) -> Result<Vec<Target>, XtaskError> {
     let found = TARGETS.iter().find(|target| target.name == name);
     let Some(target) = found else {
         let problem = format!(
-            "there is no target `{name}`; there are\n{}",
+            "target `{name}` not found; available targets:\n{}",
             targets::list()
         );
         return Err(XtaskError::Usage(problem));
@@ -106,7 +104,7 @@ fn chosen(name: Option<&str>) -> Result<Vec<Target>, XtaskError> {
     Ok(vec![*target])
 }
 
-/// What a report says, with what is to be done.
+/// Formats a report, with next steps for each failing input.
 fn told(target: &Target, report: &Report) -> String {
     let package = target.package();
     let fixtures = target.fixtures();
@@ -119,21 +117,20 @@ fn told(target: &Target, report: &Report) -> String {
         broken_by,
     } = report;
     let mut text = format!(
-        "{target}: {executions} inputs run, {edges} edges reached, {kept} inputs of {kept_bytes} bytes kept in \
-         {fixtures}"
+        "{target}: {executions} executions, {edges} edges covered, {kept} inputs ({kept_bytes} bytes) kept in {fixtures}"
     );
     for input in broken_by {
         text += &format!(
-            "\n{target}: BROKEN by {0}\n  `cargo test --package {package}` runs it from now on; mend what it breaks, \
-             and commit it with that",
+            "\n{target}: FAILED on input {0}\n  `cargo test --package {package}` runs it from now on; fix the bug, and \
+             commit the input with the fix",
             input.display()
         );
     }
     text
 }
 
-/// What the compiler is told, so that libFuzzer sees which edges an input takes, and with what its bytes are compared.
-/// These are the flags of `cargo fuzz --sanitizer none`: nothing in them needs a nightly compiler.
+/// Returns the compiler flags that instrument edges and comparisons for libFuzzer. They match
+/// `cargo fuzz --sanitizer none` and do not need a nightly compiler.
 fn flags(target: &Target) -> Vec<&'static str> {
     let mut flags = vec![
         "-Cpasses=sancov-module",
@@ -166,10 +163,10 @@ fn wrapper(root: &Path, target: &Target) -> Result<PathBuf, XtaskError> {
     Ok(path)
 }
 
-/// Builds a target, and tells where it is.
+/// Builds a target and returns the path of its binary.
 fn build(root: &Path, target: &Target, output: Output) -> Result<PathBuf, XtaskError> {
     let binary = target.binary();
-    output.note(&format!("building {binary} with counters on its edges"));
+    output.note(&format!("building {binary} with coverage instrumentation"));
 
     let mut cargo = cargo::command(root);
     cargo
@@ -188,7 +185,7 @@ fn build(root: &Path, target: &Target, output: Output) -> Result<PathBuf, XtaskE
         .ok_or(XtaskError::Build(binary))
 }
 
-/// Fuzzes one target for the time that was asked for, or until it breaks; then keeps what it has found.
+/// Fuzzes one target for the requested time or until it fails, then saves the inputs worth keeping.
 fn fuzz(
     root: &Path,
     target: &Target,
@@ -212,10 +209,10 @@ fn fuzz(
             .args([&corpus, &kept])
             .arg(format!("-max_total_time={seconds}"))
             .arg(format!("-max_len={}", target.longest))
-            // Whatever comes is dealt with soon, in little memory.
+            // Every input must be handled quickly and with little memory.
             .args(["-timeout=10", "-rss_limit_mb=512"])
             .arg(format!("-artifact_prefix={}/", target.fixtures()))
-            // What the others find is taken in now and then.
+            // Periodically reload the inputs that the other processes found.
             .arg(format!("-reload={}", u8::from(arguments.jobs > 1)));
         if target.suite != Suite::Parsers {
             command.arg("-dict=fixtures/fuzz/kademlia/krpc.dict");
@@ -238,7 +235,7 @@ fn fuzz(
             broken_by.push(artifact);
         }
     }
-    let spinner = output.spinner(&format!("{}: keeping what is needed", target.name));
+    let spinner = output.spinner(&format!("{}: minimising the corpus", target.name));
     let merged = match target.suite {
         Suite::Dht { keeps_counts } => keep::merge(program, keeps_counts, &corpus, &kept)?,
         Suite::Parsers => keep::measure(&kept, edges.unwrap_or(0))?,
@@ -254,7 +251,7 @@ fn fuzz(
     })
 }
 
-/// Shows how far the jobs are until all have ended, and ends them all when one has found something.
+/// Shows progress until all jobs have exited, and stops them all when one finds a failure.
 fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
     let began = Instant::now();
     let bar = output.bar(span.as_secs(), target.name);
@@ -268,7 +265,7 @@ fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
         let message = progress(&jobs.iter().map(Job::status).collect::<Vec<_>>());
         bar.set_position(passed);
         bar.set_message(message.clone());
-        // Where nobody watches a bar, a line a minute.
+        // Without a visible progress bar, print one line per minute.
         if bar.is_hidden() && passed / 60 > told {
             told = passed / 60;
             output.note(&format!("{}: {told} min, {message}", target.name));
@@ -277,13 +274,13 @@ fn watch(target: &Target, jobs: &[Job], span: Duration, output: Output) {
     bar.finish_and_clear();
 }
 
-/// How far jobs are that share what they find.
+/// Formats the combined progress of jobs that share a corpus.
 fn progress(status: &[Status]) -> String {
     let most = |value: fn(&Status) -> u64| status.iter().map(value).max().unwrap_or(0);
     let executed: u64 = status.iter().map(|status| status.executed).sum();
     let speed: u64 = status.iter().map(|status| status.per_second).sum();
     format!(
-        "{executed} inputs run, {speed}/s, {} edges, {} inputs reach them",
+        "{executed} executions, {speed}/s, {} edges, {} inputs in the corpus",
         most(|status| status.edges),
         most(|status| status.inputs)
     )
@@ -299,7 +296,7 @@ mod tests {
         assert_eq!(chosen(Some("node")).unwrap(), [TARGETS[2]]);
         let error = chosen(Some("nodes")).unwrap_err().to_string();
         assert!(
-            error.contains("no target `nodes`") && error.contains("\n  codec "),
+            error.contains("target `nodes` not found") && error.contains("\n  codec "),
             "{error}"
         );
     }
@@ -330,7 +327,7 @@ mod tests {
             kept_bytes: 8,
             broken_by: Vec::new(),
         };
-        let fine = "codec: 5 inputs run, 6 edges reached, 7 inputs of 8 bytes kept in fixtures/fuzz/kademlia/codec";
+        let fine = "codec: 5 executions, 6 edges covered, 7 inputs (8 bytes) kept in fixtures/fuzz/kademlia/codec";
         assert_eq!(told(&TARGETS[0], &report), fine);
         report
             .broken_by
@@ -338,7 +335,7 @@ mod tests {
         let text = told(&TARGETS[0], &report);
         assert!(
             text.starts_with(fine)
-                && text.contains("BROKEN by fixtures/fuzz/kademlia/codec/crash-12\n")
+                && text.contains("FAILED on input fixtures/fuzz/kademlia/codec/crash-12\n")
         );
     }
 
@@ -351,6 +348,6 @@ mod tests {
             per_second: 10,
         };
         let text = progress(&[status(100, 7, 3), status(200, 6, 4)]);
-        assert_eq!(text, "300 inputs run, 20/s, 7 edges, 4 inputs reach them");
+        assert_eq!(text, "300 executions, 20/s, 7 edges, 4 inputs in the corpus");
     }
 }

@@ -1,23 +1,23 @@
 //! The table of fuzz targets.
 
-/// A function that takes any bytes.
+/// A fuzz target: a function that accepts arbitrary bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target {
     pub name: &'static str,
     pub what: &'static str,
     pub suite: Suite,
-    /// The longest input, bytes.
+    /// The maximum input length in bytes.
     pub longest: usize,
-    /// Whether libFuzzer sees what is compared with what, and tries that. It more than halves the speed of what
-    /// computes much.
+    /// Whether comparisons are traced, so that libFuzzer can try their operands. This more than halves the speed of
+    /// compute-heavy targets.
     pub sees_comparisons: bool,
 }
 
 /// The package of a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suite {
-    /// One binary for each target. A minimised corpus is kept in the repository; with `keeps_counts`, it includes inputs that
-    /// only pass an edge more often than others.
+    /// One binary per target. A minimised corpus is kept in the repository; with `keeps_counts`, it includes inputs
+    /// that differ only in edge hit counts.
     Dht { keeps_counts: bool },
     /// One binary for all targets. Only seeds and crashing inputs are kept in the repository.
     Parsers,
@@ -26,22 +26,22 @@ pub enum Suite {
 pub const TARGETS: &[Target] = &[
     Target {
         name: "codec",
-        what: "datagrams of the DHT and bencode: read, written, read again",
+        what: "DHT datagrams and bencode: decode, encode, decode again",
         suite: Suite::Dht { keeps_counts: true },
-        // A bit more than the longest datagram that is read.
+        // Slightly above the maximum accepted datagram size.
         longest: 2_112,
         sees_comparisons: true,
     },
     Target {
         name: "formats",
-        what: "saved tables, magnet links, compact forms, ids",
+        what: "saved routing tables, magnet links, compact encodings, IDs",
         suite: Suite::Dht { keeps_counts: true },
         longest: 4_096,
         sees_comparisons: true,
     },
     Target {
         name: "node",
-        what: "histories of a node of the DHT among honest ones and enemies",
+        what: "event sequences for a DHT node among honest and malicious peers",
         suite: Suite::Dht {
             keeps_counts: false,
         },
@@ -105,7 +105,7 @@ impl Target {
         }
     }
 
-    /// The directory of the inputs that the tests run, relative to the root.
+    /// Returns the directory of the inputs that the tests run, relative to the workspace root.
     pub fn fixtures(&self) -> String {
         match self.suite {
             Suite::Dht { .. } => format!("fixtures/fuzz/kademlia/{}", self.name),
@@ -114,7 +114,7 @@ impl Target {
     }
 }
 
-/// One line for each target.
+/// Returns a listing with one line per target.
 pub fn list() -> String {
     let line = |target: &Target| format!("  {:<12} {}", target.name, target.what);
     TARGETS.iter().map(line).collect::<Vec<_>>().join("\n")

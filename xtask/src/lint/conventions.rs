@@ -1,13 +1,13 @@
-//! Where things are, how long a file may be, and what every manifest says.
+//! Checks the directory layout, file lengths and manifest conventions.
 
 use super::{Finding, files, read};
 use crate::XtaskError;
 use std::path::{Path, PathBuf};
 
-/// The longest file of source, in lines.
+/// The maximum length of a source file, in lines.
 pub const LONGEST_FILE: usize = 800;
 
-/// What there may be at the top, beside files and folders whose names begin with a dot.
+/// The allowed top-level entries, apart from those whose names start with a dot.
 const TOP: [&str; 12] = [
     "ARCHITECTURE.md",
     "Cargo.lock",
@@ -22,9 +22,9 @@ const TOP: [&str; 12] = [
     "sim",
     "xtask",
 ];
-/// What is there and not in the repository.
+/// Top-level entries that may exist but are not in the repository.
 const IGNORED: [&str; 2] = ["target", "holdfast-data"];
-/// The folders that hold what we wrote.
+/// The directories that contain the project's source.
 const ROOMS: [&str; 6] = ["engine", "fixtures", "reports", "scenarios", "sim", "xtask"];
 
 /// Checks the workspace at `root`.
@@ -32,13 +32,13 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut findings = top(root)?;
     for room in ROOMS.iter().filter(|room| root.join(room).is_dir()) {
         for file in files(root, Path::new(room), &[".rs", ".js", ".css", ".html"])? {
-            // Pages of earlier runs are not source.
+            // Reports from earlier runs are not source.
             if !file.starts_with("reports/runs") {
                 findings.extend(length(&file, &read(root, &file)?));
             }
         }
         for file in files(root, Path::new(room), &["Cargo.toml"])? {
-            // It is a client that tests build apart, with the versions of its own lock file.
+            // Tests build this client separately, with the versions in its own lock file.
             if !file.starts_with("fixtures/etcd-client") {
                 findings.extend(manifest(&file, &read(root, &file)?));
             }
@@ -66,12 +66,12 @@ fn top(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     };
     let mut findings = Vec::new();
     for name in there.iter().filter(unknown) {
-        let instead = "put it into the room that it belongs to (see ARCHITECTURE.md)".to_string();
-        findings.push(finding(name, "nothing else belongs at the top", instead));
+        let instead = "move it into the appropriate directory (see ARCHITECTURE.md)".to_string();
+        findings.push(finding(name, "unexpected top-level entry", instead));
     }
     for name in TOP.iter().filter(|name| !there.iter().any(|n| n == *name)) {
-        let instead = "bring it back, or change the drawing and this rule".to_string();
-        findings.push(finding(name, "it is missing at the top", instead));
+        let instead = "restore it, or update the documented layout and this rule".to_string();
+        findings.push(finding(name, "missing top-level entry", instead));
     }
     Ok(findings)
 }
@@ -82,12 +82,12 @@ fn length(file: &Path, text: &str) -> Option<Finding> {
         file: file.to_path_buf(),
         line: LONGEST_FILE + 1,
         rule: "file-length",
-        problem: format!("{lines} lines, of {LONGEST_FILE} at most"),
-        instead: "split it along what it does, and give each part a name".to_string(),
+        problem: format!("{lines} lines; the limit is {LONGEST_FILE}"),
+        instead: "split it into modules by responsibility".to_string(),
     })
 }
 
-/// Every package takes versions and lints from the workspace, where they are chosen once.
+/// Checks that a package inherits its dependency versions and lints from the workspace.
 fn manifest(file: &Path, text: &str) -> Vec<Finding> {
     let finding = |line, problem: String, instead: &str| Finding {
         file: file.to_path_buf(),
@@ -112,10 +112,10 @@ fn manifest(file: &Path, text: &str) -> Vec<Finding> {
         let is_entry = line.contains('=') && !line.starts_with('#');
         if section.ends_with("dependencies") && is_entry && !from_workspace {
             let name = line.split(['=', '.', ' ']).next().unwrap_or(line);
-            let instead = "add it to [workspace.dependencies] and say `workspace = true` here";
+            let instead = "add it to [workspace.dependencies] and set `workspace = true` here";
             findings.push(finding(
                 i + 1,
-                format!("the version of {name} is chosen here"),
+                format!("the version of {name} is not inherited from the workspace"),
                 instead,
             ));
         }
@@ -124,7 +124,7 @@ fn manifest(file: &Path, text: &str) -> Vec<Finding> {
         let instead = "add `[lints]` with `workspace = true`";
         findings.push(finding(
             1,
-            "the workspace's lints do not hold here".into(),
+            "the workspace's lints are not enabled".into(),
             instead,
         ));
     }

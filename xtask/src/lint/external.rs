@@ -114,7 +114,7 @@ fn scripts(root: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, XtaskError> {
     Ok(scripts)
 }
 
-/// Tests are linted, but need no type annotations.
+/// Filters out tests, which are linted but need no type annotations.
 fn without_tests(files: &[PathBuf]) -> Vec<PathBuf> {
     let is_test = |file: &Path| {
         file.iter()
@@ -128,7 +128,8 @@ fn without_tests(files: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 impl Linter {
-    /// Returns its command, with the pinned version or else the one in `PATH`. `None` if neither is available.
+    /// Returns the linter's command, using the pinned version or else the one in `PATH`. Returns `None` if neither is
+    /// available.
     pub fn command(&self, root: &Path, output: Output) -> Result<Option<Command>, XtaskError> {
         let Client {
             program, source, ..

@@ -36,7 +36,7 @@ enum Layer {
 }
 
 impl Layer {
-    /// The layers that it may depend on, tests included.
+    /// Returns the layers that this layer may depend on, including in tests.
     fn below(self) -> Vec<Layer> {
         use Layer::*;
         let above = |layer: Layer, more: &[Layer]| [&layer.below()[..], more].concat();
@@ -61,16 +61,17 @@ impl Layer {
         }
     }
 
-    /// Crates of others that must not be in its tree, however they come there, and why.
+    /// Returns the third-party crates that must not appear in this layer's dependency tree, even indirectly, each with
+    /// the reason.
     fn banned(self) -> &'static [(&'static str, &'static str)] {
         use Layer::*;
         const MADSIM: (&str, &str) = (
             "madsim",
-            "only sim knows madsim: what ships must not contain a simulator",
+            "only sim may depend on madsim: shipped code must not contain a simulator",
         );
         const POLARS: (&str, &str) = (
             "polars",
-            "only reports knows polars: what executes seeds is rebuilt with every edit",
+            "only reports may depend on polars: the code that runs seeds is rebuilt on every edit",
         );
         match self {
             Sim | Hunt | Scenarios | Benches => &[POLARS],
@@ -80,7 +81,7 @@ impl Layer {
     }
 }
 
-/// Crates that would take a statement made at run time.
+/// Crates that accept SQL statements built at run time.
 const SQL: [&str; 3] = ["holdfast-sqlite", "rusqlite", "libsqlite3-sys"];
 
 /// Checks the workspace at `root`.
@@ -117,7 +118,7 @@ impl<'a> House<'a> {
     fn findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for member in &self.members {
-            // It has no code, and exists to depend on everything.
+            // This package has no code, and exists only to depend on everything.
             if *member.name == crate::cargo::FEATURES {
                 continue;
             }
@@ -138,15 +139,15 @@ impl<'a> House<'a> {
         findings
     }
 
-    /// Direct dependencies, those of tests included, on layers that are not below.
+    /// Reports direct dependencies, including dev-dependencies, on layers that are not below this one.
     fn arrows(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
         for dependency in &self.nodes[&member.id].deps {
             let package = self.packages[&dependency.pkg];
-            // The benchmarks measure it as a rival.
+            // The benchmarks use madsim as a baseline.
             let knows_madsim = matches!(layer, Layer::Sim | Layer::Benches);
             if package.name.as_str() == "madsim" && !knows_madsim {
-                let instead = "only sim talks to madsim: go through it";
+                let instead = "only sim may use madsim directly: depend on sim instead";
                 findings.push(self.finding(
                     member,
                     &["madsim"],
@@ -164,8 +165,8 @@ impl<'a> House<'a> {
             ]
             .contains(&layer);
             if is_above_tables && SQL.contains(&package.name.as_str()) {
-                let instead = "services write SQL through holdfast-tables, whose statements are texts of the program: \
-                               what a client sent can only be bound";
+                let instead = "services must run SQL through holdfast-tables, which accepts only static statements, so client input \
+                 can only be bound as parameters";
                 findings.push(self.finding(
                     member,
                     &[package.name.as_str()],
@@ -176,12 +177,12 @@ impl<'a> House<'a> {
             let Some(other) = self.layer(package) else {
                 continue;
             };
-            // The tests of every layer find their data there.
+            // Tests in every layer may use the fixtures.
             if other != Layer::Fixtures && !layer.below().contains(&other) {
                 let instead =
                     format!("it may depend on the layers {:?}", layer.below()).to_lowercase();
                 let problem = format!(
-                    "{} depends on {}, which is not below it",
+                    "{} depends on {}, which is not in a lower layer",
                     member.name, package.name
                 );
                 findings.push(self.finding(member, &[package.name.as_str()], problem, &instead));
@@ -190,14 +191,14 @@ impl<'a> House<'a> {
         findings
     }
 
-    /// Crates of others anywhere in its tree that must not be there.
+    /// Reports banned third-party crates anywhere in the member's dependency tree.
     fn strangers(&self, member: &Package, layer: Layer) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (name, reason) in layer.banned() {
             let Some(path) = self.path_to(&member.id, name) else {
                 continue;
             };
-            // A direct dependency on madsim is an arrow, and so is one on a layer that has it.
+            // `arrows` already reports a direct dependency on madsim, or on a layer that uses it.
             let first = self.packages[path[0]];
             if self.layer(first).is_some() || (path.len() == 1 && *name == "madsim") {
                 continue;
@@ -207,7 +208,7 @@ impl<'a> House<'a> {
                 .map(|id| self.packages[*id].name.as_str())
                 .collect();
             let problem = format!(
-                "{} has {name} in its tree: {} -> {}",
+                "{} has {name} in its dependency tree: {} -> {}",
                 member.name,
                 member.name,
                 chain.join(" -> ")
@@ -217,7 +218,8 @@ impl<'a> House<'a> {
         findings
     }
 
-    /// The shortest way from a member, through its tests too, to a package of that name; without the member itself.
+    /// Returns the shortest dependency path from a member to the named package, following the member's dev-dependencies
+    /// too. The path excludes the member.
     fn path_to(&self, member: &'a PackageId, name: &str) -> Option<Vec<&'a PackageId>> {
         let mut seen = BTreeSet::from([member]);
         let mut queue = VecDeque::from([vec![member]]);
@@ -248,7 +250,7 @@ impl<'a> House<'a> {
         path.strip_prefix(&self.root).unwrap_or(path).to_path_buf()
     }
 
-    /// A finding at the line of the manifest that names the first of `names`.
+    /// Returns a finding at the manifest line that declares the first of `names`.
     fn finding(&self, member: &Package, names: &[&str], problem: String, instead: &str) -> Finding {
         let text = std::fs::read_to_string(&member.manifest_path).unwrap_or_default();
         let line = text.lines().position(|line| line.starts_with(names[0]));

@@ -1,9 +1,9 @@
-//! `cargo xtask lint`: what the compiler does not know about the house.
+//! `cargo xtask lint`: workspace rules that the compiler does not check.
 //!
-//! Formatting and clippy are cargo's; the rest is ours. [`floors`] reads `cargo metadata` and knows which layer may
-//! depend on which, [`source`] reads the code and knows what must come from the `Host`, [`conventions`] reads the
-//! folders. `clippy.toml` bans the same calls one by one, where types are known; the source scan bans whole modules,
-//! and cannot be lifted by an `allow`.
+//! Cargo runs rustfmt and clippy; the other checks are implemented here. [`floors`] checks layer dependencies with
+//! `cargo metadata`, [`source`] checks that code uses the `Host` where it must, and [`conventions`] checks the
+//! directory layout. `clippy.toml` bans the same calls individually, using type information; the source scan bans whole
+//! modules and cannot be overridden by an `allow`.
 
 pub mod conventions;
 mod external;
@@ -36,34 +36,34 @@ const CARGO_CHECKS: [(&str, &str); 4] = [
 
 /// Check formatting, clippy, layering, source conventions, licences, workflows and scripts
 ///
-/// Layers come from `cargo metadata`: which may depend on which, and what must not be in whose tree. The source of
-/// the engine and of the simulator may not touch files, sockets, threads, clocks or chance but through the `Host`.
-/// Every finding names its place, its rule and what to do instead.
+/// The layer check uses `cargo metadata` to verify allowed and banned dependencies. The source check verifies that the
+/// engine and the simulator access files, sockets, threads, clocks and randomness only through the `Host`. Each finding
+/// gives its location, the rule and a fix.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Leave out clippy and third-party linters
+    /// Skip clippy and third-party linters
     #[arg(long)]
     pub quick: bool,
     /// Fail if a third-party linter cannot be installed, instead of skipping it
     #[arg(long, conflicts_with = "quick")]
     pub strict: bool,
-    /// Print one JSON document instead of lines for a person
+    /// Print one JSON document instead of text
     #[arg(long)]
     pub json: bool,
 }
 
-/// Something that is not as it has to be.
+/// A rule violation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Finding {
-    /// The file, relative to the workspace's root.
+    /// The file, relative to the workspace root.
     pub file: PathBuf,
-    /// The line in it, from 1.
+    /// The one-based line number.
     pub line: usize,
-    /// Which rule it breaks.
+    /// The violated rule.
     pub rule: &'static str,
-    /// What is wrong.
+    /// A description of the problem.
     pub problem: String,
-    /// What to do instead.
+    /// The suggested fix.
     pub instead: String,
 }
 
@@ -81,11 +81,11 @@ impl fmt::Display for Finding {
     }
 }
 
-/// What the whole command found, as `--json` prints it.
+/// The result of the whole command, as printed by `--json`.
 #[derive(Debug, Serialize)]
 struct Report {
     passed: bool,
-    /// Cargo's checks and third-party linters: which ran, and whether each passed. What they found is on standard error.
+    /// The Cargo checks and third-party linters that ran, and whether each passed. Their output goes to standard error.
     cargo: Vec<(&'static str, bool)>,
     /// Linters that are not available.
     skipped: Vec<&'static str>,
@@ -95,7 +95,7 @@ struct Report {
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let spinner = output.spinner("floors, source and conventions");
+    let spinner = output.spinner("layers, source and conventions");
     let findings = findings(root)?;
     spinner.finish_and_clear();
     if output == Output::Text {
@@ -144,8 +144,8 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
 fn closing(report: &Report) -> String {
     let mut words = vec![match report.findings.len() {
-        0 => "floors, source and conventions: passed".to_string(),
-        n => format!("floors, source and conventions: {n} findings"),
+        0 => "layers, source and conventions: passed".to_string(),
+        n => format!("layers, source and conventions: {n} findings"),
     }];
     for (name, passed) in &report.cargo {
         let verdict = if *passed {
@@ -161,7 +161,7 @@ fn closing(report: &Report) -> String {
     format!("lint: {}", words.join("; "))
 }
 
-/// Everything but cargo's own checks, sorted by file and line.
+/// Runs the built-in checks and returns their findings, sorted by file and line.
 pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut all = floors::check(root)?;
     all.extend(source::check(root)?);
@@ -172,8 +172,8 @@ pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     Ok(all)
 }
 
-/// The files under `dir` whose names end in one of `endings`, sorted, relative to `root`; build output and hidden
-/// folders are left out.
+/// Returns the files under `dir` whose names end in one of `endings`, sorted and relative to `root`. Skips build output
+/// and hidden directories.
 pub(crate) fn files(root: &Path, dir: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, XtaskError> {
     let mut found = Vec::new();
     let mut folders = vec![root.join(dir)];

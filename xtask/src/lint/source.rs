@@ -1,13 +1,13 @@
-//! What must come from the `Host` and not from the operating system, a runtime or chance.
+//! Checks that code gets I/O, time, tasks and randomness from the `Host`, not from the operating system or a runtime.
 //!
-//! Paths are matched word by word, inside `use` trees too; comments, literals and test code are not looked at.
+//! Paths are matched segment by segment, including inside `use` trees. Comments, literals and test code are ignored.
 
 use super::tokens::{Token, tokens};
 use super::{Finding, files, read};
 use crate::XtaskError;
 use std::path::{Path, PathBuf};
 
-/// Words of a path that are banned, and what to use instead.
+/// Banned path segments, each with its replacement.
 const BANNED: [(&[&str], &str); 20] = [
     (&["std", "fs"], FILES),
     (&["tokio", "fs"], FILES),
@@ -30,12 +30,12 @@ const BANNED: [(&[&str], &str); 20] = [
     (&["getrandom"], CHANCE),
     (
         &["RandomState"],
-        "use `BTreeMap`, or a hasher with a fixed key: the order must be the seed's",
+        "use `BTreeMap`, or a hasher with a fixed key: iteration order must be deterministic",
     ),
 ];
-/// What makes a text that was put together at run time pass for one of the program, as SQL statements have to be.
+/// Functions that can turn a run-time string into a static one, bypassing the rule that SQL statements are static.
 const LEAKS: [&str; 2] = ["leak", "transmute"];
-/// Where statements are written.
+/// The directories that contain SQL statements.
 const STATEMENTS: [&str; 5] = [
     "engine/cli",
     "engine/cluster",
@@ -43,7 +43,7 @@ const STATEMENTS: [&str; 5] = [
     "engine/node",
     "engine/replication/tables",
 ];
-/// What is only data in modules that are banned otherwise.
+/// Plain data types that are allowed although their modules are banned.
 const DATA: [&str; 8] = [
     "AddrParseError",
     "IpAddr",
@@ -54,13 +54,13 @@ const DATA: [&str; 8] = [
     "SocketAddrV4",
     "SocketAddrV6",
 ];
-const FILES: &str = "use the `Disk` that `Host::blocking` hands out";
+const FILES: &str = "use the `Disk` that `Host::blocking` provides";
 const TASKS: &str = "use `Host::spawn` or `Host::blocking`";
-const CHANCE: &str = "use the `Host`'s entropy, or a generator that is handed in";
+const CHANCE: &str = "use the `Host`'s entropy, or a generator passed in by the caller";
 
-/// Where a ban does not hold: the beginning of a file's path, the ban (`*` for all), and why.
+/// Exemptions: a path prefix and the lifted ban (`*` for all), with the reason in a comment.
 const LIFTED: &[(&str, &str)] = &[
-    // The host on an operating system: where all of it has to be, so that it is nowhere else.
+    // The production host, which holds all operating system access so that no other code needs it.
     ("engine/host/src/tokio_host", "*"),
     // Builds the runtime, the host and the signals around a node; no simulation runs it.
     ("engine/cli/src/os.rs", "*"),
@@ -70,28 +70,28 @@ const LIFTED: &[(&str, &str)] = &[
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.
     ("engine/services/models/predict/src/files.rs", "*"),
-    // Hyper's timer trait speaks of `Instant`: the anchor between its time and the host's.
+    // Hyper's timer trait uses `Instant`, which needs an anchor in the host's time.
     ("engine/http/src/rt.rs", "Instant::now"),
     // Checks a shared library before the system's loader reads it; no simulation runs it.
     (
         "engine/services/models/runtimes/src/onnxruntime/library.rs",
         "std::fs",
     ),
-    // Tells the threads of rten by their names; no simulation runs it.
+    // Identifies rten's threads by name; no simulation runs it.
     (
         "engine/services/models/runtimes/src/native.rs",
         "std::thread",
     ),
-    // A run needs a thread of its own, whose hash maps madsim can seed.
+    // A run needs its own thread, so that madsim can seed its hash maps.
     ("sim/src/full/run.rs", "std::thread"),
-    // Many runs at once, each on a thread of its own anyway.
+    // Runs many simulations in parallel, each of which needs its own thread anyway.
     ("sim/src/first.rs", "std::thread"),
-    // What is done before and after a hunt, on the machine of whoever waits for it.
+    // Setup and reporting around a seed search, which run outside the simulation.
     ("sim/hunt/src/found.rs", "std::fs"),
     ("sim/hunt/src/hunt.rs", "*"),
     ("sim/hunt/src/watched.rs", "*"),
     ("sim/hunt/src/bin", "*"),
-    // Stands in for the system call that asks the kernel for entropy.
+    // Replaces the system call that reads entropy from the kernel.
     ("sim/src/full/entropy.rs", "getrandom"),
     // Reads a plan for `--replay`, before anything is simulated.
     ("sim/src/plan/read.rs", "std::fs"),
@@ -100,7 +100,7 @@ const LIFTED: &[(&str, &str)] = &[
     ("scenarios/released/build.rs", "std::fs"),
     // Runs real processes.
     ("scenarios/src/bin", "*"),
-    // Reads the peak of its own memory, after the simulation.
+    // Reads its own peak memory usage after the simulation.
     ("scenarios/gnutella/src/bin", "std::fs"),
     // The benchmarks measure real time on a real disk.
     ("scenarios/benches", "*"),
@@ -133,15 +133,15 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     Ok(findings)
 }
 
-/// Whether a file is a test or a benchmark of cargo's: in a folder of that name beside `src`. Inside `src` a name says
-/// nothing.
+/// Returns whether a file is a Cargo integration test or benchmark: under `tests` or `benches` next to `src`.
+/// Directories with those names inside `src` do not count.
 fn is_beside_sources(file: &Path) -> bool {
     let has = |name: &str| file.components().any(|part| part.as_os_str() == name);
     !has("src") && (has("tests") || has("benches"))
 }
 
-/// The modules that `file` declares under `#[cfg(test)]` and keeps in files of their own: each as the path of its file,
-/// without the ending.
+/// Returns the out-of-line modules that `file` declares under `#[cfg(test)]`, each as its file path without the
+/// extension.
 fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
     let stem = file.file_stem().unwrap_or_default();
     let is_root = ["lib", "main", "mod"].iter().any(|name| stem == *name);
@@ -163,7 +163,7 @@ fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
     modules
 }
 
-/// Whether `file` is the module at `module` or inside it.
+/// Returns whether `file` is the module at `module` or is inside it.
 fn belongs_to(file: &Path, module: &Path) -> bool {
     file.with_extension("") == module || file.starts_with(module)
 }
@@ -186,7 +186,7 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
             let first = tokens.get(path.end + 2).map(|t| t.text);
             if first != Some("biased") {
                 let problem = "`tokio::select!` polls in random order".to_string();
-                findings.push(finding(path.line, problem, "begin it with `biased;`"));
+                findings.push(finding(path.line, problem, "start it with `biased;`"));
             }
         }
         let writes_sql = STATEMENTS.iter().any(|place| file.starts_with(place));
@@ -194,7 +194,7 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
             && writes_sql
         {
             let instead =
-                "an SQL statement is a text of the program; what comes at run time is bound";
+                "SQL statements must be static strings; bind run-time values as parameters";
             findings.push(finding(path.line, format!("`{leak}`"), instead));
         }
         for (words, instead) in BANNED {
@@ -234,7 +234,7 @@ fn without_tests(tokens: Vec<Token<'_>>) -> Vec<Token<'_>> {
     kept
 }
 
-/// Where the item begins whose `#[cfg(test)]` begins at `at`.
+/// Returns the index after the `#[cfg(test)]` attribute that starts at `at`, if there is one.
 fn behind_marker(tokens: &[Token<'_>], at: usize) -> Option<usize> {
     let marker = ["#", "[", "cfg", "(", "test", ")", "]"];
     let here = tokens[at..].iter().map(|token| token.text);
@@ -243,7 +243,7 @@ fn behind_marker(tokens: &[Token<'_>], at: usize) -> Option<usize> {
         .then_some(at + marker.len())
 }
 
-/// The index behind the item that begins at `at`: behind its `;` or its block.
+/// Returns the index after the `;` or block that ends the item starting at `at`.
 fn item_end(tokens: &[Token<'_>], at: usize) -> usize {
     let mut depth = 0usize;
     for (i, token) in tokens.iter().enumerate().skip(at) {
@@ -262,17 +262,17 @@ fn item_end(tokens: &[Token<'_>], at: usize) -> usize {
     tokens.len()
 }
 
-/// A path such as `std::fs::File`, with what stands before it in a `use` tree.
+/// A path such as `std::fs::File`, including its prefix from an enclosing `use` tree.
 #[derive(Debug)]
 struct CodePath<'a> {
     words: Vec<&'a str>,
     line: usize,
-    /// The index of the token behind it.
+    /// The index of the token after the path.
     end: usize,
 }
 
 impl CodePath<'_> {
-    /// Whether `words` occur in it, one after the other, and are not followed by the name of mere data.
+    /// Returns whether the path contains `words` consecutively, not followed by an allowed data type.
     fn contains(&self, words: &[&str]) -> bool {
         let mut windows = self.words.windows(words.len()).enumerate();
         windows.any(|(i, window)| {
@@ -286,10 +286,10 @@ impl CodePath<'_> {
     }
 }
 
-/// All paths of a file, those of `use a::{b, c::d}` as `a::b` and `a::c::d`.
+/// Returns all paths in a file, expanding `use a::{b, c::d}` to `a::b` and `a::c::d`.
 fn paths<'a>(tokens: &[Token<'a>]) -> Vec<CodePath<'a>> {
     let mut found = Vec::new();
-    // For every open brace, the path it continues.
+    // The path prefix of each open brace.
     let mut trees: Vec<Vec<&'a str>> = Vec::new();
     let mut at = 0;
     while at < tokens.len() {

@@ -1,15 +1,16 @@
-//! As much of Rust's grammar as the source scan needs: words and signs with their lines, comments and literals gone.
+//! A minimal Rust tokenizer for the source scan. It yields words and punctuation with line numbers, and drops comments
+//! and literals.
 
-/// A word or a sign.
+/// A word or punctuation token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token<'a> {
-    /// An identifier, a keyword, `::`, or a single other character. Literals are left out.
+    /// An identifier, a keyword, `::`, or any other single character. Literals are dropped.
     pub text: &'a str,
-    /// The line, from 1.
+    /// The one-based line number.
     pub line: usize,
 }
 
-/// Splits a source file. What does not compile may come out wrong, but never panics.
+/// Tokenizes a source file. Invalid code may produce wrong tokens, but never a panic.
 pub fn tokens(source: &str) -> Vec<Token<'_>> {
     let mut scanner = Scanner {
         source,
@@ -33,7 +34,7 @@ impl<'a> Scanner<'a> {
         &self.source[self.at..]
     }
 
-    /// Takes the next `length` bytes and counts their lines.
+    /// Consumes the next `length` bytes and advances the line count.
     fn take(&mut self, length: usize) -> &'a str {
         let taken = &self.rest()[..length];
         self.line += taken.matches('\n').count();
@@ -75,7 +76,7 @@ fn is_word(c: char) -> bool {
     c == '_' || c.is_alphanumeric()
 }
 
-/// The length of a block comment, which may hold others.
+/// Returns the length of a block comment, including nested ones.
 fn block_comment(text: &str) -> usize {
     let (mut depth, mut at) = (0, 0);
     while at < text.len() {
@@ -96,7 +97,7 @@ fn block_comment(text: &str) -> usize {
     at
 }
 
-/// The length of the string or character literal that `text` begins with, prefix included.
+/// Returns the length of the string or character literal at the start of `text`, including its prefix.
 fn literal(text: &str) -> Option<usize> {
     let prefix = ["br", "cr", "r", "b", "c"].iter().find(|p| {
         let quoted = text.strip_prefix(**p).is_some_and(|rest| {
@@ -125,7 +126,7 @@ fn literal(text: &str) -> Option<usize> {
     Some(prefix.len() + length)
 }
 
-/// The length of a literal between two `quote`s, with escapes.
+/// Returns the length of a literal delimited by `quote`, handling escapes.
 fn quoted(text: &str, quote: char) -> usize {
     let mut escaped = false;
     for (i, c) in text.char_indices().skip(1) {
@@ -139,7 +140,7 @@ fn quoted(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// The length of a character literal; `None` for a lifetime.
+/// Returns the length of a character literal, or `None` for a lifetime.
 fn character(text: &str) -> Option<usize> {
     let mut chars = text.char_indices().skip(1);
     let (_, first) = chars.next()?;

@@ -1,4 +1,4 @@
-//! What a person reads first of a simulation: ten lines, and the page of the whole run.
+//! The short summary of a simulation, about ten lines, and the HTML overview of the whole run.
 
 use super::{Outcome, Page, Place};
 use holdfast_reports::html::{self, Looked, Overview, Shown};
@@ -6,29 +6,29 @@ use holdfast_reports::table::{grouped, short, wrapped};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// How wide the lines are at most, in characters.
+/// The maximum line width, in characters.
 const WIDTH: usize = 110;
-/// What befell machines and networks, in a newcomer's words, with the kinds that records count. The page has them all.
+/// Fault categories for the summary, each with the fault kinds that it counts. The HTML overview lists all kinds.
 const FAULTS: [(&str, &[&str]); 8] = [
-    ("killed processes", &["kill"]),
+    ("process kills", &["kill"]),
     ("power cuts", &["power_cut"]),
     ("partitions", &["partition", "isolate", "one_way", "bridge"]),
-    ("clocks that run wrong", &["clock_drift", "clock_step"]),
-    ("failed syncs", &["sync_error"]),
+    ("clock faults", &["clock_drift", "clock_step"]),
+    ("fsync failures", &["sync_error"]),
     (
         "lost or torn writes",
         &["sectors_lost", "sectors_torn", "sectors_garbled"],
     ),
-    ("frozen processes", &["pause"]),
+    ("process pauses", &["pause"]),
     (
-        "lying peers' messages",
+        "malicious messages",
         &["forged-source", "bogus-contacts", "overlong-answer"],
     ),
 ];
-/// How many kinds of bug are named: the gravest of each scenario, then the next ones.
+/// The number of bug classes to list: the most severe of each scenario first, then the next ones.
 const FINDS: usize = 8;
 
-/// A run in a few lines: what was tried, what it would have found, what to open and what to do next.
+/// A short summary of a run: the scenarios, faults and checks, the report to open, and suggested next commands.
 #[derive(Debug)]
 pub struct Brief<'a>(pub(super) &'a Outcome);
 
@@ -39,9 +39,9 @@ impl fmt::Display for Brief<'_> {
         outcome.tell_problems(f)?;
         outcome.tell_failures(f)?;
         let lines = [
-            ("tried", self.tried()),
-            ("against", self.faults()),
-            ("looked for", self.finds()),
+            ("scenarios", self.tried()),
+            ("faults", self.faults()),
+            ("checks", self.finds()),
         ];
         for (label, items) in lines.iter().filter(|(_, items)| !items.is_empty()) {
             write!(f, "{}", wrapped(&format!("{label:<10}"), items, WIDTH))?;
@@ -49,7 +49,7 @@ impl fmt::Display for Brief<'_> {
         for search in &outcome.searches {
             writeln!(f, "{search}")?;
         }
-        writeln!(f, "{:<10}  {}", "open", self.page())?;
+        writeln!(f, "{:<10}  {}", "report", self.page())?;
         for (n, (command, what)) in self.next().iter().enumerate() {
             let label = if n == 0 { "next" } else { "" };
             writeln!(f, "{label:<10}  {command:<62}  {what}")?;
@@ -59,7 +59,7 @@ impl fmt::Display for Brief<'_> {
 }
 
 impl Brief<'_> {
-    /// The scenarios, with what they did together.
+    /// Returns the scenario names, followed by the total simulated time and operations.
     fn tried(&self) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         for place in self.0.places() {
@@ -81,7 +81,7 @@ impl Brief<'_> {
         names
     }
 
-    /// The faults that struck.
+    /// Returns the counts of injected faults.
     fn faults(&self) -> Vec<String> {
         let lanes = &self.0.summary.lanes;
         let count = |kinds: &[&str]| -> u64 {
@@ -110,12 +110,12 @@ impl Brief<'_> {
         let more = finds.len().saturating_sub(FINDS);
         finds.truncate(FINDS);
         if more > 0 {
-            finds.push(format!("and {more} more kinds of bug"));
+            finds.push(format!("and {more} more bug classes"));
         }
         finds
     }
 
-    /// The page to open: that of the first failure, if there is one.
+    /// Returns the report to open: that of the first failure, or else the overview.
     fn page(&self) -> String {
         let first = self.0.failures.first().and_then(|broken| {
             let of = |page: &&Page| page.scenario == broken.scenario && page.seed == broken.seed;
@@ -125,10 +125,10 @@ impl Brief<'_> {
         let first = first.map(|page| smaller.map_or(&page.page, |smaller| &smaller.page));
         match first {
             Some(page) => {
-                format!("{}  (what happened, message by message)", page.display())
+                format!("{}  (message-level timeline of the failure)", page.display())
             }
             None => format!(
-                "{}  (all numbers, and runs drawn message by message)",
+                "{}  (statistics and message-level timelines)",
                 self.0.overview().display()
             ),
         }
@@ -136,7 +136,7 @@ impl Brief<'_> {
 
     fn next(&self) -> Vec<(String, &'static str)> {
         if let Some(broken) = self.0.failures.first() {
-            return vec![(broken.reproduce.clone(), "run it again")];
+            return vec![(broken.reproduce.clone(), "reproduce the failure")];
         }
         let what = match self.0.places() {
             [place] => format!(" {}", place.scenario),
@@ -145,17 +145,17 @@ impl Brief<'_> {
         vec![
             (
                 "cargo xtask bugs --mutant read-before-commit-in-term".to_owned(),
-                "plant a bug that etcd had, and see it found",
+                "plant a known etcd bug and detect it",
             ),
             (
                 format!("cargo xtask simulate{what} --minutes 10 --fresh"),
-                "try other seeds, for longer",
+                "run longer, with new seeds",
             ),
         ]
     }
 }
 
-/// The page of the whole run.
+/// Renders the HTML overview of the whole run.
 pub(super) fn overview(outcome: &Outcome) -> String {
     let file = |page: &Page| {
         let name = page.page.file_name().unwrap_or_default();

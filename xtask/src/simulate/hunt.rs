@@ -1,4 +1,4 @@
-//! Many seeds, on all processors, and a sample of them twice.
+//! Runs many seeds on all CPUs, and reruns a sample to check determinism.
 
 use super::outcome::{Determinism, Divergence, Outcome};
 use super::{Arguments, Place, Search, one};
@@ -10,22 +10,22 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How many seeds of a lane run twice, if there are as many.
+/// The maximum number of seeds per lane that are rerun.
 const SAMPLE: u64 = 200;
-/// In how many places of the range the sample is taken.
+/// The number of slices of the seed range that make up the sample.
 const SLICES: u64 = 4;
-/// How many seeds a worker gets at a time, at most: a worker that dies is started again for the rest.
+/// The maximum number of seeds per job. A worker that dies is restarted for the remaining seeds.
 const LARGEST_JOB: u64 = 500;
-/// The same when time decides how many seeds run: the last jobs end soon after it is up.
+/// The maximum number of seeds per job in a timed run. It is small, so that the last jobs end soon after the deadline.
 const LARGEST_TIMED_JOB: u64 = 4;
-/// Of the time of a place, the part in which a sample runs again: one in so many seeds.
+/// The share of a lane's time reserved for rerunning the sample, as a divisor.
 const AGAIN: u32 = 5;
-/// The part of the time of a place in which plans are varied: one in so many.
+/// The share of a lane's time spent varying plans, as a divisor.
 const VARIED: u32 = 3;
-/// Among how many of the first seeds the one is chosen that gets a page although nothing broke.
+/// The number of initial seeds from which one is chosen for an HTML report when no seed fails.
 const SHOWN_OF: usize = 50;
 
-/// A hunt over ranges of seeds.
+/// A search for failures over ranges of seeds.
 #[derive(Debug)]
 pub struct Hunt<'a> {
     worker: &'a Worker,
@@ -34,7 +34,7 @@ pub struct Hunt<'a> {
     parallel: usize,
 }
 
-/// The seeds of one place: a range, and until when new ones may begin.
+/// The seed range of one scenario and lane, and the deadline for starting new seeds.
 #[derive(Clone, Debug)]
 struct Share {
     seeds: Range<u64>,
@@ -42,7 +42,7 @@ struct Share {
 }
 
 impl<'a> Hunt<'a> {
-    /// A hunt as the arguments say.
+    /// Creates a search from the command-line arguments.
     pub fn new(worker: &'a Worker, arguments: &'a Arguments) -> Self {
         Hunt {
             worker,
@@ -52,7 +52,7 @@ impl<'a> Hunt<'a> {
         }
     }
 
-    /// Runs `places` and adds the results to `outcome`. No seed begins after `time`.
+    /// Runs `places` and adds the results to `outcome`. No seed starts after `time` has elapsed.
     pub(super) fn run(
         &self,
         root: &Path,
@@ -64,7 +64,7 @@ impl<'a> Hunt<'a> {
         for (n, place) in places.iter().enumerate() {
             let here = Instant::now();
             let left = end.map(|end| end.saturating_duration_since(here));
-            // What a place leaves over is for those after it.
+            // Time that one lane leaves unused goes to the later ones.
             let time = left.map(|left| left / (places.len() - n) as u32);
             let varies =
                 place.info.varies && !self.arguments.no_vary && self.arguments.minutes.is_some();
@@ -138,7 +138,7 @@ impl<'a> Hunt<'a> {
         };
         let end = from
             .checked_add(count)
-            .ok_or_else(|| XtaskError::Usage(format!("there are no {count} seeds from {from}")))?;
+            .ok_or_else(|| XtaskError::Usage(format!("{count} seeds starting at {from} exceed the seed range")))?;
         Ok(Share {
             seeds: self
                 .arguments
@@ -148,7 +148,7 @@ impl<'a> Hunt<'a> {
         })
     }
 
-    /// Runs a place's seeds, and then a sample of them again. Records come back in order of seeds.
+    /// Runs the seeds of a scenario and lane, then reruns a sample. Returns the records in seed order.
     fn place(
         &self,
         place: &Place,
@@ -157,12 +157,12 @@ impl<'a> Hunt<'a> {
         let what = format!("{} {}", place.scenario, place.info.lane);
         let Range { start, end } = share.seeds;
         let length = (end - start).div_ceil(4 * self.parallel as u64);
-        // A lane with few seeds by default has slow ones.
+        // A low default seed count means that the lane's seeds are slow.
         let timed = (place.info.default_seeds / 4).clamp(1, LARGEST_TIMED_JOB);
         let largest = share.until.map_or(LARGEST_JOB, |_| timed);
         let first = self.parallel;
         let chunks = chunks(share.seeds.clone(), length.clamp(1, largest));
-        // Every worker gets one, however little time there is.
+        // Every worker gets at least one job, however short the time limit.
         let jobs = chunks
             .enumerate()
             .take_while(|(n, _)| *n < first || share.until.is_none_or(|end| Instant::now() < end))
@@ -183,7 +183,7 @@ impl<'a> Hunt<'a> {
         let jobs = slices
             .into_iter()
             .map(|seeds| self.job(place, seeds, Order::Down));
-        let bar = self.output.bar(sampled, &format!("{what}, again"));
+        let bar = self.output.bar(sampled, &format!("{what}, rerun"));
         let again = self.records(jobs, bar)?;
         let divergences = again
             .values()
@@ -198,7 +198,7 @@ impl<'a> Hunt<'a> {
         Ok((records.into_values().collect(), determinism))
     }
 
-    /// Runs jobs and shows on `bar` how far they are.
+    /// Runs jobs and shows their progress on `bar`.
     fn records(
         &self,
         jobs: impl Iterator<Item = Job> + Send,
@@ -230,8 +230,8 @@ impl<'a> Hunt<'a> {
         }
     }
 
-    /// Runs a seed of a place once more, for its page: the lowest that failed, or else one in which much happened. One
-    /// more chance to diverge, too.
+    /// Reruns one seed to write its HTML report: the lowest failing seed, or else one with many kinds of faults. This
+    /// is also an extra determinism check.
     fn page(&self, place: &Place, outcome: &mut Outcome) -> Result<(), XtaskError> {
         let shown = outcome.first_failure(place);
         let Some(shown) = shown.or_else(|| outcome.eventful(place, SHOWN_OF)).cloned() else {
@@ -256,7 +256,7 @@ impl<'a> Hunt<'a> {
     }
 }
 
-/// The number of seeds that the gate runs in a place.
+/// Returns the number of seeds that the gate runs for a scenario and lane.
 fn gate_seeds(root: &Path, place: &Place) -> Result<u64, XtaskError> {
     let path = root.join("scenarios/gate.json");
     let counts: BTreeMap<String, u64> = crate::parse_json(&path, &crate::read_text(&path)?)?;
@@ -270,11 +270,11 @@ fn gate_seeds(root: &Path, place: &Place) -> Result<u64, XtaskError> {
     })
 }
 
-/// The line that says how a place went, for those who watch.
+/// Formats the progress line for a finished scenario and lane.
 fn told(place: &Place, records: &[SeedRecord], took: Duration) -> String {
     let failed = records.iter().filter(|r| r.failure.is_some()).count();
     let failed = match failed {
-        0 => "nothing broke".to_owned(),
+        0 => "no failures".to_owned(),
         n => format!("{n} FAILED"),
     };
     let what = format!("{} {}", place.scenario, place.info.lane);
@@ -282,7 +282,7 @@ fn told(place: &Place, records: &[SeedRecord], took: Duration) -> String {
     format!("{what:<16} {seeds:>6} seeds in {took:>5.1} s, {failed}")
 }
 
-/// The seeds of a range that run twice: two hundred in four slices spread over the range, or all when there are fewer.
+/// Returns the seeds to rerun: 200 in four slices spread over the range, or all of them if there are fewer.
 pub fn sample(seeds: Range<u64>) -> Vec<Range<u64>> {
     sample_of(seeds, SAMPLE)
 }
@@ -293,7 +293,7 @@ fn sample_of(seeds: Range<u64>, most: u64) -> Vec<Range<u64>> {
     let slices = SLICES.min(size);
     (0..slices)
         .map(|i| {
-            // Each slice ends where its part of the range ends: the last seed is always among them.
+            // Each slice is at the end of its part of the range, so the last seed is always included.
             let part_end = seeds.start + count * (i + 1) / slices;
             let length = size * (i + 1) / slices - size * i / slices;
             part_end - length..part_end
@@ -301,7 +301,7 @@ fn sample_of(seeds: Range<u64>, most: u64) -> Vec<Range<u64>> {
         .collect()
 }
 
-/// The range in pieces of `length`.
+/// Splits the range into chunks of `length`.
 fn chunks(seeds: Range<u64>, length: u64) -> impl Iterator<Item = Range<u64>> + Send {
     let Range { start, end } = seeds;
     let from = move |n| start.checked_add(length.checked_mul(n)?);
@@ -312,8 +312,7 @@ fn chunks(seeds: Range<u64>, length: u64) -> impl Iterator<Item = Range<u64>> + 
 }
 
 impl Divergence {
-    /// What differs between two runs of one seed, if anything does: everything that a record says must be the same but
-    /// the time that it took.
+    /// Returns the difference between two runs of one seed, if any. All record fields except CPU time must match.
     fn between(first: &SeedRecord, second: &SeedRecord) -> Option<Divergence> {
         let (one, other) = (comparable(first), comparable(second));
         if one == other {
@@ -325,10 +324,10 @@ impl Divergence {
             .map(String::as_str)
             .collect();
         let story = |record: &SeedRecord| match &record.failure {
-            Some(failure) => format!("{} ({} broke)", record.trace_hash, failure.property),
+            Some(failure) => format!("{} ({} violated)", record.trace_hash, failure.property),
             None => record.trace_hash.clone(),
         };
-        let second = format!("{}, unlike in {}", story(second), differing.join(", "));
+        let second = format!("{}, differing in {}", story(second), differing.join(", "));
         Some(Divergence {
             seed: first.seed,
             first: story(first),
@@ -337,14 +336,14 @@ impl Divergence {
     }
 }
 
-/// What must be the same in two runs of one seed, by field.
+/// Returns the fields that must match between two runs of one seed.
 fn comparable(record: &SeedRecord) -> serde_json::Map<String, serde_json::Value> {
     let json = serde_json::to_value(record).expect("records have texts for keys");
     let serde_json::Value::Object(mut fields) = json else {
         unreachable!("a record is an object");
     };
     fields.remove("cpu_ns");
-    // The last words of a process that died name threads by numbers of the operating system.
+    // The output of a crashed process contains operating system thread IDs, which vary.
     if record.trace_hash.is_empty()
         && let Some(failure) = fields.get_mut("failure").and_then(|f| f.as_object_mut())
     {
@@ -354,7 +353,7 @@ fn comparable(record: &SeedRecord) -> serde_json::Map<String, serde_json::Value>
 }
 
 impl Place {
-    /// Whether a record is of this place.
+    /// Returns whether this is the given scenario and lane.
     pub(crate) fn holds(&self, scenario: &str, lane: Lane) -> bool {
         self.scenario == scenario && self.info.lane == lane
     }
@@ -387,7 +386,7 @@ mod tests {
         ] {
             let divergence = Divergence::between(&first, &record(change));
             let told = divergence.expect("they differ").second;
-            assert!(told.ends_with(&format!("unlike in {field}")), "{told}");
+            assert!(told.ends_with(&format!("differing in {field}")), "{told}");
         }
     }
 }

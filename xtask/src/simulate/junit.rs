@@ -5,7 +5,7 @@ use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 use std::io;
 
-/// A test case shows at most this many problems; `summary.json` has all.
+/// The maximum number of problems shown per test case. `summary.json` lists all of them.
 const MAX_PROBLEMS: usize = 20;
 
 struct Case<'a> {

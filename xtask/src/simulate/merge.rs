@@ -12,7 +12,7 @@ const MANIFEST: &str = "shard.json";
 
 /// Merge the reports of `simulate --shard I/N` into one, in reports/runs
 ///
-/// Needs every shard of one run exactly once. The exit code is that of the whole run.
+/// Requires every shard of one run exactly once. The exit code is that of the whole run.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     /// The report directory of each shard
@@ -23,7 +23,7 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Identifies a shard. It is written last, so a shard that was interrupted has none.
+/// Identifies a shard. It is written last, so an interrupted shard has none.
 #[derive(Serialize, Deserialize)]
 struct Manifest {
     shard: Shard,
@@ -87,7 +87,7 @@ pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError
         merged.add(place, own.collect(), merged.mutant.is_none());
     }
 
-    // The shards' own failures also have the shrunk plans.
+    // Use the shards' own failures, which also include the shrunk plans.
     merged.failures.clear();
     let mut longest = Duration::ZERO;
     for shard in shards {

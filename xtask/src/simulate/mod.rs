@@ -1,8 +1,8 @@
-//! `cargo xtask simulate`: seeds by the thousand, or one with its page.
+//! `cargo xtask simulate`: runs many seeds, or a single seed with an HTML report.
 //!
-//! [`hunt`] runs ranges of seeds on all processors and runs a sample of them again in other processes; [`one`] runs
-//! one seed or one plan; [`smaller`] makes a run smaller that failed; [`outcome`] is what either came to, and [`brief`] what a person reads of it first. Everything about engines
-//! and faults is behind the worker.
+//! [`hunt`] runs seed ranges on all CPUs and reruns a sample in other processes; [`one`] runs one seed or plan;
+//! [`smaller`] shrinks a failed run; [`outcome`] holds the results, and [`brief`] summarizes them. Everything specific
+//! to the engine and its faults is in the worker.
 
 mod brief;
 mod hunt;
@@ -34,14 +34,14 @@ use std::time::{Duration, Instant};
 
 /// Run scenarios in the deterministic simulator, many seeds or one
 ///
-/// Without arguments, it builds and runs Raft, Kademlia, CRDT documents and the ledger first, then the other scenarios, for
-/// 90 seconds in all. Pages, records, Parquet and JUnit XML go to reports/runs.
+/// Without arguments, builds and runs Raft, Kademlia, CRDT documents and the ledger first, then the other scenarios,
+/// for 90 seconds in total. HTML reports, records, Parquet and JUnit XML are written to reports/runs.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// The scenario; all of them when left out
+    /// The scenario to run [default: all]
     pub scenario: Option<String>,
-    /// Include search, columns, experiments and together, which a first run leaves out to compile faster
+    /// Include search, columns, experiments and together, which a default run skips to compile faster
     #[arg(long, conflicts_with_all = ["scenario", "replay", "report"])]
     pub all: bool,
     /// Run the fixed seeds of scenarios/gate.json, as CI does. The verdict depends only on the code's behaviour
@@ -50,42 +50,43 @@ pub struct Arguments {
     /// Start at a random seed, and print it. Shards need a common --from instead
     #[arg(long, conflicts_with_all = ["gate", "shard", "from", "seed", "replay", "report"])]
     pub fresh: bool,
-    /// Run part I of N of the seeds, from 1; `cargo xtask merge` joins the reports
+    /// Run shard I of N, numbered from 1; `cargo xtask merge` combines the reports
     #[arg(long, value_name = "I/N", conflicts_with_all = ["seed", "replay", "report"])]
     pub shard: Option<Shard>,
-    /// Where to run: `fast` (the protocol on an event heap) or `full` (the whole engine); both when left out
+    /// The lane: `fast` (the protocol on an event queue) or `full` (the whole engine) [default: both]
     #[arg(long, value_name = "LANE")]
     pub lane: Option<Lane>,
-    /// How many seeds to run in each lane [default: what the scenario asks for]
+    /// Number of seeds per lane [default: set by the scenario]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: Option<u64>,
-    /// Run for so many minutes, or a time such as 90s or 2h, shared equally among scenarios and lanes; with --seeds, stop at whatever comes first.
-    /// In the fast lane of raft-kv, up to half of the runs then vary the plans that reached rare states
+    /// Run for this many minutes, or a duration such as 90s or 2h, split equally among scenarios and lanes; with
+    /// --seeds, stop at whichever limit comes first. In the fast lane of raft-kv, up to half of the runs then vary the
+    /// plans that reached rare states
     #[arg(long, visible_alias = "time", value_name = "M", value_parser = minutes)]
     pub minutes: Option<f64>,
-    /// Run seeds only. Which plans are varied depends on timing, so two runs that vary try different ones
+    /// Run seeds only, without varying plans. The choice of varied plans depends on timing, so it differs between runs
     #[arg(long)]
     pub no_vary: bool,
     /// The first seed
     #[arg(long, value_name = "S", default_value_t = 0)]
     pub from: u64,
-    /// Run this seed only, and write its page
+    /// Run only this seed, and write its HTML report
     #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "from", "replay"])]
     pub seed: Option<u64>,
-    /// Run a saved fault plan as it is written, and write its page
+    /// Replay a saved fault plan, and write its HTML report
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "from"])]
     pub replay: Option<PathBuf>,
-    /// Plant a bug of the zoo (see `cargo xtask bugs`)
+    /// Enable a planted bug (see `cargo xtask bugs`)
     #[arg(long, value_name = "NAME")]
     pub mutant: Option<String>,
-    /// How many workers to run at a time [default: one a processor]
+    /// Number of parallel workers [default: one per CPU]
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
-    /// Compare flooding, dynamic querying, query routing and Kademlia, and write a page with pictures.
-    /// Only for the scenario gnutella; takes --seed, which is 1 when left out
+    /// Compare flooding, dynamic querying, query routing and Kademlia, and write an HTML report with charts. Only for
+    /// the gnutella scenario; accepts --seed, which defaults to 1
     #[arg(long, conflicts_with_all = ["lane", "seeds", "minutes", "no_vary", "from", "replay", "mutant", "jobs"])]
     pub report: bool,
-    /// Print all numbers as tables, too
+    /// Print all statistics as tables
     #[arg(long)]
     pub tables: bool,
     /// Print one JSON document instead of text
@@ -93,26 +94,26 @@ pub struct Arguments {
     pub json: bool,
 }
 
-/// How long a run is when nothing is said: with the first build before it, it is what somebody new will wait for.
+/// The duration of a run without arguments. A new user waits for this plus the first build.
 const FIRST_LOOK: Duration = Duration::from_secs(90);
 
 fn minutes(text: &str) -> Result<f64, String> {
-    // A number alone is one of minutes.
+    // A number without a unit is in minutes.
     let minutes = match text.ends_with(|c: char| c.is_ascii_alphabetic()) {
         true => Some(crate::chaos::time(text)?.as_secs_f64() / 60.0),
         false => text.parse().ok(),
     };
     let minutes = minutes.filter(|m| *m > 0.0 && *m <= 10_080.0);
-    minutes.ok_or_else(|| "not a number of minutes between 0 and 10080, a week".to_owned())
+    minutes.ok_or_else(|| "expected a number of minutes between 0 and 10080 (one week)".to_owned())
 }
 
 impl Arguments {
-    /// Whether an option says how many seeds to run, or for how long.
+    /// Returns whether an option sets the number of seeds or the duration.
     fn has_extent(&self) -> bool {
         self.seeds.is_some() || self.minutes.is_some() || self.gate || self.shard.is_some()
     }
 
-    /// How long new seeds may begin; `None` when their number decides.
+    /// Returns the time limit for starting new seeds, or `None` if only the seed count limits the run.
     fn time(&self) -> Option<Duration> {
         let nothing_said = self.scenario.is_none() && self.lane.is_none() && !self.has_extent();
         match self.minutes {
@@ -122,29 +123,28 @@ impl Arguments {
     }
 }
 
-const EXAMPLES: &str = "\
-Examples:
-  cargo xtask simulate                                      a first look
-  cargo xtask simulate --minutes 30 --fresh                 everything, for longer, with new seeds
-  cargo xtask simulate --seeds 1000 --shard 2/8             the second of eight machines
-  cargo xtask simulate raft-kv --lane fast --seeds 10000    hunt longer
-  cargo xtask simulate raft-kv --lane fast --seed 42        one seed, and its page
+const EXAMPLES: &str = "Examples:
+  cargo xtask simulate                                      a quick run
+  cargo xtask simulate --minutes 30 --fresh                 all scenarios, for longer, with new seeds
+  cargo xtask simulate --seeds 1000 --shard 2/8             the second of eight shards
+  cargo xtask simulate raft-kv --lane fast --seeds 10000    more seeds of one scenario
+  cargo xtask simulate raft-kv --lane fast --seed 42        one seed, with its HTML report
   cargo xtask simulate --replay scenarios/regressions/x.json
-  cargo xtask simulate gnutella --report                    ways to search 10,000 nodes, with pictures
+  cargo xtask simulate gnutella --report                    compare search strategies on 10,000 nodes
 
-Fails (exit code 1) when a property breaks, when a seed that runs twice leaves two traces, or when a mark is not reached
-in twenty times as many seeds as it usually takes. One that a short run misses is told with --tables.";
+Exits with code 1 if a property is violated, if two runs of a seed produce different traces, or if a coverage mark is
+not reached in 20 times as many seeds as it usually needs. --tables also lists the marks that a short run missed.";
 
 /// A scenario in a lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// The scenario's name.
     pub scenario: String,
-    /// What runs in it, in one line.
+    /// A one-line description of the scenario.
     pub description: String,
-    /// Kinds of bug that it finds.
+    /// The bug classes that the scenario detects.
     pub finds: Vec<String>,
-    /// The lane and what it asks for.
+    /// The lane and its settings.
     pub info: LaneInfo,
 }
 
@@ -159,7 +159,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         // Below 2^48, so that JSON readers keep all digits.
         arguments.from = RandomState::new().hash_one(()) >> 16;
         output.note(&format!(
-            "fresh seeds; --from {} repeats them",
+            "using fresh seeds; repeat this run with --from {}",
             arguments.from
         ));
     }
@@ -181,7 +181,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     Ok(Verdict::of(outcome.passed))
 }
 
-/// Runs the command with a worker that is there, and writes everything but what goes to standard output.
+/// Runs the command with an existing worker, and writes the report files. Prints nothing to standard output.
 pub fn run_with(
     worker: &Worker,
     root: &Path,
@@ -196,7 +196,7 @@ pub fn run_with(
         && bug.scenario != *scenario
     {
         eprintln!(
-            "warning: {name} is a bug for {}, and may have no effect in {scenario}",
+            "warning: planted bug {name} belongs to {}, and may have no effect in {scenario}",
             bug.scenario
         );
     }
@@ -254,7 +254,7 @@ fn run_stages(
     Ok(outcome)
 }
 
-/// Where to run, in the worker's order.
+/// Returns the selected scenarios and lanes, in the worker's order.
 pub fn places(
     scenarios: &[ScenarioInfo],
     name: Option<&str>,
@@ -285,7 +285,7 @@ pub fn places(
         let lane = lane
             .map(|l| format!(" in the {l} lane"))
             .unwrap_or_default();
-        let what = name.unwrap_or("none of the scenarios");
+        let what = name.unwrap_or("the scenario set");
         return Err(XtaskError::Usage(format!("{what} does not run{lane}")));
     }
     Ok(places)
@@ -300,13 +300,14 @@ pub(crate) fn known(scenarios: &[ScenarioInfo], name: &str) -> Result<(), XtaskE
         .map(|s| format!("  {:<14} {}", s.name, s.description))
         .collect();
     let problem = format!(
-        "there is no scenario `{name}`; there are\n{}",
+        "scenario `{name}` not found; available scenarios:\n{}",
         lines.join("\n")
     );
     Err(XtaskError::Usage(problem))
 }
 
-/// The name of a run's folder: the same for the same arguments, so that a run replaces what it left the last time.
+/// Returns the name of a run's directory. The same arguments give the same name, so a rerun replaces the earlier
+/// output.
 fn run_name(arguments: &Arguments) -> String {
     let mut parts = vec![arguments.scenario.clone().unwrap_or_else(|| "all".into())];
     parts.extend(arguments.lane.map(|lane| lane.to_string()));
@@ -329,7 +330,7 @@ fn run_name(arguments: &Arguments) -> String {
     parts.join("-")
 }
 
-/// The command that runs a plan again.
+/// Returns the command that replays a plan.
 fn replay(scenario: &str, lane: Option<Lane>, plan: &Path, mutant: Option<&str>) -> String {
     let lane = lane
         .map(|lane| format!(" --lane {lane}"))
@@ -341,7 +342,7 @@ fn replay(scenario: &str, lane: Option<Lane>, plan: &Path, mutant: Option<&str>)
     )
 }
 
-/// The command that runs one seed again.
+/// Returns the command that reproduces one seed.
 pub(crate) fn reproduce(scenario: &str, lane: Lane, seed: u64, mutant: Option<&str>) -> String {
     let mutant = mutant.map(|m| format!(" --mutant {m}")).unwrap_or_default();
     format!("cargo xtask simulate {scenario} --lane {lane} --seed {seed}{mutant}")

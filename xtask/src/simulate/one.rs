@@ -1,4 +1,4 @@
-//! One seed or one plan, and its page.
+//! Runs a single seed or plan and writes its HTML report.
 
 use super::outcome::{Folder, Outcome};
 use super::{Arguments, Place, known, reproduce};
@@ -9,7 +9,7 @@ use holdfast_record::{SeedRecord, Timeline, text::decode};
 use std::path::Path;
 use std::time::Instant;
 
-/// Runs one seed in each place.
+/// Runs one seed in each selected scenario and lane.
 pub(super) fn seed(
     worker: &Worker,
     places: &[Place],
@@ -20,7 +20,7 @@ pub(super) fn seed(
     let began = Instant::now();
     let end = seed
         .checked_add(1)
-        .ok_or_else(|| XtaskError::Usage(format!("seeds end before {seed}")))?;
+        .ok_or_else(|| XtaskError::Usage(format!("seed {seed} is out of range")))?;
     let mut outcome = Outcome::new(folder, arguments.mutant.clone());
     for place in places {
         let job = Job {
@@ -39,7 +39,7 @@ pub(super) fn seed(
     outcome.finish(began.elapsed())
 }
 
-/// Runs the first seed of `job` and writes its page.
+/// Runs the first seed of `job` and writes its HTML report.
 pub(super) fn run_with_page(
     worker: &Worker,
     job: &Job,
@@ -55,7 +55,7 @@ pub(super) fn run_with_page(
     Ok(record)
 }
 
-/// Runs a plan as it is written.
+/// Replays a saved plan.
 pub(super) fn replay(
     worker: &Worker,
     scenarios: &[ScenarioInfo],
@@ -90,7 +90,7 @@ pub(super) fn replay(
     outcome.finish(began.elapsed())
 }
 
-/// Adds a varied plan that failed to an outcome, with its page and its smallest story.
+/// Adds a failing varied plan to the outcome, with its HTML report and shrunk run.
 pub(super) fn failed_variant(
     worker: &Worker,
     place: &Place,
@@ -111,7 +111,7 @@ pub(super) fn failed_variant(
     )?;
     let again = super::replay(scenario, None, &shown, mutant.as_deref());
     if record.failure.is_none() {
-        let problem = "failed once, and passed the second time".into();
+        let problem = "failed once, but passed when replayed".into();
         return Err(XtaskError::Worker {
             command: again,
             problem,
@@ -128,22 +128,22 @@ pub(super) fn failed_variant(
     outcome.make_smaller(worker, place, Some(&path))
 }
 
-/// The scenario that a plan was drawn for. The rest of the plan is the worker's to read.
+/// Returns the scenario that a plan was generated for. Only the worker parses the rest of the plan.
 fn scenario_of(plan: &Path) -> Result<String, XtaskError> {
     let what = format!("read the plan {}", plan.display());
     let bytes = std::fs::read(plan).map_err(XtaskError::io(what))?;
     let problem = |why: String| XtaskError::Usage(format!("{} {why}", plan.display()));
-    let text = decode(bytes).map_err(|why| problem(format!("is no text: {why}")))?;
+    let text = decode(bytes).map_err(|why| problem(format!("is not a text file: {why}")))?;
     let json: serde_json::Value =
-        serde_json::from_str(&text).map_err(|e| problem(format!("is not JSON: {e}")))?;
+        serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))?;
     let name = json.get("scenario").and_then(|name| name.as_str());
     name.map(String::from)
-        .ok_or_else(|| problem("does not say its \"scenario\": name it on the command line".into()))
+        .ok_or_else(|| problem("has no \"scenario\" field: specify the scenario on the command line".into()))
 }
 
-/// An empty file for a worker to write its timeline to, gone when dropped.
+/// Creates a temporary file for a worker's timeline. It is deleted on drop.
 pub(super) fn timeline_file() -> Result<tempfile::NamedTempFile, XtaskError> {
-    tempfile::NamedTempFile::new().map_err(XtaskError::io("make a temporary file"))
+    tempfile::NamedTempFile::new().map_err(XtaskError::io("create a temporary file"))
 }
 
 /// Reads the timeline that a worker wrote; `None` if it died before it wrote one.
@@ -153,7 +153,7 @@ pub(super) fn read_timeline(path: &Path) -> Result<Option<Timeline>, XtaskError>
         return Ok(None);
     }
     let timeline = serde_json::from_slice(&bytes).map_err(|e| XtaskError::Io {
-        what: "understand a timeline".into(),
+        what: "parse a timeline".into(),
         source: e.into(),
     })?;
     Ok(Some(timeline))

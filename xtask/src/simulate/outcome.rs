@@ -1,4 +1,4 @@
-//! What a simulation came to: the files it leaves, the JSON document, and the lines for a person.
+//! The result of a simulation: its report files, JSON document and text output.
 
 use super::brief::Brief;
 use super::smaller::{Smaller, smaller};
@@ -15,13 +15,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How many failing seeds a person is told of, for each property; the JSON document has them all.
+/// The number of failing seeds printed per property. The JSON document lists all of them.
 const TOLD: usize = 3;
-/// A mark is missed when it was not reached in so many times the seeds that it takes on average: by chance, that happens
-/// once in 500 million runs.
+/// A mark counts as missed if it is not reached in this multiple of the average number of seeds that it needs. That
+/// happens by chance once in 500 million runs.
 const SURELY: u64 = 20;
 
-/// Where a run leaves its files, relative to the workspace's root for those who read it.
+/// The output directory of a run. It is displayed relative to the workspace root.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Folder {
@@ -31,7 +31,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// An empty folder in `reports/runs`, in place of what a run of that name left there.
+    /// Creates an empty directory in `reports/runs`, replacing the output of an earlier run with the same name.
     pub(super) fn create(root: &Path, name: &str) -> Result<Self, XtaskError> {
         let is_plain =
             |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
@@ -60,45 +60,45 @@ impl Folder {
         Ok(self.relative.join(name))
     }
 
-    /// Where it is, relative to the workspace's root.
+    /// Returns the path relative to the workspace root.
     pub fn relative(&self) -> &Path {
         &self.relative
     }
 }
 
-/// What a simulation came to; `--json` prints it as it is.
+/// The result of a simulation, as printed by `--json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outcome {
-    /// Whether nothing is wrong.
+    /// Whether the run passed.
     pub passed: bool,
-    /// How many seeds ran, the second runs of the sample not counted.
+    /// The number of seeds run, excluding determinism reruns.
     pub seeds: u64,
-    /// How long it took, in real seconds.
+    /// The wall-clock duration in seconds.
     pub seconds: f64,
-    /// The bug that was planted.
+    /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// Where records.jsonl, records.parquet and the pages are.
+    /// The directory of records.jsonl, records.parquet and the HTML reports.
     pub folder: Folder,
-    /// Every seed that failed, in order of scenario, lane and seed.
+    /// All failing seeds, ordered by scenario, lane and seed.
     pub failures: Vec<Broken>,
-    /// Which seeds ran twice, place by place, and whether they did the same.
+    /// The results of the determinism check, per scenario and lane.
     pub determinism: Vec<Determinism>,
-    /// Marks that no seed reached, of those that a scenario declares.
+    /// Declared coverage marks that no seed reached.
     pub unreached: Vec<Unreached>,
     /// The guided searches of a timed run.
     pub searches: Vec<Search>,
-    /// The pages that were written.
+    /// The HTML reports that were written.
     pub pages: Vec<Page>,
-    /// The run in numbers.
+    /// Aggregate statistics.
     pub summary: Summary,
     #[serde(skip)]
     records: Vec<SeedRecord>,
-    /// What ran, in order.
+    /// The scenarios and lanes that ran, in order.
     #[serde(skip)]
     places: Vec<Place>,
 }
 
-/// A seed in which a property broke.
+/// A seed that violated a property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
     /// The scenario.
@@ -109,44 +109,44 @@ pub struct Broken {
     pub seed: u64,
     /// The property; `no-panic` if the worker died, `terminates` if it hung.
     pub property: String,
-    /// What was seen.
+    /// The failure message.
     pub message: String,
-    /// When, in simulated nanoseconds.
+    /// The time of the violation, in simulated nanoseconds.
     pub at_ns: u64,
-    /// On which node, when one can be named.
+    /// The node on which the violation occurred, if known.
     pub node: Option<u32>,
-    /// The command that runs it again.
+    /// The command that reproduces the failure.
     pub reproduce: String,
-    /// The smallest run that fails in the same way, of the first failure of each place.
+    /// The shrunk run. Present only for the first failure of each scenario and lane.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smaller: Option<Smaller>,
 }
 
-/// How the sample of seeds that ran twice compares.
+/// The result of rerunning a sample of seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Determinism {
     /// The scenario.
     pub scenario: String,
     /// The lane.
     pub lane: Lane,
-    /// How many seeds ran twice: the second time in another process, and downwards.
+    /// The number of seeds that were rerun, in another process and in reverse order.
     pub seeds: u64,
-    /// Those that were not the same.
+    /// The seeds whose two runs differed.
     pub divergences: Vec<Divergence>,
 }
 
-/// A seed that was not the same twice: its trace hashes, with the property that broke if one did.
+/// A seed whose two runs differed. Each run is described by its trace hash and any violated property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Divergence {
     /// The seed.
     pub seed: u64,
-    /// What the first run came to.
+    /// The result of the first run.
     pub first: String,
-    /// What the second run came to.
+    /// The result of the second run.
     pub second: String,
 }
 
-/// A mark that no seed reached.
+/// A coverage mark that no seed reached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unreached {
     /// The scenario.
@@ -155,11 +155,11 @@ pub struct Unreached {
     pub lane: Lane,
     /// The mark.
     pub mark: String,
-    /// Whether so many seeds ran that it cannot be chance.
+    /// Whether enough seeds ran to rule out chance.
     pub required: bool,
 }
 
-/// A page that was written.
+/// The HTML report of one seed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// The scenario.
@@ -168,14 +168,14 @@ pub struct Page {
     pub lane: Lane,
     /// The seed.
     pub seed: u64,
-    /// The page, relative to the workspace's root.
+    /// The path of the report, relative to the workspace root.
     pub page: PathBuf,
-    /// Its fault plan, for `--replay`, where it has one.
+    /// The path of the fault plan for `--replay`, if there is one.
     pub plan: Option<PathBuf>,
 }
 
 impl Outcome {
-    /// An outcome with nothing in it yet.
+    /// Creates an empty outcome.
     pub(super) fn new(folder: Folder, mutant: Option<String>) -> Self {
         Outcome {
             passed: false,
@@ -194,8 +194,8 @@ impl Outcome {
         }
     }
 
-    /// Takes in the records of a place, each seed's once. If `marks_count`, a mark that was not reached in many times the
-    /// seeds that it takes fails the run.
+    /// Adds the records of a scenario and lane, one per seed. If `marks_count` is set, a mark that is unreached after
+    /// many times the seeds it usually needs fails the run.
     pub(super) fn add(&mut self, place: &Place, records: Vec<SeedRecord>, marks_count: bool) {
         self.places.push(place.clone());
         let ran = records.len() as u64;
@@ -215,7 +215,7 @@ impl Outcome {
         self.add_records(records);
     }
 
-    /// Takes in more records of a place that was added.
+    /// Adds more records for a scenario and lane that was already added.
     pub(super) fn add_records(&mut self, records: Vec<SeedRecord>) {
         for record in &records {
             let Some(failure) = &record.failure else {
@@ -238,7 +238,7 @@ impl Outcome {
         self.records.extend(records);
     }
 
-    /// The record of the lowest seed that failed in a place.
+    /// Returns the record of the lowest failing seed of a scenario and lane.
     pub(super) fn first_failure(&self, place: &Place) -> Option<&SeedRecord> {
         let failed = self.records.iter().filter(|r| r.failure.is_some());
         failed
@@ -246,7 +246,7 @@ impl Outcome {
             .min_by_key(|r| r.seed)
     }
 
-    /// Of the first seeds of a place, the one with the most kinds of faults.
+    /// Returns the record with the most kinds of faults among the first `of` seeds of a scenario and lane.
     pub(super) fn eventful(&self, place: &Place, of: usize) -> Option<&SeedRecord> {
         let here = |r: &&SeedRecord| place.holds(&r.scenario, r.lane);
         let kinds = |r: &SeedRecord| r.faults.values().filter(|count| **count > 0).count();
@@ -254,7 +254,7 @@ impl Outcome {
         first.max_by_key(|r| (kinds(r), std::cmp::Reverse(r.seed)))
     }
 
-    /// Makes the first failure of a place smaller.
+    /// Shrinks the first failure of a scenario and lane.
     pub(super) fn make_smaller(
         &mut self,
         worker: &Worker,
@@ -279,7 +279,7 @@ impl Outcome {
         let smaller = smaller(worker, &cause, &name, self)?;
         if smaller.is_none() {
             eprintln!(
-                "{} {lane} seed {seed} is not made smaller: it follows no fault plan, or its worker dies",
+                "cannot shrink {} {lane} seed {seed}: it has no fault plan, or its worker crashes",
                 cause.scenario
             );
         }
@@ -289,7 +289,7 @@ impl Outcome {
         Ok(())
     }
 
-    /// Writes a seed's page and its plan; nothing without a timeline, which a worker that died did not leave.
+    /// Writes a seed's HTML report and plan. Does nothing without a timeline, which a crashed worker does not write.
     pub(super) fn write_page(
         &mut self,
         name: &str,
@@ -325,7 +325,7 @@ impl Outcome {
         Ok(())
     }
 
-    /// Adds everything up and writes records and summary.
+    /// Aggregates the results, and writes the records and the summary.
     pub(super) fn finish(mut self, took: Duration) -> Result<Self, XtaskError> {
         self.seconds = took.as_secs_f64();
         self.summary = summary::aggregate(&self.records)?;
@@ -349,10 +349,10 @@ impl Outcome {
     }
 }
 
-/// The page of a whole run.
+/// The file name of the HTML overview.
 const OVERVIEW: &str = "index.html";
 
-/// Everything, as tables.
+/// Formats the full results as tables.
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.summary)?;
@@ -374,11 +374,11 @@ impl fmt::Display for Outcome {
             } = page;
             writeln!(
                 f,
-                "page of {scenario} {lane} seed {seed}: {}",
+                "report for {scenario} {lane} seed {seed}: {}",
                 page.display()
             )?;
             if let Some(plan) = plan {
-                writeln!(f, "  its fault plan, for --replay: {}", plan.display())?;
+                writeln!(f, "  fault plan for --replay: {}", plan.display())?;
             }
         }
         writeln!(f, "records: {}", self.folder.relative().display())?;
@@ -387,22 +387,22 @@ impl fmt::Display for Outcome {
 }
 
 impl Outcome {
-    /// What a person wants to know first; with what is wrong in full.
+    /// Returns the short summary, which still shows problems in full.
     pub fn brief(&self) -> Brief<'_> {
         Brief(self)
     }
 
-    /// The page of the whole run, relative to the workspace's root.
+    /// Returns the path of the HTML overview, relative to the workspace root.
     pub fn overview(&self) -> PathBuf {
         self.folder.relative().join(OVERVIEW)
     }
 
-    /// What ran, in order.
+    /// Returns the scenarios and lanes that ran, in order.
     pub(super) fn places(&self) -> &[Place] {
         &self.places
     }
 
-    /// What is wrong but for failures: seeds that differ, and marks that are missed.
+    /// Writes the problems other than failures: nondeterministic seeds and missed marks.
     pub(super) fn tell_problems(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for determinism in &self.determinism {
             if !determinism.divergences.is_empty() {
@@ -444,14 +444,14 @@ impl Outcome {
                 let more = count - TOLD;
                 writeln!(
                     f,
-                    "... and {property} broke in {more} more seeds of {scenario} {lane}"
+                    "... and {property} was violated in {more} more seeds of {scenario} {lane}"
                 )?;
             }
         }
         Ok(())
     }
 
-    /// The verdict, in one line.
+    /// Returns the one-line verdict.
     pub(super) fn closing(&self) -> String {
         let seeds = format!("{} in {:.1} s", seeds_of(self.seeds), self.seconds);
         if self.passed {
@@ -460,17 +460,17 @@ impl Outcome {
         let mut problems = Vec::new();
         if !self.failures.is_empty() {
             problems.push(format!(
-                "a property broke in {}",
+                "a property was violated in {}",
                 seeds_of(self.failures.len() as u64)
             ));
         }
         let diverged: usize = self.determinism.iter().map(|d| d.divergences.len()).sum();
         if diverged > 0 {
-            problems.push(format!("{diverged} seeds were not the same twice"));
+            problems.push(format!("{diverged} seeds were nondeterministic"));
         }
         let unreached = self.unreached.iter().filter(|mark| mark.required).count();
         if unreached > 0 {
-            problems.push(format!("{unreached} marks were never reached"));
+            problems.push(format!("{unreached} coverage marks were never reached"));
         }
         format!("FAILED, {seeds}: {}", problems.join(", "))
     }
@@ -493,10 +493,10 @@ impl fmt::Display for Determinism {
         if divergences.is_empty() {
             return write!(
                 f,
-                "{seeds} seeds ran twice, in two processes and in two orders, and left the same traces"
+                "{seeds} seeds ran twice, in different processes and orders, with identical traces"
             );
         }
-        write!(f, "{} seeds were NOT THE SAME twice", divergences.len())?;
+        write!(f, "{} seeds were NONDETERMINISTIC", divergences.len())?;
         for Divergence {
             seed,
             first,
@@ -524,7 +524,7 @@ impl fmt::Display for Broken {
         for line in message.lines() {
             writeln!(f, "  | {line}")?;
         }
-        write!(f, "  run it again: {}", self.reproduce)?;
+        write!(f, "  reproduce: {}", self.reproduce)?;
         match smaller {
             Some(smaller) => write!(f, "\n{smaller}"),
             None => Ok(()),

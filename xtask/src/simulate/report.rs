@@ -1,4 +1,4 @@
-//! `cargo xtask simulate gnutella --report`: ways to search one overlay, side by side.
+//! `cargo xtask simulate gnutella --report`: compares search strategies on one overlay.
 
 use super::{Arguments, Folder};
 use crate::worker::Worker;
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const SCENARIO: &str = "gnutella";
 const DEFAULT_SEED: u64 = 1;
 
-/// Builds the program that compares, runs it and prints the result.
+/// Builds and runs the comparison program, and prints the result.
 pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     if arguments.scenario.as_deref() != Some(SCENARIO) {
         return Err(XtaskError::Usage(format!(
@@ -21,7 +21,7 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
     let output = Output::of(arguments.json);
     let program = Worker::new(cargo::build_one(root, "gnutella-overlay", output)?);
     let seed = arguments.seed.unwrap_or(DEFAULT_SEED).to_string();
-    output.note("comparing the ways to search; this takes a few minutes");
+    output.note("comparing search strategies; this takes a few minutes");
     let command = ["compare", "--seed", &seed];
     let comparison: Comparison = match output {
         Output::Json => program.ask(&command)?,
@@ -32,13 +32,13 @@ pub(super) fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskEr
         Output::Json => println!("{}", crate::json(&comparison)),
         Output::Text => {
             let tables = holdfast_reports::comparison::text(&comparison);
-            println!("{tables}\nThe page with pictures: {}", page.display());
+            println!("{tables}\nHTML report with charts: {}", page.display());
         }
     }
     Ok(Verdict::Passed)
 }
 
-/// Writes the data, the main picture and the page, and returns the page's path.
+/// Writes the data, the main chart and the HTML report, and returns the report's path.
 fn write(root: &Path, comparison: &Comparison) -> Result<PathBuf, XtaskError> {
     let seed = comparison.seed;
     let folder = Folder::create(root, &format!("{SCENARIO}-report-seed-{seed}"))?;

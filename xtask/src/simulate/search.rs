@@ -1,4 +1,4 @@
-//! The guided part of a timed run, and how much a longer one would still find.
+//! The guided part of a timed run, with an estimate of how much a longer run would find.
 
 use holdfast_record::{Lane, SeedRecord};
 use holdfast_reports::table::grouped;
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The states that seeds and varied plans reached in one place.
+/// The states that seeds and varied plans reached in one scenario and lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Search {
     /// The scenario.
@@ -15,18 +15,19 @@ pub struct Search {
     pub lane: Lane,
     /// The number of random seeds.
     pub seeds: u64,
-    /// The number of states that they reached.
+    /// The number of states that the seeds reached.
     pub states: u64,
-    /// The number of seeds that reached a state which no other did. Their share estimates the chance that the next seed is new.
+    /// The number of seeds that reached a state that no other seed reached. Their share estimates the probability that
+    /// the next seed reaches a new state.
     pub unique_seeds: u64,
     /// The number of varied plans that ran.
     pub variants: u64,
-    /// The number of states that only they reached.
+    /// The number of states that only varied plans reached.
     pub new_states: u64,
 }
 
 impl Search {
-    /// Counts the states of the seeds of one place. Returns `None` if they name none.
+    /// Counts the states that the seeds of one scenario and lane reached. Returns `None` if they record no states.
     pub(super) fn of(records: &[SeedRecord]) -> Option<Self> {
         let first = records.iter().find(|record| !record.states.is_empty())?;
         let mut reached: BTreeMap<u32, u64> = BTreeMap::new();
@@ -54,12 +55,12 @@ impl fmt::Display for Search {
         let share = 100.0 * self.unique_seeds as f64 / self.seeds as f64;
         writeln!(
             f,
-            "{:<10}  {} {}: {seeds} seeds reached {states} states of the cluster, and {variants} varied plans {new} more;",
-            "still new", self.scenario, self.lane
+            "{:<10}  {} {}: {seeds} seeds reached {states} cluster states, and {variants} varied plans reached {new} more;",
+            "coverage", self.scenario, self.lane
         )?;
         write!(
             f,
-            "{:<10}  about {share:.0} % of further seeds would reach one that these seeds did not",
+            "{:<10}  about {share:.0}% of further seeds would reach a state that these seeds did not",
             ""
         )
     }

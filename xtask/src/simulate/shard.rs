@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::str::FromStr;
 
-/// Part `index` of `count`, from 1.
+/// Shard `index` of `count`, numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
     pub(super) index: u16,
@@ -12,7 +12,7 @@ pub struct Shard {
 }
 
 impl Shard {
-    /// Its part of `seeds`. The parts are contiguous, and their sizes differ by at most one.
+    /// Returns this shard's part of `seeds`. The parts are contiguous, and their sizes differ by at most one.
     pub(super) fn of(self, seeds: Range<u64>) -> Range<u64> {
         let length = u128::from(seeds.end - seeds.start);
         let boundary =

@@ -1,4 +1,4 @@
-//! The smallest run that breaks the same property: a story of a few lines.
+//! Shrinks a failed run to a minimal one that violates the same property, and describes it in a few lines.
 
 use super::one::{read_timeline, timeline_file};
 use super::outcome::Outcome;
@@ -19,14 +19,14 @@ pub struct Smaller {
     pub calls: (usize, usize),
     /// The events of the run, one line each.
     pub story: Vec<String>,
-    /// The HTML page of the run, relative to the workspace's root.
+    /// The path of the run's HTML report, relative to the workspace root.
     pub page: PathBuf,
-    /// The command that runs it again.
+    /// The command that reproduces the run.
     pub reproduce: String,
 }
 
-/// Shrinks a failed run and writes the page of the smaller one as `name`. Returns `None` if the run has no plan, or cannot be
-/// shrunk.
+/// Shrinks a failed run and writes the HTML report of the result as `name`. Returns `None` if the run has no plan or
+/// cannot be shrunk.
 pub(super) fn smaller(
     worker: &Worker,
     cause: &Cause,
@@ -52,7 +52,7 @@ pub(super) fn smaller(
     let Some(mut drawn) = read_timeline(timeline.path())? else {
         return Ok(None);
     };
-    // As short as it came, since the page saves it again.
+    // Keep the compact form of the plan, because writing the report saves it again.
     drawn.plan = shrunk.plan;
     if let Some(turn) = &shrunk.turn {
         drawn.events.insert(0, turning(turn));
@@ -74,16 +74,16 @@ impl fmt::Display for Smaller {
         let (faults, calls) = (self.faults, self.calls);
         writeln!(
             f,
-            "  the same with {} of {} faults and {} of {} calls:",
+            "  shrunk to {} of {} faults and {} of {} calls:",
             faults.1, faults.0, calls.1, calls.0
         )?;
         for line in &self.story {
             writeln!(f, "  | {line}")?;
         }
-        writeln!(f, "  run that again: {}", self.reproduce)?;
+        writeln!(f, "  reproduce the shrunk run: {}", self.reproduce)?;
         write!(
             f,
-            "  keep it: copy that plan to scenarios/regressions, and `cargo xtask test` runs it"
+            "  to add a regression test, copy that plan to scenarios/regressions; `cargo xtask test` runs it"
         )
     }
 }

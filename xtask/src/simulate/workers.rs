@@ -9,7 +9,7 @@ use std::path::Path;
 /// The scenarios whose fast lane has a worker of its own, `seeds-NAME`. Those with the fewest dependencies come first, and
 /// each pair compiles in parallel.
 const CORE: [[&str; 2]; 2] = [["kademlia", "documents"], ["raft-kv", "ledger"]];
-/// The part of a first look's time that each of them gets.
+/// The share of a default run's time that each core scenario gets.
 const CORE_SHARE: f64 = 0.04;
 /// The scenarios that need tantivy or polars, which take minutes to compile.
 const HEAVY: [&str; 4] = ["search", "columns", "experiments", "together"];
@@ -24,7 +24,7 @@ pub enum Build {
     Full,
 }
 
-/// The builds that a run needs, in order. The last one can run everything that `arguments` select.
+/// Returns the builds that a run needs, in order. The last one can run everything that `arguments` select.
 pub fn builds(arguments: &Arguments) -> Vec<Build> {
     let scenario = arguments.scenario.as_deref();
     let is_plain = arguments.mutant.is_none() && arguments.replay.is_none();
@@ -43,7 +43,7 @@ pub fn builds(arguments: &Arguments) -> Vec<Build> {
         return builds;
     }
 
-    // --minutes is divided among all lanes, which only the last worker knows.
+    // --minutes is divided among all lanes, and only the last worker can list them all.
     if arguments.minutes.is_some() || arguments.seed.is_some() {
         builds.clear();
     }
@@ -76,7 +76,7 @@ impl Build {
             command.arg("--no-default-features");
             if arguments.scenario.is_none() {
                 output.note(&format!(
-                    "leaving out {}; --all compiles and runs them too",
+                    "skipping {}; pass --all to compile and run them too",
                     HEAVY.join(", ")
                 ));
             }
@@ -88,7 +88,7 @@ impl Build {
             .collect())
     }
 
-    /// The part of a first look's time that each of its workers gets.
+    /// Returns the share of a default run's time that each worker of this build gets.
     pub fn time_share(&self) -> f64 {
         match self {
             Build::Core(_) => CORE_SHARE,
@@ -97,7 +97,8 @@ impl Build {
     }
 }
 
-/// Once the heavy crates are compiled, leaving them out would only cost a second build of the node.
+/// Returns whether the heavy crates are already compiled. If so, excluding them would only force a second build of the
+/// node.
 fn has_heavy_crates(root: &Path) -> bool {
     let entries = std::fs::read_dir(cargo::target_directory(root).join("debug/deps"));
     let names: Vec<String> = entries

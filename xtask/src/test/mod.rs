@@ -105,7 +105,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let allowed_path = root.join(ALLOWED_SKIPS);
     let allowed = crate::parse_json(&allowed_path, &crate::read_text(&allowed_path)?)?;
 
-    // Installing mostly waits for the network, so it runs beside the compiler.
+    // Installing mostly waits for the network, so it runs concurrently with the build.
     let (programs, prerequisites) = std::thread::scope(|scope| {
         let installer = scope.spawn(|| install(root, arguments));
         (

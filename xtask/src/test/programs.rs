@@ -16,7 +16,7 @@ pub struct Selection<'a> {
 
 /// A test binary.
 pub struct Program {
-    /// Its name as nextest spells it: the package, then the target unless that is the library.
+    /// The binary's name in nextest's format: the package, then the target unless that is the library.
     pub id: String,
     executable: PathBuf,
     directory: PathBuf,

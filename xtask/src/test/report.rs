@@ -1,4 +1,4 @@
-//! The status of each test, and the verdict over all of them.
+//! The status of each test, and the overall verdict.
 
 use super::ALLOWED_SKIPS;
 use crate::XtaskError;
@@ -13,7 +13,7 @@ pub enum Status {
     Failed,
     /// Marked `#[ignore]`.
     Ignored,
-    /// Left out all or some of its checks, for this reason.
+    /// Skipped some or all of its checks, for the given reason.
     Skipped(String),
 }
 
@@ -88,7 +88,7 @@ impl Report {
         }
     }
 
-    /// A filter that matches no test does not pass.
+    /// Returns whether the run passed. A filter that matches no test fails the run.
     pub fn passed(&self) -> bool {
         !self.tests.is_empty() && self.broken.is_empty() && self.with(Status::Failed).is_empty()
     }
@@ -123,7 +123,7 @@ impl Report {
         })
     }
 
-    /// The closing lines: skips with `hints` on how to enable them, failures, and the counts.
+    /// Formats the closing lines: skips with `hints` on how to enable them, failures, and the counts.
     pub fn text(&self, hints: &[String]) -> String {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (_, reason) in self.skips() {

@@ -26,7 +26,7 @@ impl Runner<'_> {
                 if ignored.contains(&name) {
                     report.set(&program.id, &name, Status::Ignored);
                 } else {
-                    // A test has failed until a runner reports otherwise.
+                    // A test counts as failed until a runner reports otherwise.
                     report.set(&program.id, &name, Status::Failed);
                     tests.push((program, name));
                 }
@@ -47,7 +47,7 @@ impl Runner<'_> {
         self.run_doc_examples(report)
     }
 
-    /// Whether nextest is installed in a version that understands our configuration.
+    /// Returns whether the installed nextest version supports our configuration.
     fn has_nextest(&self) -> bool {
         let mut command = cargo::command(self.selection.root);
         crate::stdout_of(command.args(["nextest", "show-config", "version"])).is_ok()
@@ -61,7 +61,7 @@ impl Runner<'_> {
 
         let mut command = self.selection.cargo(&["nextest", "run", "--tests"]);
         command.args(["--profile=default", "--no-tests=pass"]);
-        // Room for both test groups of the configuration.
+        // Allow enough threads for both test groups in the configuration.
         command.arg(format!(
             "--test-threads={}",
             parallelism(cargo::processors() + 4)?
@@ -80,7 +80,7 @@ impl Runner<'_> {
 
     fn run_one(&self, program: &Program, name: &str) -> Result<Status, XtaskError> {
         let io_error = || XtaskError::io(format!("capture the output of {name}"));
-        // A pipe would stay open as long as any process that the test leaks.
+        // Use a file, because a pipe would stay open for as long as any process that the test leaks.
         let log = tempfile::NamedTempFile::new().map_err(io_error())?;
         let sink = || log.as_file().try_clone().map_err(io_error());
 
@@ -128,7 +128,7 @@ impl Runner<'_> {
     }
 }
 
-/// The number of concurrent tests: `RUST_TEST_THREADS`, or `default`.
+/// Returns the number of concurrent tests: `RUST_TEST_THREADS`, or `default`.
 fn parallelism(default: usize) -> Result<usize, XtaskError> {
     let Ok(text) = std::env::var("RUST_TEST_THREADS") else {
         return Ok(default);

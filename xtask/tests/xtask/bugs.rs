@@ -52,9 +52,9 @@ fn each_bug_is_hunted_until_its_first_seed() {
     for needed in [
         "panic: an assertion of seed 5 ",
         "NOT FOUND: R3 hidden: x\n  never reached",
-        "NOT FOUND: R4 quiet: x\n  not checked: it changes the run of seed 12,",
+        "NOT FOUND: R4 quiet: x\n  not detected: it changes the trace of seed 12,",
         "bugs: FAILED, 2 of 4 found",
-        "see one: cargo xtask simulate breaks --lane fast --seed 7 --mutant easy",
+        "reproduce one: cargo xtask simulate breaks --lane fast --seed 7 --mutant easy",
     ] {
         assert!(text.contains(needed), "{needed:?} is not in\n{text}");
     }
@@ -69,7 +69,7 @@ fn one_bug_can_be_named_by_name_or_number() {
     }
     let error = hunt(Some("harmless")).unwrap_err().to_string();
     assert!(
-        error.contains("there is no planted bug `harmless`; there are\n  R1   easy "),
+        error.contains("planted bug `harmless` not found; available bugs:\n  R1   easy "),
         "{error}"
     );
 }

@@ -152,7 +152,7 @@ fn a_service_that_opens_a_file_is_found() {
     );
     assert_eq!(
         house.finding(),
-        "engine/services/kv/src/lib.rs:5: [host] `std::fs`; use the `Disk` that `Host::blocking` hands out"
+        "engine/services/kv/src/lib.rs:5: [host] `std::fs`; use the `Disk` that `Host::blocking` provides"
     );
 }
 
@@ -265,8 +265,8 @@ fn an_arrow_that_points_up_is_found() {
     house.depend("engine/protocols/raft", "holdfast-host");
     assert_eq!(
         house.finding(),
-        "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not below it; \
-         it may depend on the layers [common]"
+        "engine/protocols/raft/Cargo.toml:10: [floors] holdfast-raft depends on holdfast-host, which is not in a lower \
+         layer; it may depend on the layers [common]"
     );
     let house = House::build();
     house.append("engine/storage/log/Cargo.toml", "[dev-dependencies]\n");
@@ -312,7 +312,7 @@ fn a_simulator_in_the_engine_is_found() {
     );
     assert_eq!(
         findings[0].instead,
-        "only sim talks to madsim: go through it"
+        "only sim may use madsim directly: depend on sim instead"
     );
 }
 
@@ -323,7 +323,7 @@ fn a_simulator_that_comes_along_with_another_crate_is_found() {
     let finding = house.finding();
     assert!(
         finding
-            .contains("holdfast-host has madsim in its tree: holdfast-host -> wrapper -> madsim"),
+            .contains("holdfast-host has madsim in its dependency tree: holdfast-host -> wrapper -> madsim"),
         "{finding}"
     );
     assert!(
@@ -345,7 +345,7 @@ fn a_service_that_could_make_up_statements_is_found() {
         let house = House::build();
         house.append("engine/services/kv/src/lib.rs", &format!("{code}\n"));
         let finding = house.finding();
-        assert!(finding.contains("`leak`; an SQL statement"), "{finding}");
+        assert!(finding.contains("`leak`; SQL statements must be static"), "{finding}");
     }
 }
 
@@ -356,7 +356,7 @@ fn polars_in_the_worker_is_found() {
     assert!(
         house
             .finding()
-            .contains("holdfast-scenarios has polars in its tree")
+            .contains("holdfast-scenarios has polars in its dependency tree")
     );
 }
 
@@ -383,7 +383,7 @@ fn conventions_are_kept() {
     assert!(
         house
             .finding()
-            .starts_with("notes.txt:1: [top-level] nothing else belongs at the top")
+            .starts_with("notes.txt:1: [top-level] unexpected top-level entry")
     );
 
     let house = House::build();
@@ -391,7 +391,7 @@ fn conventions_are_kept() {
     assert!(
         house
             .finding()
-            .starts_with("LICENSE:1: [top-level] it is missing")
+            .starts_with("LICENSE:1: [top-level] missing top-level entry")
     );
 
     let house = House::build();
@@ -412,7 +412,7 @@ fn conventions_are_kept() {
     assert!(
         house
             .finding()
-            .starts_with("sim/Cargo.toml:13: [manifest] the version of wrapper is chosen here")
+            .starts_with("sim/Cargo.toml:13: [manifest] the version of wrapper is not inherited from the workspace")
     );
 }
 

@@ -89,7 +89,7 @@ fn junit_reports_every_kind_of_failure() {
         ("good", None),
         ("breaks", Some("simulate breaks --lane fast --seed 27")),
         ("dies", Some("thread 'main' (1) panicked")),
-        ("drifts", Some("NOT THE SAME")),
+        ("drifts", Some("NONDETERMINISTIC")),
         ("unreached", Some("the mark `leader changed`")),
     ] {
         let directory = tempdir().unwrap();

@@ -108,10 +108,10 @@ fn a_run_ends_with_what_somebody_new_wants_to_know() {
     });
     let text = run.outcome().brief().to_string();
     for needed in [
-        "tried       good, ",
-        "against     44 killed processes",
-        "looked for  good things, lost writes",
-        "open        reports/runs/good/index.html",
+        "scenarios   good, ",
+        "faults      44 process kills",
+        "checks      good things, lost writes",
+        "report      reports/runs/good/index.html",
         "next        cargo xtask bugs --mutant ",
         "\nsimulate: PASSED, 44 seeds in ",
     ] {
@@ -170,14 +170,14 @@ fn a_broken_property_fails_the_run_and_gets_a_page() {
     assert_eq!(seeds, [107, 127]);
     let text = outcome.to_string();
     assert!(outcome.brief().to_string().contains(
-        "\nopen        reports/runs/breaks-fast-40-seeds-from-100/breaks-fast-seed-107.html"
+        "\nreport      reports/runs/breaks-fast-40-seeds-from-100/breaks-fast-seed-107.html"
     ));
     for needed in [
         "FAILED: breaks fast seed 107: linearizability",
         "  | get a returned 3",
-        "  run it again: cargo xtask simulate breaks --lane fast --seed 107",
-        "page of breaks fast seed 107: reports/runs/breaks-fast-40-seeds-from-100/breaks-fast-seed-107.html",
-        "a property broke in 2 seeds",
+        "  reproduce: cargo xtask simulate breaks --lane fast --seed 107",
+        "report for breaks fast seed 107: reports/runs/breaks-fast-40-seeds-from-100/breaks-fast-seed-107.html",
+        "a property was violated in 2 seeds",
     ] {
         assert!(text.contains(needed), "{needed:?} is not in\n{text}");
     }
@@ -233,7 +233,7 @@ fn two_traces_of_one_seed_fail_the_run() {
     assert_eq!(outcome.determinism[0].divergences.len(), 40);
     let text = outcome.to_string();
     assert!(
-        text.contains("40 seeds were NOT THE SAME twice\n  seed 0: "),
+        text.contains("40 seeds were NONDETERMINISTIC\n  seed 0: "),
         "{text}"
     );
 }
@@ -301,7 +301,7 @@ fn a_plan_is_replayed_in_its_own_scenario() {
         ..Arguments::default()
     });
     assert!(
-        run.error().contains("p.json is not JSON"),
+        run.error().contains("p.json is not valid JSON"),
         "{}",
         run.error()
     );
@@ -312,19 +312,19 @@ fn mistakes_are_explained() {
     let run = Run::of(arguments("godo", Lane::Fast));
     assert!(
         run.error()
-            .contains("there is no scenario `godo`; there are\n  good "),
+            .contains("scenario `godo` not found; available scenarios:\n  good "),
         "{}",
         run.error()
     );
     let run = Run::of(arguments("refuses", Lane::Fast));
     let error = run.error();
     assert!(
-        error.contains("ended before seed ") && error.contains("there is no disk left"),
+        error.contains("exited before seed ") && error.contains("there is no disk left"),
         "{error}"
     );
     let run = Run::of(arguments("wrong", Lane::Fast));
     assert!(
-        run.error().contains("when it was fast seed"),
+        run.error().contains(", but fast seed"),
         "{}",
         run.error()
     );
@@ -333,7 +333,7 @@ fn mistakes_are_explained() {
         ..arguments("good", Lane::Fast)
     });
     assert!(
-        run.error().contains("there are no 40 seeds from"),
+        run.error().contains("40 seeds starting at"),
         "{}",
         run.error()
     );
@@ -371,8 +371,8 @@ fn a_varied_plan_that_fails_is_kept_and_fails_the_run() {
     );
     let text = outcome.brief().to_string();
     for needed in [
-        "4 seeds reached 4 states of the cluster, and 3 varied plans 2 more",
-        "about 50 %",
+        "4 seeds reached 4 cluster states, and 3 varied plans reached 2 more",
+        "about 50%",
     ] {
         assert!(text.contains(needed), "{text}");
     }

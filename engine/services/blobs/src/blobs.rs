@@ -91,9 +91,9 @@ impl Blobs {
                 Ok(info)
             }
             Ok(false) => {
-                tracing::error!(%id, "a blob is damaged on the disk");
+                tracing::error!(%id, "blob is corrupt on disk");
                 if let Err(error) = self.lock().remove(disk, id) {
-                    tracing::error!(%id, %error, "it is not removed");
+                    tracing::error!(%id, %error, "failed to remove corrupt blob");
                 }
                 Err(StoreError::Damaged(id))
             }
@@ -166,7 +166,7 @@ impl Drop for Lease {
 impl Lease {
     fn write(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
         let Some(draft) = &mut self.held else {
-            unreachable!("it is sealed at its end only");
+            unreachable!("the draft is only sealed when it is finished");
         };
         self.blobs.lock().reserve(disk, draft, bytes.len() as u64)?;
         draft.write(disk, bytes)
@@ -174,7 +174,7 @@ impl Lease {
 
     fn finish(mut self, disk: &mut dyn Disk) -> Result<(BlobInfo, bool), StoreError> {
         let Some(draft) = &self.held else {
-            unreachable!("it is sealed at its end only");
+            unreachable!("the draft is only sealed when it is finished");
         };
         // An error leaves the draft to be given up.
         let sealed = draft.seal(disk)?;

@@ -9,22 +9,22 @@ use std::num::NonZeroU16;
 /// 10,000 ([`holdfast_peers::MAX_KEPT`]), others included.
 const MAX_BLOBS: usize = 9_000;
 
-/// `[blobs]`: content-addressed blobs, which the node stores, gives to whoever knows their names, and announces in the
-/// DHT.
+/// `[blobs]`: content-addressed blobs. The node stores them, announces them in the DHT, and serves them to any client
+/// that knows their IDs.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BlobsSection {
-    /// Whether there are any. Not when nothing is said: they are given to everybody.
+    /// Whether the blob store is enabled. Off by default, because blobs are served without authentication.
     pub enabled: bool,
-    /// Largest blob.
+    /// The maximum size of a blob.
     #[serde(deserialize_with = "units::bytes")]
     pub blob_bytes: u64,
-    /// Most bytes of all of them.
+    /// The maximum total size of all blobs.
     #[serde(deserialize_with = "units::bytes")]
     pub store_bytes: u64,
-    /// Most of them.
+    /// The maximum number of blobs.
     pub blobs: usize,
-    /// The port that is announced; the one of `node.listen` when nothing is said.
+    /// The port to announce. Defaults to the port of `node.listen`.
     pub announce_port: Option<NonZeroU16>,
 }
 
@@ -49,8 +49,8 @@ impl BlobsSection {
         }
         if has_tls {
             return Some(
-                "blobs.enabled needs a clients' port without TLS: who finds a provider has its address, and no \
-                 certificate to go by. What is fetched is checked by its name"
+                "blobs.enabled requires a client port without TLS: the DHT gives clients only a provider's address, so \
+                 they cannot verify a certificate. Fetched blobs are verified against their ID"
                     .to_owned(),
             );
         }
@@ -67,7 +67,7 @@ impl BlobsSection {
         let mut ranges = ranges.into_iter();
         ranges.find_map(|(key, value, least, most)| {
             (!(least..=most).contains(&value))
-                .then(|| format!("{key} is {value}; it must be from {least} to {most}"))
+                .then(|| format!("{key} is {value}; it must be between {least} and {most}"))
         })
     }
 

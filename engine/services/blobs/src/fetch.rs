@@ -67,16 +67,16 @@ pub enum ProviderError {
     #[error("{0}")]
     Http(String),
     /// Another answer than a range.
-    #[error("it answers {0}")]
+    #[error("responded with status {0}")]
     Status(StatusCode),
     /// A range that was not asked for.
-    #[error("it gives another range than the one that was asked for")]
+    #[error("returned a different range than requested")]
     Range,
     /// It says that the blob is larger than is taken.
-    #[error("it says that the blob has {0} bytes, which is more than is taken (--max-bytes)")]
+    #[error("reported a blob size of {0} bytes, which exceeds the limit (--max-bytes)")]
     TooLarge(u64),
     /// What it gave is something else.
-    #[error("what it gives is another blob, {0}")]
+    #[error("returned a different blob, with ID {0}")]
     Lie(BlobId),
 }
 
@@ -87,7 +87,7 @@ pub enum FetchError {
     #[error("{}", told(.0))]
     Nobody(Vec<(SocketAddr, ProviderError)>),
     /// It took too long; what came is kept for the next attempt.
-    #[error("not all of the blob came in time; what did is kept in {}", part.display())]
+    #[error("timed out fetching the blob; the partial download is kept in {}", part.display())]
     TimedOut {
         /// Where.
         part: PathBuf,
@@ -110,13 +110,13 @@ pub enum FetchError {
 
 fn told(failed: &[(SocketAddr, ProviderError)]) -> String {
     if failed.is_empty() {
-        return "nobody is known to provide the blob".to_owned();
+        return "no providers found for the blob".to_owned();
     }
     let told = failed
         .iter()
         .map(|(provider, error)| format!("{provider}: {error}"));
     let told: Vec<String> = told.collect();
-    format!("no provider gave the blob ({})", told.join("; "))
+    format!("failed to fetch the blob from any provider ({})", told.join("; "))
 }
 
 /// Fetches a blob to `target` from these providers, asked in this order; what is there of that name is replaced.
@@ -289,7 +289,7 @@ impl Part {
                     Ok(()) => {}
                     Err(Failed::Disk(error)) => return Err(error),
                     Err(Failed::Provider(error)) => {
-                        tracing::debug!(%provider, %error, blob = %self.id, "a provider failed");
+                        tracing::debug!(%provider, %error, blob = %self.id, "provider failed");
                         failed.push((provider, error));
                         break;
                     }
@@ -301,7 +301,7 @@ impl Part {
                 let is_his = self.sources.iter().all(|source| *source == Some(provider));
                 self.clear().await?;
                 if is_his {
-                    tracing::warn!(%provider, %found, blob = %self.id, "a provider lied");
+                    tracing::warn!(%provider, %found, blob = %self.id, "provider returned data with the wrong hash");
                     failed.push((provider, ProviderError::Lie(found)));
                     break;
                 }

@@ -10,7 +10,7 @@ pub struct BlobId(pub [u8; 32]);
 
 /// What is no blob's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a blob's id is the SHA-256 of its bytes: 64 hexadecimal digits")]
+#[error("invalid blob ID: expected a SHA-256 hash of 64 hexadecimal digits")]
 pub struct MalformedBlobId;
 
 impl BlobId {

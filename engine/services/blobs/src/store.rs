@@ -59,22 +59,22 @@ pub struct BlobInfo {
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The blob is larger than any may be.
-    #[error("the blob has more than {0} bytes")]
+    #[error("the blob exceeds the size limit of {0} bytes")]
     TooLarge(u64),
     /// All blobs together would take more than they may.
-    #[error("the blobs take {0} bytes, and no more may be stored; delete some")]
+    #[error("the blob store is full ({0} bytes used); delete some blobs")]
     Full(u64),
     /// There are as many as may be.
-    #[error("there are {0} blobs, and no more may be stored; delete some")]
+    #[error("the blob store is full ({0} blobs); delete some blobs")]
     TooMany(usize),
     /// Too many are being written.
-    #[error("{MAX_DRAFTS} blobs are being stored already")]
+    #[error("{MAX_DRAFTS} blob uploads are already in progress")]
     Busy,
     /// It is not there.
-    #[error("there is no blob {0}")]
+    #[error("blob {0} not found")]
     NotFound(BlobId),
     /// What is there is not what its name says; it was removed.
-    #[error("the blob {0} was damaged on the disk, and is removed")]
+    #[error("blob {0} was corrupt on disk and has been removed")]
     Damaged(BlobId),
     /// The disk refused.
     #[error("{}: {error}", path.display())]
@@ -183,7 +183,7 @@ impl BlobStore {
                 store.blobs.insert(id, Entry { bytes, is_checked });
                 store.bytes += bytes;
             } else {
-                tracing::warn!(file = %path.display(), "a file among the blobs is none");
+                tracing::warn!(file = %path.display(), "ignoring unexpected file in the blob directory");
             }
         }
         Ok(store)

@@ -15,54 +15,55 @@ use std::{
 pub(crate) const MAX_PEERS: usize = 64;
 const MAX_ULTRAPEERS: usize = 64;
 
-/// The part that a node plays in the network.
+/// The role of a node in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "GnutellaRole")]
 pub enum Role {
-    /// It takes leaves, and passes searches on.
+    /// Accepts leaves and forwards queries.
     Ultrapeer,
-    /// It connects to a few ultrapeers, and passes nothing on.
+    /// Connects to a few ultrapeers and forwards nothing.
     Leaf,
 }
 
-/// `[gnutella]`.
+/// `[gnutella]`: the Gnutella service.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GnutellaSection {
-    /// The address for links and uploads. The service is off without it.
+    /// The listen address for peer connections and uploads. The service is disabled if unset.
     pub listen: Option<SocketAddrV4>,
-    /// The address that others are told, where it differs from `listen`.
+    /// The address advertised to peers, if different from `listen`.
     pub advertise: Option<SocketAddrV4>,
     /// Ultrapeer or leaf.
     pub role: Role,
-    /// The hosts to stay connected to, as `host:port`.
+    /// Persistent peers, as `host:port`.
     pub peers: Vec<String>,
-    /// Also calls the hosts that other nodes tell of.
+    /// Whether to also connect to hosts learned from other nodes.
     pub discover: bool,
-    /// Tells others that they cannot call this node, so that they ask for a push.
+    /// Whether to advertise this node as unreachable, so that downloaders send a push request.
     pub firewalled: bool,
-    /// The folders and files that are shared from the start.
+    /// The directories and files to share at startup.
     pub folders: Vec<PathBuf>,
-    /// The time between two scans of the shares.
+    /// The interval between scans of the shares.
     #[serde(deserialize_with = "units::duration")]
     pub rescan: Duration,
-    /// The number of links to ultrapeers. The default depends on the role.
+    /// The number of connections to ultrapeers. The default depends on the role.
     pub ultrapeers: Option<usize>,
-    /// The most leaves of an ultrapeer.
+    /// The maximum number of leaves that an ultrapeer accepts.
     pub leaves: usize,
-    /// The most uploads at once. One address gets at most half of them.
+    /// The maximum number of concurrent uploads. One address can use at most half of the slots.
     pub upload_slots: usize,
-    /// The most bytes of all downloads, finished or not.
+    /// The maximum total size of all downloads, complete or not.
     #[serde(deserialize_with = "units::bytes")]
     pub download_bytes: u64,
-    /// A download fails when no source has given anything for this long.
+    /// A download fails if no source sends data for this long.
     #[serde(deserialize_with = "units::duration")]
     pub download_patience: Duration,
-    /// The bytes of one range of a download. Only tests and simulations set it.
+    /// The size of one download range, in bytes. Set only by tests and simulations.
     #[serde(skip)]
     pub piece_bytes: u64,
-    /// The most sockets, beyond which callers are turned away. The node sets it by its limit of open files.
+    /// The maximum number of sockets; further incoming connections are rejected. Derived from the node's open file
+    /// limit.
     #[serde(skip)]
     pub sockets: usize,
 }
@@ -104,7 +105,7 @@ pub(crate) fn split_peer(peer: &str) -> Result<(&str, u16), String> {
         .filter(|(host, port)| is_host(host) && *port != 0)
         .ok_or_else(|| {
             format!(
-                "`{peer:.80}` is not a name or an IPv4 address with a port, such as 192.0.2.7:6346"
+                "invalid peer address `{peer:.80}`: expected a host name or IPv4 address with a port, such as 192.0.2.7:6346"
             )
         })
 }
@@ -126,24 +127,24 @@ impl GnutellaSection {
                 || path.components().any(|part| part == Component::ParentDir)
         };
         let fault = if self.peers.len() > MAX_PEERS {
-            "gnutella.peers may name at most 64 hosts"
+            "gnutella.peers may list at most 64 hosts"
         } else if self
             .advertise
             .is_some_and(|told| told.ip().is_unspecified() || told.port() == 0)
         {
-            "gnutella.advertise must be an address and a port that others can call"
+            "gnutella.advertise must be an address and port that peers can connect to"
         } else if self.folders.iter().any(is_odd) {
-            "a path in gnutella.folders is empty or has `..`: write it in full"
+            "a path in gnutella.folders is empty or contains `..`: use the full path"
         } else if self
             .ultrapeers
             .is_some_and(|count| !(1..=MAX_ULTRAPEERS).contains(&count))
         {
-            "gnutella.ultrapeers must be from 1 to 64"
+            "gnutella.ultrapeers must be between 1 and 64"
         } else if self.leaves > 1000 || self.upload_slots > 256 {
             "gnutella.leaves must be at most 1000, and gnutella.upload_slots at most 256"
         } else if self.rescan.is_zero() || self.download_patience.is_zero() || self.piece_bytes == 0
         {
-            "gnutella.rescan and gnutella.download_patience must be above zero"
+            "gnutella.rescan and gnutella.download_patience must be greater than zero"
         } else {
             return None;
         };

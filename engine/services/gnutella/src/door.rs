@@ -46,7 +46,7 @@ pub(crate) async fn run(shared: Arc<Shared>, mut listener: Listener) {
             },
             Ok(_) => {}
             Err(error) => {
-                tracing::debug!(%error, "Gnutella cannot accept a connection");
+                tracing::debug!(%error, "failed to accept Gnutella connection");
                 shared.host.sleep(ACCEPT_PAUSE).await;
             }
         }

@@ -28,7 +28,7 @@ impl GnutellaSection {
         let needed = self.sockets_needed();
         if max < needed {
             tracing::warn!(
-                "the system allows this process few open files, so Gnutella gets only {max} sockets, not {needed}"
+                "the open file limit is too low: Gnutella gets only {max} of the {needed} sockets it needs"
             );
         }
         self.sockets = needed.min(max);
@@ -48,7 +48,7 @@ impl Launcher for GnutellaSection {
         };
         match [node.listen, node.peer_listen].into_iter().find(clashes) {
             Some(address) => Some(format!(
-                "gnutella.listen needs a port of its own, and the node listens on {address} already"
+                "gnutella.listen needs its own port: the node already listens on {address}"
             )),
             None => self.fault(),
         }

@@ -20,37 +20,37 @@ impl Counters {
         for (name, help, counter) in [
             (
                 "holdfast_gnutella_received_bytes_total",
-                "Bytes received on links.",
+                "Bytes received on peer connections.",
                 &self.received_bytes,
             ),
             (
                 "holdfast_gnutella_sent_bytes_total",
-                "Bytes sent on links.",
+                "Bytes sent on peer connections.",
                 &self.sent_bytes,
             ),
             (
                 "holdfast_gnutella_uploaded_bytes_total",
-                "Bytes of files sent.",
+                "File bytes uploaded.",
                 &self.uploaded_bytes,
             ),
             (
                 "holdfast_gnutella_downloaded_bytes_total",
-                "Bytes of files received.",
+                "File bytes downloaded.",
                 &self.downloaded_bytes,
             ),
             (
                 "holdfast_gnutella_uploads_refused_total",
-                "Requests that found no upload slot.",
+                "Upload requests rejected because no slot was free.",
                 &self.uploads_refused,
             ),
             (
                 "holdfast_gnutella_callers_refused_total",
-                "Connections that were silent, spoke another protocol, or were too many.",
+                "Incoming connections dropped for sending nothing, using another protocol, or exceeding the limit.",
                 &self.callers_refused,
             ),
             (
                 "holdfast_gnutella_wrong_hashes_total",
-                "Complete downloads that did not match their hash.",
+                "Completed downloads that failed hash verification.",
                 &self.wrong_hashes,
             ),
         ] {
@@ -75,7 +75,7 @@ impl Gnutella {
         page.family(
             "holdfast_gnutella_links",
             Kind::Gauge,
-            "Open links, by the role of the other node.",
+            "Open peer connections, by the role of the peer.",
         );
         for (name, role) in [("ultrapeer", Role::Ultrapeer), ("leaf", Role::Leaf)] {
             page.sample(
@@ -85,12 +85,12 @@ impl Gnutella {
         }
         page.gauge(
             "holdfast_gnutella_shared_files",
-            "Files that the node offers.",
+            "Number of shared files.",
             catalog.items.len() as f64,
         );
         page.gauge(
             "holdfast_gnutella_shared_bytes",
-            "Bytes of the files that the node offers.",
+            "Total size of the shared files, in bytes.",
             catalog.bytes as f64,
         );
         page.gauge(
@@ -101,7 +101,7 @@ impl Gnutella {
         page.family(
             "holdfast_gnutella_downloads",
             Kind::Gauge,
-            "Downloads, by their state.",
+            "Downloads, by state.",
         );
         for (name, state) in DownloadState::NAMED {
             page.sample(&[("state", name)], shared.downloads.count(state) as f64);

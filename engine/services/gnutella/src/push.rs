@@ -49,7 +49,7 @@ impl Pushes {
 /// Asks a source to call back, and waits for the call.
 pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'static str> {
     if shared.section.firewalled {
-        return Err("it cannot call this node, which is firewalled");
+        return Err("push is not possible because this node is firewalled");
     }
     let (taker, given) = oneshot::channel();
     {
@@ -58,13 +58,13 @@ pub(crate) async fn ask(shared: &Shared, source: &Source) -> Result<Stream, &'st
         waiting.push((source.servent, taker));
     }
     if !shared.overlay.push(source) {
-        return Err("a push has no route to it");
+        return Err("no route for a push request");
     }
     let given = shared.host.timeout(PATIENCE, given).await;
     given
         .ok()
         .and_then(Result::ok)
-        .ok_or("it does not call back after a push")
+        .ok_or("no connection received after a push request")
 }
 
 /// Answers a Push: calls the downloader, and serves its requests on that stream.
@@ -92,7 +92,7 @@ pub(crate) fn call_back(shared: &Arc<Shared>, own: Guid, index: u32, address: So
         });
         match call.await {
             Ok(Ok(stream)) => upload::serve(own, stream, *address.ip(), Bytes::new()).await,
-            _ => tracing::debug!(%address, "Gnutella cannot call back after a push"),
+            _ => tracing::debug!(%address, "failed to connect back for a Gnutella push request"),
         }
     });
 }

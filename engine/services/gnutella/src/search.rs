@@ -62,7 +62,7 @@ impl FromStr for Magnet {
         // A link that was copied from a page's source has `&amp;`.
         let Some(query) = link.map(|(_, query)| query.replace("&amp;", "&")) else {
             let wrong = format!(
-                "`{text:.80}` is not a SHA-1: write its 32 letters of base32 or 40 of hex, or a magnet link"
+                "`{text:.80}` is not a valid SHA-1: expected 32 base32 characters, 40 hex digits, or a magnet link"
             );
             return Ok(Magnet {
                 hash: text.trim().parse().map_err(|_| Error::Invalid(wrong))?,
@@ -82,7 +82,7 @@ impl FromStr for Magnet {
                     .into_owned()
             })
         };
-        let wrong = "the magnet link has no `xt=urn:sha1:` or `xt=urn:bitprint:`; BitTorrent links do not name Gnutella files";
+        let wrong = "the magnet link has no `xt=urn:sha1:` or `xt=urn:bitprint:`; BitTorrent links cannot be used with Gnutella";
         let hash = values("xt").find_map(|urn| urn.parse().ok());
         Ok(Magnet {
             hash: hash.ok_or_else(|| Error::Invalid(wrong.to_owned()))?,
@@ -185,7 +185,7 @@ impl Searches {
         let search = recent.iter().find(|search| search.id.0.to_string() == id);
         search.map(read).ok_or_else(|| {
             Error::NotFound(format!(
-                "there is no such search; the node keeps the last {MAX_SEARCHES}"
+                "search not found; the node keeps only the last {MAX_SEARCHES}"
             ))
         })
     }

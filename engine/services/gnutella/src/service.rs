@@ -113,7 +113,7 @@ impl Gnutella {
             pushes: Pushes::default(),
             counters: Counters::default(),
         });
-        tracing::info!(%address, role = ?shared.section.role, "a Gnutella node");
+        tracing::info!(%address, role = ?shared.section.role, "Gnutella node started");
         let door = shared
             .stop
             .spawn(host, "gnutella-door", door::run(shared.clone(), listener));

@@ -31,7 +31,7 @@ pub(crate) fn load<T: DeserializeOwned + Default>(
         .split_last_chunk::<4>()
         .filter(|(summed, sum)| crc32c::crc32c(summed) == u32::from_le_bytes(**sum))
         .and_then(|(summed, _)| postcard::from_bytes(summed.strip_prefix(&[VERSION])?).ok());
-    let damaged = "the file is damaged";
+    let damaged = "the file is corrupt";
     value.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
     path: &Path,
 ) -> T {
     load(disk, path).unwrap_or_else(|error| {
-        tracing::warn!(path = %path.display(), error = %error.kind(), "Gnutella ignores a file that it cannot read");
+        tracing::warn!(path = %path.display(), error = %error.kind(), "ignoring unreadable Gnutella state file");
         T::default()
     })
 }

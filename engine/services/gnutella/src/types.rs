@@ -4,74 +4,74 @@ use crate::Role;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A shared folder, file or blob.
+/// A shared directory, file or blob.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaShare")]
 pub struct ShareStatus {
-    /// The path on the node, unless it is a blob.
+    /// The path on the node. Absent for a blob.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// The id of the blob.
+    /// The blob ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blob: Option<String>,
-    /// The name under which the blob is found.
+    /// The file name under which the blob appears in searches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// It comes from `gnutella.folders`.
+    /// Whether the share comes from `gnutella.folders`.
     pub is_configured: bool,
-    /// A scan that was asked for is not complete.
+    /// Whether a requested scan is still in progress.
     pub is_scanning: bool,
-    /// The bytes that the scan has still to hash.
+    /// The number of bytes that the scan has yet to hash.
     pub unhashed_bytes: u64,
-    /// The number of files that it offers.
+    /// The number of shared files.
     pub files: u64,
-    /// Their total length.
+    /// The total size of the shared files, in bytes.
     pub bytes: u64,
-    /// The number of files and folders that were left out. Hidden ones do not count.
+    /// The number of skipped files and directories, not counting hidden ones.
     pub skipped: u64,
-    /// The first of those, each with its reason.
+    /// The first few skipped entries, each with the reason.
     pub reasons: Vec<String>,
 }
 
-/// A file that the node offers.
+/// A file that the node shares.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaFile")]
 pub struct SharedEntry {
-    /// Its number in `/get/INDEX/NAME`.
+    /// The file's index, as used in `/get/INDEX/NAME`.
     pub index: u64,
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// Its length in bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// Its SHA-1 in base32.
+    /// The SHA-1 in base32.
     pub hash: String,
 }
 
-/// A host that says it has a file.
+/// A host that advertises a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaSource")]
 pub struct FoundSource {
-    /// Its address.
+    /// The host's address.
     pub address: String,
-    /// Its name for the file.
+    /// The file name on this host.
     pub name: String,
-    /// The length that it claims.
+    /// The file size that the host reports.
     pub size: u64,
-    /// It cannot be called, and must be asked to call back.
+    /// Whether the host is unreachable and needs a push request.
     pub needs_push: bool,
 }
 
-/// A file that a search found.
+/// A file found by a search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaFound")]
 pub struct Found {
-    /// Its SHA-1 in base32.
+    /// The SHA-1 in base32.
     pub hash: String,
-    /// The name that most sources give.
+    /// The name that most sources report.
     pub name: String,
-    /// The length that most sources claim.
+    /// The size that most sources report.
     pub size: u64,
-    /// The hosts that have it.
+    /// The hosts that have the file.
     pub sources: Vec<FoundSource>,
 }
 
@@ -79,34 +79,34 @@ pub struct Found {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaSearch")]
 pub struct SearchStatus {
-    /// Its id. The node keeps the last 32 searches.
+    /// The search ID. The node keeps the last 32 searches.
     pub id: String,
-    /// The words or the hash that it looks for.
+    /// The search words or hash.
     pub words: String,
-    /// The node waits for no more results.
+    /// Whether the node has stopped waiting for results.
     pub is_over: bool,
-    /// No ultrapeer has carried the search out: they were silent, refused it, or went away.
+    /// Whether no ultrapeer ran the search, because each was unresponsive, rejected it, or disconnected.
     pub is_unserved: bool,
-    /// The files, those with the most sources first.
+    /// The files found, in descending order of source count.
     pub results: Vec<Found>,
 }
 
-/// The stage of a download.
+/// The state of a download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "GnutellaDownloadState")]
 pub enum DownloadState {
-    /// It waits for other downloads to end.
+    /// Waiting for other downloads to finish.
     Queued,
-    /// It has no source that can be asked now.
+    /// No source is currently available.
     Searching,
-    /// Pieces are under way.
+    /// Chunks are being transferred.
     Fetching,
-    /// The node compares the file with its hash.
+    /// The node is verifying the file's hash.
     Checking,
-    /// The file is verified and synced.
+    /// The file is verified and synced to disk.
     Done,
-    /// The node gave up. Another request for the hash resumes it.
+    /// The download failed. Requesting the same hash again resumes it.
     Failed,
 }
 
@@ -126,20 +126,20 @@ impl DownloadState {
     }
 }
 
-/// A download's experience with a source.
+/// The state of a download source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "GnutellaSourceState")]
 pub enum SourceState {
-    /// It has not failed.
+    /// The source has not failed.
     Ready,
-    /// It has no free upload slot.
+    /// The source has no free upload slot.
     Busy,
-    /// Its last request failed, and it is asked again.
+    /// The last request failed and will be retried.
     Failing,
-    /// It is not asked again unless a search finds it.
+    /// The source is not retried unless a search finds it again.
     Gone,
-    /// It sent wrong bytes, and is not asked again.
+    /// The source sent corrupt data and is not used again.
     Lied,
 }
 
@@ -147,13 +147,13 @@ pub enum SourceState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaDownloadSource")]
 pub struct SourceStatus {
-    /// Its address.
+    /// The source's address.
     pub address: String,
-    /// Its state.
+    /// The source's state.
     pub state: SourceState,
-    /// The bytes that it has sent.
+    /// The number of bytes received from the source.
     pub bytes: u64,
-    /// The reason for its state.
+    /// The reason for the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -166,73 +166,73 @@ pub struct DownloadStatus {
     pub hash: String,
     /// The name of the file.
     pub name: String,
-    /// Its stage.
+    /// The download's state.
     pub state: DownloadState,
-    /// The length of the file, once a source has told it.
+    /// The file size, once a source has reported it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
-    /// The bytes that the node has.
+    /// The number of bytes downloaded so far.
     pub bytes: u64,
-    /// The path of the finished file on the node.
+    /// The path of the completed file on the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// The reason why it failed.
+    /// The reason for the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Its sources since the node started.
+    /// The sources seen since the node started.
     pub sources: Vec<SourceStatus>,
 }
 
-/// An open link.
+/// An open peer connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaLink")]
 pub struct LinkStatus {
-    /// The address of the other node.
+    /// The peer's address.
     pub address: String,
-    /// Its role.
+    /// The peer's role.
     pub role: Role,
-    /// The name of its program.
+    /// The peer's user agent.
     pub agent: String,
-    /// The other node called.
+    /// Whether the peer initiated the connection.
     pub is_incoming: bool,
-    /// It has told which words its files have.
+    /// Whether the peer has sent its query routing table.
     pub has_table: bool,
-    /// The age of the link.
+    /// The age of the connection, in seconds.
     pub seconds: u64,
-    /// The time since its last message. An idle link has one about every minute.
+    /// Seconds since the last message from the peer. An idle connection receives one about every minute.
     pub silent_seconds: u64,
-    /// The bytes that came in.
+    /// Bytes received.
     pub received_bytes: u64,
-    /// The bytes that went out.
+    /// Bytes sent.
     pub sent_bytes: u64,
 }
 
-/// A link that closed, or a call that failed.
+/// A closed connection or a failed connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaEndedLink")]
 pub struct EndedLink {
-    /// The address or name of the other node.
+    /// The peer's address or host name.
     pub address: String,
     /// The reason.
     pub reason: String,
-    /// The time since then.
+    /// Seconds since the connection ended.
     pub seconds_ago: u64,
-    /// The number of times that it ended for this reason.
+    /// The number of times that the connection ended for this reason.
     pub times: u64,
 }
 
-/// The node's place in the network.
+/// The node's role and connections in the network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "GnutellaPeers")]
 pub struct PeersStatus {
     /// The address that the node listens on.
     pub address: String,
-    /// Its role.
+    /// The node's role.
     pub role: Role,
-    /// The hosts that it stays connected to.
+    /// The persistent peers.
     pub configured: Vec<String>,
-    /// The open links.
+    /// The open connections.
     pub links: Vec<LinkStatus>,
-    /// Recent closes and failed calls, the newest first.
+    /// Recent disconnects and failed connection attempts, newest first.
     pub ended: Vec<EndedLink>,
 }

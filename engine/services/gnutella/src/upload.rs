@@ -69,7 +69,7 @@ pub(crate) async fn serve(shared: Arc<Shared>, stream: Stream, client: Ipv4Addr,
         .max_buf_size(MAX_BUFFER_BYTES)
         .serve_connection(io, service);
     if let Err(error) = connection.await {
-        tracing::debug!(%client, %error, "a Gnutella upload ends");
+        tracing::debug!(%client, %error, "Gnutella upload connection failed");
     }
 }
 
@@ -215,7 +215,7 @@ async fn read(shared: &Shared, item: &Item, at: u64, end: u64) -> Result<Bytes, 
     let length = (end - at).min(PIECE_BYTES) as usize;
     let read = item.origin.read(shared, at, length).await;
     read.map_err(|error| {
-        tracing::debug!(name = item.file.name, %error, "Gnutella cannot serve a file");
+        tracing::debug!(name = item.file.name, %error, "failed to serve Gnutella file");
         shared.shares.note_stale();
         BrokenOff
     })

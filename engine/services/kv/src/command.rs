@@ -252,30 +252,30 @@ pub enum StepOutcome {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum KvError {
     /// The bytes are no command; nobody who uses this crate writes such.
-    #[error("the command does not decode")]
+    #[error("failed to decode the command")]
     Malformed,
     /// A key without bytes.
-    #[error("a key has at least one byte")]
+    #[error("the key must not be empty")]
     EmptyKey,
     /// Longer than [`MAX_KEY_BYTES`].
-    #[error("the key has {0} bytes; at most {MAX_KEY_BYTES} are accepted")]
+    #[error("the key is {0} bytes; the limit is {MAX_KEY_BYTES}")]
     KeyTooLarge(u64),
     /// Longer than [`MAX_VALUE_BYTES`].
-    #[error("the value has {0} bytes; at most {MAX_VALUE_BYTES} are accepted")]
+    #[error("the value is {0} bytes; the limit is {MAX_VALUE_BYTES}")]
     ValueTooLarge(u64),
     /// More than [`MAX_TXN_STEPS`] comparisons, or steps in a branch.
-    #[error("the transaction has {0} steps; at most {MAX_TXN_STEPS} are accepted")]
+    #[error("the transaction has {0} operations; the limit is {MAX_TXN_STEPS}")]
     TooManySteps(u64),
     /// A branch would change a key twice, at one revision.
-    #[error("the transaction changes the key {} twice", .0.escape_ascii())]
+    #[error("the transaction modifies key {} twice", .0.escape_ascii())]
     DuplicateKey(Bytes),
     /// The revision has been compacted away.
     #[error(
         "revision {asked} {}",
         if asked < compact_revision {
-            format!("has been compacted; the oldest that is kept is {compact_revision}")
+            format!("has been compacted; the oldest available revision is {compact_revision}")
         } else {
-            "is the oldest that is kept already".to_owned()
+            "is already the oldest available revision".to_owned()
         }
     )]
     Compacted {
@@ -285,7 +285,7 @@ pub enum KvError {
         compact_revision: u64,
     },
     /// There is no such revision yet.
-    #[error("revision {asked} is in the future; the newest is {revision}")]
+    #[error("revision {asked} is in the future; the current revision is {revision}")]
     Future {
         /// What was asked for.
         asked: u64,
@@ -294,16 +294,16 @@ pub enum KvError {
     },
     /// More than [`MAX_COMMAND_KEYS`].
     #[error(
-        "the command looks at more than {MAX_COMMAND_KEYS} keys; take smaller ranges, as `engine kv delete --prefix` does"
+        "the command scans more than {MAX_COMMAND_KEYS} keys; use smaller ranges, as `engine kv delete --prefix` does"
     )]
     TooManyKeys,
     /// More than [`MAX_OUTCOME_BYTES`].
     #[error(
-        "the command's outcome has more than {MAX_OUTCOME_BYTES} bytes; read less, or do not ask for what was before"
+        "the command's result exceeds {MAX_OUTCOME_BYTES} bytes; read fewer keys, or do not request previous values"
     )]
     OutcomeTooLarge,
     /// More than [`MAX_DELETED_BYTES`].
-    #[error("the command deletes keys of more than {MAX_DELETED_BYTES} bytes; take smaller ranges")]
+    #[error("the keys that the command deletes exceed {MAX_DELETED_BYTES} bytes; use smaller ranges")]
     DeletesTooMuch,
 }
 

@@ -19,7 +19,7 @@ export function page(main, leaving, _, api) {
   };
   const submit = (event) => { event.preventDefault(); list() };
   main.append(make("h1", {}, "Keys"),
-    make("form", { submit, class: "buttons" }, make("label", { for: "prefix" }, "That begin with"), prefix, make("button", {}, "List")),
+    make("form", { submit, class: "buttons" }, make("label", { for: "prefix" }, "Prefix"), prefix, make("button", {}, "List")),
     found);
   list();
 }

@@ -11,22 +11,22 @@ pub(crate) const STEP_CHANGES: usize = 10_000;
 /// The number of times within `history_age` at which the revision is noted.
 const NOTES: u32 = 64;
 
-/// `[kv]`: bounds on the key-value store. Zero is no bound.
+/// `[kv]`: limits of the key-value store. Zero means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct KvSection {
-    /// The most earlier versions and deletions that are kept.
+    /// The maximum number of old versions and tombstones to keep.
     pub history_versions: u64,
-    /// The most that they weigh.
+    /// The maximum total size of old versions and tombstones.
     #[serde(deserialize_with = "units::bytes")]
     pub history_bytes: u64,
-    /// How long a revision stays readable after the next one was made.
+    /// The time for which a revision stays readable after the next one is created.
     #[serde(deserialize_with = "units::duration")]
     pub history_age: Duration,
-    /// The weight of the present keys from which puts are refused.
+    /// The total size of current keys at which puts are rejected.
     #[serde(deserialize_with = "units::bytes")]
     pub quota_bytes: u64,
-    /// The memory for the latest changes and for the cache of the files. A store that weighs half of it moves into files.
+    /// The memory for recent changes and the file cache. The store moves to files once it reaches half this size.
     #[serde(deserialize_with = "units::bytes")]
     pub memory_bytes: u64,
 }

@@ -112,7 +112,7 @@ fn take_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     let mut bytes = Vec::with_capacity(PIECE_BYTES.min(len as usize));
     match source.take(len).read_to_end(&mut bytes) {
         Ok(read) if read as u64 == len => Ok(bytes),
-        Ok(_) => Err(corrupt("it ends too early")),
+        Ok(_) => Err(corrupt("unexpected end of data")),
         Err(error) => Err(corrupt(error)),
     }
 }
@@ -163,13 +163,13 @@ pub fn read_with_files(
 /// Reads what is between the version and the changes.
 fn read_head(source: &mut dyn Read, version: u8, template: &Kv) -> Result<Kv, CorruptSnapshot> {
     if ![PLAIN, WITH_ANNEX].contains(&version) {
-        return Err(corrupt(format!("version {version} is not known here")));
+        return Err(corrupt(format!("unsupported version {version}")));
     }
     let revision = u64::from_le_bytes(take(source)?);
     let compact_revision = u64::from_le_bytes(take(source)?);
     if compact_revision == 0 || compact_revision > revision {
         return Err(corrupt(format!(
-            "compacted at {compact_revision} of {revision}"
+            "invalid compaction revision {compact_revision} at revision {revision}"
         )));
     }
     let mut kv = template.empty_at(revision, compact_revision);
@@ -198,7 +198,7 @@ fn read_revision(
     }
     let (at, changes) = decode_changes(&part, kv).map_err(corrupt)?;
     if at <= *last || at > revision || changes.is_empty() {
-        return Err(corrupt(format!("revision {at} after {last} of {revision}")));
+        return Err(corrupt(format!("invalid revision {at} after {last}, in a snapshot at revision {revision}")));
     }
     *last = at;
     kv.restore(at, changes);

@@ -19,40 +19,39 @@ const VERSION: [u8; 4] = [b'H', b'F', 0, 2];
 /// ([`holdfast_peers::Via::Each`]).
 const MAX_ALSO: usize = 255;
 
-/// `[dht]`: this node as one of the BitTorrent DHT. What it stores there and for others is no part of what the cluster
-/// replicates.
+/// `[dht]`: this node's part in the BitTorrent DHT. The cluster does not replicate DHT data.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DhtSection {
-    /// Whether it is one. Not when nothing is said: it talks to strangers.
+    /// Whether the DHT is enabled. Off by default, because it communicates with untrusted peers.
     pub enabled: bool,
-    /// Whether it is in the DHT of IPv4.
+    /// Whether to join the IPv4 DHT.
     pub ipv4: bool,
-    /// Where it listens in IPv4 (UDP).
+    /// The IPv4 listen address (UDP).
     pub listen: SocketAddrV4,
-    /// Where it listens in IPv6 (UDP); without it, it is not in the DHT of IPv6.
+    /// The IPv6 listen address (UDP). If unset, the node does not join the IPv6 DHT.
     pub listen6: Option<SocketAddrV6>,
-    /// Further addresses of this host (UDP). At each there is a node of its own, with its own id and table, as BEP 45
-    /// has it; what is announced is announced through all of them.
+    /// Additional addresses of this host (UDP). Each runs a separate DHT node with its own ID and routing table (BEP
+    /// 45). Announcements are sent through all of them.
     pub also: Vec<SocketAddr>,
-    /// Nodes to begin with, `host:port`.
+    /// Bootstrap nodes, as `host:port`.
     pub bootstrap: Vec<String>,
-    /// Begin with nodes too that are run for everybody.
+    /// Whether to also bootstrap from the public routers.
     pub public_routers: bool,
-    /// Answer nobody, and be in nobody's table (BEP 43).
+    /// Whether to run read-only: the node answers no queries and stays out of other nodes' routing tables (BEP 43).
     pub read_only: bool,
-    /// Keep out of the table whose id is not one of its address (BEP 42).
+    /// Whether to exclude nodes from the routing table if their ID does not match their address (BEP 42).
     pub secure_ids: bool,
-    /// The address by which others know this node: its id is then one of that address (BEP 42).
+    /// The node's external address, from which its ID is then derived (BEP 42).
     pub external: Option<IpAddr>,
-    /// Paths of a lookup that share no node, from 1 to 8: a liar leads only one of them astray.
+    /// The number of disjoint paths per lookup, from 1 to 8. A malicious node can misdirect only one of them.
     pub paths: usize,
-    /// Lookups under way at a time.
+    /// The maximum number of concurrent lookups.
     pub lookups: usize,
-    /// How often the table is saved, beside at the end.
+    /// The interval between saves of the routing table. It is also saved at shutdown.
     #[serde(deserialize_with = "units::duration")]
     pub save_interval: Duration,
-    /// How long a lookup may take.
+    /// The lookup timeout.
     #[serde(deserialize_with = "units::duration")]
     pub patience: Duration,
 }
@@ -87,7 +86,7 @@ impl DhtSection {
         }
         if self.bootstrap.len() + PUBLIC_ROUTERS.len() > MAX_BOOTSTRAP {
             let most = MAX_BOOTSTRAP - PUBLIC_ROUTERS.len();
-            return Some(format!("dht.bootstrap may name at most {most} nodes"));
+            return Some(format!("dht.bootstrap may list at most {most} nodes"));
         }
         if let Some(fault) = self.addresses_fault() {
             return Some(fault);
@@ -110,7 +109,7 @@ impl DhtSection {
     /// who is answered, and two ports of one address, which others take for one that asks too much.
     fn addresses_fault(&self) -> Option<String> {
         if self.also.len() > MAX_ALSO {
-            return Some(format!("dht.also may name at most {MAX_ALSO} addresses"));
+            return Some(format!("dht.also may list at most {MAX_ALSO} addresses"));
         }
         let mut known = BTreeSet::new();
         for address in self.addresses() {
@@ -118,12 +117,12 @@ impl DhtSection {
             let is_several = self.also.iter().any(|a| a.is_ipv4() == address.is_ipv4());
             if ip.is_unspecified() && is_several {
                 return Some(format!(
-                    "dht: {address} is no address in particular, which a node beside others needs (dht.also)"
+                    "dht: {address} is a wildcard address; with several nodes (dht.also), each needs a specific address"
                 ));
             }
             // Of this machine alone nobody else thinks anything.
             if !ip.is_loopback() && !known.insert(ip) {
-                return Some(format!("dht: two nodes at {ip} (dht.also)"));
+                return Some(format!("dht: two nodes share the IP address {ip} (dht.also)"));
             }
         }
         None
@@ -248,7 +247,7 @@ mod tests {
         check(
             "192.0.2.9:1",
             &["192.0.2.9:2"],
-            Some("two nodes at 192.0.2.9"),
+            Some("two nodes share the IP address 192.0.2.9"),
         );
         check("127.0.0.1:1", &["127.0.0.1:2"], None);
         let many = vec!["127.0.0.1:1"; MAX_ALSO + 1];

@@ -281,7 +281,7 @@ impl Driver {
             self.alone_at = Nanos::MAX;
             if !self.locals.iter().any(|local| local.is_answered(now)) {
                 tracing::warn!(
-                    "nobody in the DHT answers yet; those to begin with are asked again and again"
+                    "no DHT node has responded; retrying the bootstrap nodes"
                 );
             }
         }
@@ -350,7 +350,7 @@ impl Driver {
                 }
                 Err(error) => {
                     self.traffic.unsent += 1;
-                    tracing::trace!(%to, %error, "a datagram was not sent");
+                    tracing::trace!(%to, %error, "failed to send datagram");
                 }
             }
         }
@@ -404,7 +404,7 @@ impl Driver {
                 }
                 Poll::Ready(Err(error)) => {
                     self.traffic.receive_errors += 1;
-                    tracing::warn!(%error, "a socket of the DHT cannot be read for now");
+                    tracing::warn!(%error, "failed to read from DHT socket; retrying");
                     self.faulty.insert((now + FAULT_PAUSE, socket));
                     break;
                 }
@@ -522,7 +522,7 @@ impl Driver {
             Ok(()) => self.traffic.saves += 1,
             Err(error) => {
                 self.traffic.failed_saves += 1;
-                tracing::warn!(%error, "the DHT's tables were not saved");
+                tracing::warn!(%error, "failed to save the DHT routing tables");
             }
         }
     }

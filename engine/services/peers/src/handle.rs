@@ -28,26 +28,26 @@ pub enum DhtError {
     Stopped,
     /// Too much is under way.
     #[error(
-        "too much is under way; `dht.lookups` in the node's configuration allows more at a time"
+        "too many concurrent DHT requests; raise `dht.lookups` in the node's configuration"
     )]
     Overloaded,
     /// There is no local node of this number.
-    #[error("there is no local node {0}")]
+    #[error("local node {0} not found")]
     NoSuchNode(usize),
     /// More nodes than can do the same one after another.
-    #[error("too many local nodes to do the same one after another")]
+    #[error("too many local nodes to run the request on each in turn")]
     TooManyNodes,
     /// It would never be accepted anywhere.
     #[error("{0}")]
     Invalid(ItemError),
     /// It took longer than it may.
-    #[error("the lookup took too long and was given up")]
+    #[error("the lookup timed out")]
     TimedOut,
     /// It stores nothing that could be kept.
-    #[error("only announcements and items can be kept")]
+    #[error("only announcements and items can be republished")]
     NotKept,
     /// As much is kept as may be.
-    #[error("{MAX_KEPT} announcements and items are kept; no more can be")]
+    #[error("limit of {MAX_KEPT} republished announcements and items reached")]
     KeepsEnough,
 }
 

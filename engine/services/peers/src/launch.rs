@@ -39,10 +39,10 @@ impl Launcher for DhtSection {
 
             for node in 0..dht.nodes() {
                 let [v4, v6] = dht.addresses(node);
-                tracing::info!(id = %dht.id(node), ?v4, ?v6, "a node of the DHT");
+                tracing::info!(id = %dht.id(node), ?v4, ?v6, "DHT node started");
             }
             if let Some([one, other]) = self.crowded() {
-                tracing::warn!(%one, %other, "two nodes in one network of 64 bits, which others may take for one");
+                tracing::warn!(%one, %other, "two DHT nodes share a /64 network; other nodes may treat them as one");
             }
             context.add_service(dht);
             Ok(())

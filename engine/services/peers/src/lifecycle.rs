@@ -34,7 +34,7 @@ fn write_dht(page: &mut Page, status: &Status) {
     page.family(
         "holdfast_dht_contacts",
         Kind::Gauge,
-        "Nodes in the routing tables: good ones have answered lately, bad ones do not answer.",
+        "Nodes in the routing tables: good nodes responded recently, bad nodes fail to respond.",
     );
     let counts = [
         ("good", tables().map(|table| table.good).sum::<usize>()),
@@ -47,17 +47,17 @@ fn write_dht(page: &mut Page, status: &Status) {
     let gauges = [
         (
             "holdfast_dht_items",
-            "Items that are stored for others.",
+            "Items stored for other nodes.",
             families().map(|family| family.items).sum::<usize>(),
         ),
         (
             "holdfast_dht_torrents",
-            "Torrents of which peers are stored.",
+            "Torrents with stored peers.",
             families().map(|family| family.torrents).sum(),
         ),
         (
             "holdfast_dht_kept",
-            "Items and announcements that this node stores again and again.",
+            "Items and announcements that this node republishes.",
             status.kept,
         ),
     ];
@@ -68,22 +68,22 @@ fn write_dht(page: &mut Page, status: &Status) {
     let counters = [
         (
             "holdfast_dht_received_datagrams_total",
-            "Datagrams that came.",
+            "Datagrams received.",
             traffic.received,
         ),
         (
             "holdfast_dht_sent_datagrams_total",
-            "Datagrams that were sent.",
+            "Datagrams sent.",
             traffic.sent,
         ),
         (
             "holdfast_dht_lookups_total",
-            "Lookups that were begun.",
+            "Lookups started.",
             traffic.lookups,
         ),
         (
             "holdfast_dht_lookups_timed_out_total",
-            "Lookups that were given up when their time was over.",
+            "Lookups that timed out.",
             traffic.timed_out,
         ),
     ];

@@ -25,7 +25,7 @@ pub(crate) fn load(
         let path = file(directory, number);
         let fault = |error: &dyn std::fmt::Display| {
             let path = path.display();
-            tracing::warn!(%path, %error, "a saved DHT table cannot be used; the node starts with none");
+            tracing::warn!(%path, %error, "cannot use the saved DHT routing table; starting with an empty one");
         };
         let bytes = match read_file(disk, &path, SAVED_LIMIT_BYTES as u64) {
             Ok(bytes) => bytes,

@@ -91,25 +91,25 @@ impl Default for LocalNode {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SettingsError {
     /// There are none, or too many.
-    #[error("from 1 to {MAX_NODES} nodes can be run, not {0}")]
+    #[error("the number of nodes must be between 1 and {MAX_NODES}, got {0}")]
     Nodes(usize),
     /// A node is in neither family.
     #[error("node {0} has no address to listen on")]
     NoAddress(usize),
     /// Two nodes would look like one that is here and there (BEP 45).
-    #[error("nodes {0} and {1} are to have the same id")]
+    #[error("nodes {0} and {1} are configured with the same ID")]
     SameId(usize, usize),
     /// Too many to begin with.
-    #[error("at most {MAX_BOOTSTRAP} addresses to begin with, not {0}")]
+    #[error("at most {MAX_BOOTSTRAP} bootstrap addresses are allowed, got {0}")]
     Bootstrap(usize),
     /// One to begin with is not written as it should be.
-    #[error("an address to begin with must be `host:port`, not `{0}`")]
+    #[error("invalid bootstrap address `{0}`: expected `host:port`")]
     BootstrapAddress(String),
     /// A time is too short to be meant.
-    #[error("{0} must be at least a second")]
+    #[error("{0} must be at least one second")]
     TooShort(&'static str),
     /// A number is out of its range.
-    #[error("{0} must be from {1} to {2}")]
+    #[error("{0} must be between {1} and {2}")]
     Range(&'static str, usize, usize),
 }
 

@@ -216,7 +216,7 @@ impl Start<'_> {
         let local = socket.local_addr();
         let bound = A::of(local).ok_or_else(|| StartError::Bind {
             address,
-            error: io::Error::other(format!("the host has bound {local}")),
+            error: io::Error::other(format!("the socket was bound to unexpected address {local}")),
         })?;
         let now = self.host.now().as_nanos();
         let mut node = Node::new(id, self.config.clone(), now, self.rng);
@@ -250,7 +250,7 @@ async fn resolve(host: Host, addresses: Vec<String>, commands: mpsc::WeakSender<
             match host.network.resolve(name, port).await {
                 Ok(resolved) => found.extend(resolved),
                 Err(error) => {
-                    tracing::warn!(address, %error, "an address to begin with cannot be resolved");
+                    tracing::warn!(address, %error, "failed to resolve bootstrap address");
                     again.push(address);
                 }
             }

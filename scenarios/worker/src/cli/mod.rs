@@ -25,7 +25,7 @@ use std::{
 use tracing_subscriber::EnvFilter;
 
 #[derive(Parser)]
-#[command(name = "seeds", about = "Runs simulated scenarios seed by seed")]
+#[command(name = "seeds", about = "Run simulation scenarios seed by seed")]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -37,26 +37,26 @@ enum Command {
     List,
     /// Print the planted bugs as JSON.
     Mutants,
-    /// Run seeds; one JSON record a line.
+    /// Run seeds and print one JSON record per line.
     Run(RunArgs),
-    /// Find a small plan that breaks the same property as a seed or a plan.
+    /// Shrink a failing seed or plan to a small plan that violates the same property.
     Shrink {
         #[command(flatten)]
         run: RunArgs,
-        /// For how long, at most.
+        /// The time limit in seconds.
         #[arg(long, default_value_t = 30)]
         seconds: u64,
     },
     /// Vary the plans of seeds that reached rare states.
     Vary(vary::VaryArgs),
-    /// Serve a page on which somebody plays a run, goes back, and breaks things.
+    /// Serve a page for stepping through a run, rewinding it and injecting faults.
     Explore {
         #[command(flatten)]
         run: RunArgs,
-        /// The port on this machine; 0 takes a free one.
+        /// The local port; 0 picks a free one.
         #[arg(long, default_value_t = 0)]
         port: u16,
-        /// Where plans are saved.
+        /// The directory for saved plans.
         #[arg(long)]
         folder: PathBuf,
     },
@@ -66,40 +66,40 @@ enum Command {
 struct RunArgs {
     /// The scenario's name.
     scenario: String,
-    /// Where to run: the fast lane when nothing is said, a plan in the lane that it was drawn for.
+    /// The lane. Defaults to the fast lane, or to the lane that the plan was generated for.
     #[arg(long)]
     lane: Option<Lane>,
     /// The first seed.
     #[arg(long, requires = "to")]
     from: Option<u64>,
-    /// After the last seed.
+    /// The end of the seed range (exclusive).
     #[arg(long, requires = "from")]
     to: Option<u64>,
-    /// Upwards or downwards.
+    /// The order in which seeds run.
     #[arg(long, value_enum, default_value_t = Order::Forward)]
     order: Order,
     /// Stop at the first seed that fails.
     #[arg(long)]
     stop_on_failure: bool,
-    /// One seed.
+    /// Run a single seed.
     #[arg(long, conflicts_with = "from")]
     seed: Option<u64>,
-    /// A fault plan to run as it is written; `-` for standard input.
+    /// A fault plan to replay; `-` reads standard input.
     #[arg(long, conflicts_with_all = ["from", "seed"])]
     replay: Option<PathBuf>,
     /// A bug to plant, by name or number.
     #[arg(long)]
     mutant: Option<String>,
-    /// Let only the properties count that are seen from outside.
+    /// Check only externally visible (black-box) properties.
     #[arg(long)]
     black_box: bool,
-    /// Write what the report's page shows to this file.
+    /// Write the timeline for the HTML report to this file.
     #[arg(long)]
     timeline: Option<PathBuf>,
-    /// End the process when it has used so much time of a processor.
+    /// Exit after using this much CPU time.
     #[arg(long)]
     cpu_seconds: Option<u64>,
-    /// Write the log lines of the nodes to standard error, with a filter such as `holdfast_replica=debug`.
+    /// Write the nodes' logs to standard error, with a filter such as `holdfast_replica=debug`.
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 }
@@ -145,7 +145,7 @@ fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     let names: Vec<&str> = scenarios.iter().map(|info| info.name.as_str()).collect();
     if !names.contains(&args.scenario.as_str()) {
         return Err(format!(
-            "no scenario `{}`: there are {}",
+            "scenario `{}` not found (available: {})",
             args.scenario,
             names.join(", ")
         ));
@@ -159,7 +159,7 @@ fn check_names(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
         .iter()
         .any(|bug| bug.name == *name || bug.id == *name)
     {
-        return Err(format!("no planted bug `{name}`"));
+        return Err(format!("planted bug `{name}` not found"));
     }
     if !holdfast_planted::ENABLED {
         return Err(
@@ -203,11 +203,11 @@ fn run(catalog: &dyn Catalog, args: &RunArgs) -> Result<(), String> {
     }
     let (Some(from), Some(to)) = (args.from, args.to) else {
         return Err(
-            "name seeds with --from and --to, one with --seed, or a plan with --replay".into(),
+            "specify a seed range with --from and --to, one seed with --seed, or a plan with --replay".into(),
         );
     };
     if lane == Lane::Full && to - from > 1 {
-        return Err("the full lane runs one seed a process: use --seed".into());
+        return Err("the full lane runs one seed per process: use --seed".into());
     }
     for i in 0..to.saturating_sub(from) {
         let seed = match args.order {
@@ -226,7 +226,7 @@ fn check_clients(plan: &FaultPlan, clients: u32) -> Result<(), String> {
     let mut calls = plan.calls.iter().flatten().enumerate();
     match calls.find(|(_, call)| call.client >= clients) {
         Some((place, call)) => Err(format!(
-            "calls[{place}].client: client {}, but this run has {clients} that a plan can name, counted from 0",
+            "calls[{place}].client: client {} is out of range; this run has {clients} that a plan can use, numbered from 0",
             call.client
         )),
         None => Ok(()),

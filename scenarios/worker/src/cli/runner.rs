@@ -91,7 +91,7 @@ impl Runner {
         serde_json::from_slice(&output.stdout).map_err(|_| {
             let said = String::from_utf8_lossy(&output.stderr);
             let last = said.lines().rfind(|line| !line.trim().is_empty());
-            let last = last.unwrap_or("the run dies without a word, or takes too long");
+            let last = last.unwrap_or("the run exited without output, or timed out");
             last.trim_start_matches("seeds: ").to_owned()
         })
     }
@@ -109,7 +109,7 @@ pub fn load(path: &Path) -> Result<FaultPlan, String> {
 /// Reads the fault plan from a timeline.
 pub fn plan_of(timeline: &Timeline) -> Result<FaultPlan, String> {
     if timeline.plan.is_empty() {
-        return Err("this run follows no plan".into());
+        return Err("this run has no fault plan".into());
     }
     FaultPlan::from_json("the run's plan", &timeline.plan).map_err(|error| error.to_string())
 }

@@ -33,11 +33,11 @@ pub fn smaller(args: &RunArgs, patience: Duration) -> Result<Shrunk, String> {
     let source = match (&args.replay, args.seed) {
         (Some(plan), _) => Source::File(plan),
         (None, Some(seed)) => Source::Seed(seed),
-        (None, None) => return Err("name a seed with --seed, or a plan with --replay".into()),
+        (None, None) => return Err("specify a seed with --seed, or a plan with --replay".into()),
     };
     let began = Instant::now();
     let (record, timeline) = runner.describe(source, patience.as_secs())?;
-    let failure = record.failure.ok_or("nothing breaks in this run")?;
+    let failure = record.failure.ok_or("this run does not fail")?;
     let limit = began.elapsed().as_secs_f64() * SLOWER + LEAST_SECONDS;
     let (plan, calls) = (plan_of(&timeline)?, timeline.calls);
     let runs = AtomicUsize::new(0);

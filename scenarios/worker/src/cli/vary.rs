@@ -20,13 +20,13 @@ const HANGS: u64 = 300;
 pub struct VaryArgs {
     #[command(flatten)]
     run: RunArgs,
-    /// The records of the seeds, as a JSON array. There are no more variants than records.
+    /// The seed records, as a JSON array. The number of variants is limited to the number of records.
     #[arg(long)]
     records: PathBuf,
-    /// For how long new runs may begin.
+    /// The time limit for starting new runs, in milliseconds.
     #[arg(long)]
     millis: u64,
-    /// How many run at a time.
+    /// The number of parallel runs.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
 }

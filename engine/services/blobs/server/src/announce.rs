@@ -128,7 +128,7 @@ impl NodeBlobs {
                 Ok(_) | Err(DhtError::Stopped | DhtError::TimedOut) => break,
                 Err(DhtError::Overloaded) => self.host.sleep(AGAIN).await,
                 Err(error) => {
-                    tracing::warn!(blob = %id, %error, "a blob is not announced");
+                    tracing::warn!(blob = %id, %error, "failed to announce blob");
                     break;
                 }
             }

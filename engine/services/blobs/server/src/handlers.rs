@@ -75,7 +75,7 @@ pub(crate) async fn put_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
         // Who sends a byte now and then would hold a place for as long as he likes.
         let allowed = patience.saturating_mul(1 + (received / PACE_BYTES) as u32);
         if call.backend.host.now().since(began) > allowed {
-            let detail = "the body does not arrive as fast as it must";
+            let detail = "the request body is arriving too slowly";
             return Err(Problem::new(ProblemKind::RequestTimeout, detail));
         }
         waiting.extend_from_slice(&piece);
@@ -102,7 +102,7 @@ pub(crate) async fn get_blob(call: Call<'_>) -> Result<Response<ReplyBody>, Prob
     };
     let mut response = match conditions.judge(Some(&tag)) {
         Verdict::Failed => {
-            let detail = "the blob is not the one that is meant";
+            let detail = "the blob's ETag does not match the precondition";
             return Err(Problem::new(ProblemKind::PreconditionFailed, detail));
         }
         Verdict::NotModified => {
@@ -178,7 +178,7 @@ fn send_blob(
             let length = (end - at).min(PIECE_BYTES as u64) as usize;
             let piece = node.blobs().read(id, at, length).await;
             let piece = piece.map_err(|error| {
-                tracing::warn!(blob = %id, %error, "a blob breaks off");
+                tracing::warn!(blob = %id, %error, "blob read failed; aborting the response");
                 BrokenOff
             });
             let is_broken = piece.is_err();
@@ -231,7 +231,7 @@ fn refusal(error: StoreError) -> Problem {
         StoreError::TooMany(_) => "blobs.blobs",
         _ => return Problem::new(kind, error.to_string()),
     };
-    let detail = format!("{error}; `{key}` in the node's configuration allows more");
+    let detail = format!("{error}; raise `{key}` in the node's configuration to allow more");
     Problem::new(kind, detail)
 }
 
@@ -249,7 +249,7 @@ fn range(headers: &HeaderMap, tag: &EntityTag, bytes: u64) -> Result<Option<(u64
         ByteRange::Part(start, end) => Ok(Some((start, end))),
         ByteRange::Unsatisfiable => {
             let told = HeaderValue::from_str(&format!("bytes */{bytes}")).expect("digits");
-            let detail = format!("the blob has {bytes} bytes");
+            let detail = format!("range not satisfiable: the blob is {bytes} bytes long");
             Err(Problem::new(ProblemKind::RangeNotSatisfiable, detail)
                 .with_header(header::CONTENT_RANGE, told))
         }

@@ -15,10 +15,10 @@ impl Lifecycle for NodeBlobs {
         Box::pin(async move {
             if let Some(page) = check.metrics() {
                 let (blobs, bytes) = self.blobs().size();
-                page.gauge("holdfast_blobs", "Blobs in the store.", blobs as f64);
+                page.gauge("holdfast_blobs", "Number of stored blobs.", blobs as f64);
                 page.gauge(
                     "holdfast_blob_bytes",
-                    "Bytes of the blobs in the store.",
+                    "Total size of the stored blobs, in bytes.",
                     bytes as f64,
                 );
             }

@@ -16,9 +16,9 @@ use http::Method;
 /// The routes.
 pub static SERVICE: Service = Service {
     name: "blobs",
-    about: "Content-addressed blobs of this node, where `[blobs]` of its configuration says so: a blob's name is the \
-            SHA-256 of its bytes. The node announces them in the DHT, under the first 20 bytes of their names, and gives \
-            them to whoever knows a name.",
+    about: "Content-addressed blobs on this node, if enabled under `[blobs]` in its configuration. A blob's ID is the SHA-256 \
+     of its contents. The node announces each blob in the DHT under the first 20 bytes of its ID, and serves it to any \
+     client that knows the ID.",
     paths: &[
         Path {
             template: "/v1/blobs",
@@ -33,7 +33,7 @@ pub static SERVICE: Service = Service {
                 name: "id",
                 place: Place::Path,
                 kind: Kind::Digits(64),
-                about: "The blob's name: 64 hexadecimal digits.",
+                about: "The blob ID: 64 hexadecimal digits.",
             }],
             operations: &[GET, DELETE],
         },
@@ -45,7 +45,7 @@ const LIST: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "blobsList",
-    summary: "List the node's blobs, by name",
+    summary: "List the node's blobs, ordered by ID",
     access: Access::Scope(Scope::DHT_READ),
     effect: Effect::Read,
     types: None,
@@ -60,7 +60,7 @@ const PUT: Operation = Operation {
     method: Method::PUT,
     head: Head::No,
     id: "blobsPut",
-    summary: "Store a blob, and announce it in the DHT",
+    summary: "Store a blob and announce it in the DHT",
     access: Access::Scope(Scope::DHT_WRITE),
     effect: Effect::Change,
     types: None,
@@ -68,9 +68,9 @@ const PUT: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Blob,
-        about: "The blob.",
+        about: "The blob's contents.",
     }),
-    reply: Reply::json::<BlobReply>("The blob is stored, or was before."),
+    reply: Reply::json::<BlobReply>("The blob was stored, or already existed."),
     refusals: &[&[P::NotFound, P::QuotaReached, P::Overloaded, P::Internal]],
     run: |call| Box::pin(handlers::put_blob(call)),
 };
@@ -79,21 +79,21 @@ const GET: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "blobsGet",
-    summary: "Read a blob, or with `Range` a part of it (206)",
+    summary: "Read a blob, or part of it with `Range` (206)",
     // It was announced to everybody.
     access: Access::Open,
     effect: Effect::Read,
     types: None,
     parameters: &[
-        Parameter::header("Range", "One range of bytes, such as `bytes=0-99`."),
-        Parameter::header("If-Range", "The part only of the blob with this `ETag`."),
+        Parameter::header("Range", "A single byte range, such as `bytes=0-99`."),
+        Parameter::header("If-Range", "Apply the range only if the blob has this `ETag`."),
     ],
     request: None,
     reply: Reply {
         status: 200,
-        about: "The blob.",
+        about: "The blob's contents.",
         content: Content::Text("application/octet-stream"),
-        headers: &[("ETag", "The blob's name in quotes.")],
+        headers: &[("ETag", "The blob ID, in quotes.")],
         caching: Caching::ByTag,
     },
     refusals: &[&[
@@ -111,13 +111,13 @@ const DELETE: Operation = Operation {
     method: Method::DELETE,
     head: Head::No,
     id: "blobsDelete",
-    summary: "Delete a blob, and announce it no more",
+    summary: "Delete a blob and stop announcing it",
     access: Access::Scope(Scope::DHT_WRITE),
     effect: Effect::Change,
     types: None,
     parameters: &[],
     request: None,
-    reply: Reply::nothing("It is gone; others remember for half an hour that it was here."),
+    reply: Reply::nothing("The blob was deleted. Other DHT nodes keep its announcement for 30 minutes."),
     refusals: &[&[P::NotFound, P::Internal]],
     run: |call| Box::pin(handlers::delete_blob(call)),
 };

@@ -4,19 +4,19 @@ use holdfast_blobs::BlobInfo;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A blob of the node.
+/// A blob stored on the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlobReply {
-    /// Its name: the SHA-256 of its bytes, 64 hexadecimal digits.
+    /// The blob ID: the SHA-256 of its contents, as 64 hexadecimal digits.
     pub id: String,
-    /// How long it is, bytes.
+    /// The size in bytes.
     pub bytes: u64,
 }
 
-/// A page of the node's blobs, by name.
+/// A page of the node's blobs, ordered by ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlobsReply {
-    /// Each of them.
+    /// The blobs on this page.
     pub blobs: Vec<BlobReply>,
     /// The cursor of the next page, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

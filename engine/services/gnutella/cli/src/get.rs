@@ -25,19 +25,20 @@ use std::{
 
 /// Download a file by its hash
 ///
-/// The node fetches and verifies the file, and keeps it. This command then copies it here, and checks the hash again.
+/// The node downloads, verifies and keeps the file. This command then copies it to the local machine and verifies the
+/// hash again.
 #[derive(Debug, Args)]
 pub struct Get {
-    /// The SHA-1 that a search printed, or a magnet link
+    /// A SHA-1 from the search results, or a magnet link
     #[arg(value_name = "HASH")]
     file: Magnet,
-    /// The file to write, or the folder to put it into [default: the file's own name]
+    /// Output file or directory [default: the file's own name]
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Replace a file of that name
+    /// Overwrite the output file if it exists
     #[arg(long)]
     force: bool,
-    /// The longest time to wait while no source sends anything
+    /// Give up if no source sends data for this long
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
     wait: Duration,
 }
@@ -56,12 +57,12 @@ impl Get {
         match named.as_ref().map(|out| out.as_os_str().as_encoded_bytes()) {
             Some(b"-") => {
                 return Err(Failure::Invalid(
-                    "-o needs a file, since the bytes are checked only at their end".to_owned(),
+                    "-o must be a file: the hash can only be verified after the last byte".to_owned(),
                 ));
             }
             Some([.., b'/']) => {
                 return Err(Failure::Invalid(format!(
-                    "there is no folder {}",
+                    "directory {} does not exist",
                     out.display()
                 )));
             }
@@ -81,7 +82,7 @@ impl Get {
             .filter(|source| source.state == SourceState::Lied)
         {
             eprintln!(
-                "warning: {} sent wrong bytes, which were replaced",
+                "warning: {} sent corrupt data, which was downloaded again",
                 source.address
             );
         }
@@ -111,8 +112,8 @@ impl Get {
 
     fn check(&self, file: &Path) -> Result<(), Failure> {
         let fault = match is_taken(file) {
-            true if real_path(file).is_none() => "is not a regular file: name another with -o",
-            true if !self.force => "exists: name another file with -o, or replace it with --force",
+            true if real_path(file).is_none() => "is not a regular file: choose another path with -o",
+            true if !self.force => "already exists: choose another path with -o, or overwrite it with --force",
             _ => return Ok(()),
         };
         Err(Failure::Incomplete(format!("{} {fault}", file.display())))
@@ -146,7 +147,7 @@ impl Get {
                 && !is_watched
                 && !std::mem::replace(&mut has_told, true)
             {
-                eprintln!("waiting for other downloads of the node");
+                eprintln!("queued behind other downloads on the node");
             }
             if received(&status) != before
                 || matches!(
@@ -175,14 +176,15 @@ impl Get {
                 .links
                 .is_empty() =>
             {
-                "the node has no peer, so no source was found"
+                "the node has no peers, so no source was found"
             }
             true => "no source was found",
-            false => "no source has sent anything",
+            false => "no source sent any data",
         };
         Err(Failure::Incomplete(status.error.clone().unwrap_or_else(|| {
             let (wait, hash) = (format_duration(self.wait), &status.hash);
-            format!("{what} in {wait}. The node keeps trying: run this command again, or `engine gnutella downloads --remove {hash}`{notes}")
+            format!("{what} in {wait}. The node keeps trying: rerun this command, or cancel with `engine gnutella downloads \
+             --remove {hash}`{notes}")
         })))
     }
 }
@@ -198,7 +200,7 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
         .open(&Call::new(Method::GET, api::file_path(hash), Effect::Read))
         .await?;
     let broken = || {
-        Failure::Incomplete("the copy from the node broke off: run the command again".to_owned())
+        Failure::Incomplete("the transfer from the node was interrupted: run the command again".to_owned())
     };
     let (mut hasher, mut bytes) = (sha1::Sha1::new(), 0);
     let silence = client.config().attempt_timeout;
@@ -214,7 +216,7 @@ async fn copy(node: &Node, hash: Sha1, draft: &mut Draft) -> Result<u64, Failure
         bytes += piece.len() as u64;
     }
     if Sha1(hasher.finalize().into()) != hash {
-        let remedy = format!("run `engine gnutella downloads --remove {hash}`, and get it again");
+        let remedy = format!("run `engine gnutella downloads --remove {hash}` and download it again");
         return Err(Failure::Incomplete(format!(
             "the node's copy of the file has changed: {remedy}"
         )));
@@ -246,7 +248,7 @@ fn progress(status: &DownloadStatus) -> String {
 /// List the node's downloads, or remove one
 #[derive(Debug, Args)]
 pub struct Downloads {
-    /// Stop this download, and delete its file on the node
+    /// Cancel this download and delete its file on the node
     #[arg(long, value_name = "HASH")]
     remove: Option<Magnet>,
 }

@@ -8,13 +8,13 @@ use holdfast_gnutella_service::{
     api::{self, AddPeer, Nothing, PeerRequest, RemovePeer},
 };
 
-/// Show the node's links, and recent closes and failed calls with their reasons
+/// Show the node's connections, recent disconnects and failed connection attempts
 #[derive(Debug, Args)]
 pub struct Peers {
-    /// Stay connected to this host, also after a restart
+    /// Add a persistent peer, which is kept across restarts
     #[arg(long, value_name = "HOST:PORT")]
     add: Option<String>,
-    /// Forget a host that was added, and close the link to it
+    /// Remove a peer added with --add, and disconnect from it
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "add")]
     remove: Option<String>,
 }
@@ -47,7 +47,7 @@ fn lines(status: &PeersStatus) -> String {
     let links = counted(status.links.len() as u64, "link");
     let mut text = format!("{} at {}, {links}", word(status.role), status.address);
     if !status.configured.is_empty() {
-        text += &format!("; stays connected to {}", status.configured.join(", "));
+        text += &format!("; persistent peers: {}", status.configured.join(", "));
     }
     for link in &status.links {
         let (received, sent) = (
@@ -55,7 +55,7 @@ fn lines(status: &PeersStatus) -> String {
             format_bytes(link.sent_bytes),
         );
         text += &format!(
-            "\n{}\t{}\t{}\tup {}, silent {}\t{received} in, {sent} out",
+            "\n{}\t{}\t{}\tup {}, idle {}\t{received} in, {sent} out",
             link.address,
             word(link.role),
             link.agent,

@@ -15,15 +15,15 @@ use std::{
 /// The number of results at which the network stops a search.
 const ENOUGH_RESULTS: usize = 50;
 
-/// Find files whose names have all the words
+/// Search for files whose names contain all the given words
 ///
-/// It prints the name, size, number of sources and hash of each file. `engine gnutella get HASH` fetches one.
+/// Prints the name, size, number of sources and hash of each file. Download one with `engine gnutella get HASH`.
 #[derive(Debug, Args)]
 pub struct Search {
-    /// The words, or a hash
+    /// Search words, or a hash
     #[arg(value_name = "WORDS", required = true)]
     words: Vec<String>,
-    /// The longest time to wait for more results
+    /// Maximum time to wait for more results
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_duration)]
     wait: Duration,
 }
@@ -51,12 +51,13 @@ impl Search {
             eprint!("\r\x1b[K");
         }
         if search.results.is_empty() && search.is_unserved {
-            let fault = "no ultrapeer has carried out the search; `engine gnutella peers` shows how long each has been silent";
+            let fault = "no ultrapeer ran the search; `engine gnutella peers` shows how long each has been idle";
             return Err(Failure::Incomplete(fault.to_owned()));
         }
         if search.results.is_empty() {
-            let hint = "a name must have all the words, each of them whole, and the node's own files do not count; `engine gnutella peers` shows the nodes that were asked";
-            return Err(Failure::Incomplete(format!("nothing was found: {hint}")));
+            let hint = "a file name must contain every search term as a whole word, and the node's own files are not searched; \
+             `engine gnutella peers` shows the nodes that were queried";
+            return Err(Failure::Incomplete(format!("no results: {hint}")));
         }
         if search
             .results
@@ -66,7 +67,7 @@ impl Search {
             >= ENOUGH_RESULTS
         {
             eprintln!(
-                "note: there may be more, since a search stops at about {ENOUGH_RESULTS} results; more words narrow it"
+                "note: results may be incomplete, because a search stops at about {ENOUGH_RESULTS} results; add words to narrow it"
             );
         }
         Ok(search

@@ -20,19 +20,19 @@ use std::{
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 const TELL_EVERY: Duration = Duration::from_secs(5);
 
-/// Share a folder, a file or a blob with everybody in the network, or list the shares
+/// Share a directory, file or blob with the whole network, or list the shares
 #[derive(Debug, Args)]
 pub struct Share {
-    /// A folder or a file on the node's machine
+    /// A directory or file on the node's machine
     #[arg(value_name = "PATH", group = "what")]
     path: Option<PathBuf>,
-    /// Share this blob of the node
+    /// Share a blob stored on the node
     #[arg(long, value_name = "ID", group = "what")]
     blob: Option<BlobId>,
-    /// The file name under which searches find the blob
+    /// File name under which the blob appears in searches
     #[arg(long, requires = "blob", conflicts_with_all = ["remove", "path"])]
     name: Option<String>,
-    /// Stop sharing it
+    /// Stop sharing the path or blob
     #[arg(long, requires = "what")]
     remove: bool,
     /// List the shared files with their hashes and indexes
@@ -54,7 +54,7 @@ impl Share {
             (None, Some(blob)) => {
                 let unnamed = || {
                     Failure::Invalid(
-                        "give the blob a --name, by whose words searches find it".to_owned(),
+                        "sharing a blob requires --name, the file name that searches match".to_owned(),
                     )
                 };
                 let name = self.name.ok_or_else(unnamed)?;
@@ -85,7 +85,7 @@ impl Share {
 
 fn text_of(path: &Path) -> Result<String, Failure> {
     let text = absolute(path)?.into_os_string().into_string();
-    text.map_err(|_| Failure::Invalid(format!("the path {} is not UTF-8", path.display())))
+    text.map_err(|_| Failure::Invalid(format!("path {} is not valid UTF-8", path.display())))
 }
 
 /// Waits until the node has hashed the files of a share.
@@ -99,9 +99,9 @@ async fn scanned(node: &Node, mut status: ShareStatus) -> Result<ShareStatus, Fa
             .into_iter()
             .find(|one| (&one.path, &one.blob) == (&status.path, &status.blob));
         status =
-            same.ok_or_else(|| Failure::Incomplete("the share was removed meanwhile".to_owned()))?;
+            same.ok_or_else(|| Failure::Incomplete("the share was removed during the scan".to_owned()))?;
         progress.tell(format_args!(
-            "{} to hash",
+            "{} left to hash",
             format_bytes(status.unhashed_bytes)
         ));
     }
@@ -120,7 +120,7 @@ fn lines(status: &ShareStatus) -> String {
     );
     if status.is_scanning {
         text += &format!(
-            "\tscanning, {} to hash",
+            "\tscanning, {} left to hash",
             format_bytes(status.unhashed_bytes)
         );
     }

@@ -28,13 +28,13 @@ pub(super) const PATHS: &[Path] = &[Path {
         method: Method::GET,
         head: Head::No,
         id: "gnutellaFile",
-        summary: "Read the file of a finished download",
+        summary: "Read the file of a completed download",
         access: Access::Scope(READS),
         effect: Effect::Read,
         parameters: &[],
         types: None,
         request: None,
-        reply: Reply::text("application/octet-stream", "The file."),
+        reply: Reply::text("application/octet-stream", "The file's contents."),
         refusals: &[&[P::NotFound, P::WrongStatus, P::Overloaded]],
         run: |call| Box::pin(send(call)),
     }],
@@ -53,7 +53,7 @@ async fn send(call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let path = PathBuf::from(
         status
             .path
-            .ok_or_else(|| Problem::new(P::WrongStatus, "the download is not done"))?,
+            .ok_or_else(|| Problem::new(P::WrongStatus, "the download is not complete"))?,
     );
     let (host, own) = (node.shared().host.clone(), path.clone());
     let Ok(Entry::File { bytes, .. }) = host.blocking(move |disk| disk.describe(&own)).await else {

@@ -26,7 +26,7 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "gnutella",
-    about: "This node in a Gnutella network, where `gnutella.listen` is set: shared files, searches by words, and downloads by SHA-1.",
+    about: "This node's Gnutella service, enabled by `gnutella.listen`: file sharing, keyword search, and downloads by SHA-1.",
     paths: &joined::<{ TYPED.len() + file::PATHS.len() }>(TYPED, file::PATHS),
     ..Service::BARE
 };
@@ -66,7 +66,7 @@ impl From<Error> for Problem {
 
 fn service(parts: &Parts) -> Result<&Gnutella, Problem> {
     let off =
-        "Gnutella is not enabled on this node: its configuration does not set `gnutella.listen`";
+        "Gnutella is not enabled on this node: set `gnutella.listen` in its configuration";
     parts.get().ok_or_else(|| Problem::new(P::NotFound, off))
 }
 
@@ -86,7 +86,7 @@ where
 }
 
 const fn get<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    Operation::read::<T>(id, READS, summary, "The present state.").refusing(OF_READS)
+    Operation::read::<T>(id, READS, summary, "The current state.").refusing(OF_READS)
 }
 
 const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -> Operation {
@@ -99,36 +99,36 @@ const fn post<T: Typed>(id: &'static str, scope: Scope, summary: &'static str) -
 }
 
 const fn delete<T: Typed>(id: &'static str, summary: &'static str) -> Operation {
-    let reply = Reply::nothing("It is removed.");
+    let reply = Reply::nothing("The resource was removed.");
     let operation = Operation::change::<T>(Method::DELETE, id, WRITES, summary, reply);
     operation.taking(&[]).refusing(OF_CHANGES)
 }
 
 operations! {
     Peers: Nothing => PeersStatus, at "/v1/gnutella/peers", by on_node(peers),
-        get::<Self>("gnutellaPeers", "Show the links, and recent closes and failed calls");
+        get::<Self>("gnutellaPeers", "List connections, recent disconnects and failed connection attempts");
 
     AddPeer: PeerRequest => PeersStatus, at "/v1/gnutella/peers", by on_node(add_peer),
-        post::<Self>("gnutellaAddPeer", WRITES, "Stay connected to a host");
+        post::<Self>("gnutellaAddPeer", WRITES, "Add a persistent peer");
 
     RemovePeer: PeerRequest => (), at "/v1/gnutella/peers", by on_node(remove_peer),
-        delete::<Self>("gnutellaRemovePeer", "Forget a host that was added");
+        delete::<Self>("gnutellaRemovePeer", "Remove a persistent peer");
 
     Shares: Nothing => Page<ShareStatus>, at "/v1/gnutella/shares", by on_node(shares),
-        get::<Self>("gnutellaShares", "List the shares");
+        get::<Self>("gnutellaShares", "List shares");
 
     // It shows files of the server to strangers.
     SharePath: PathRequest => ShareStatus, at "/v1/gnutella/shares", by on_node(share_path),
-        post::<Self>("gnutellaSharePath", Scope::ADMIN, "Share a folder or a file of the node, or scan it again");
+        post::<Self>("gnutellaSharePath", Scope::ADMIN, "Share or rescan a directory or file on the node");
 
     ShareBlob: BlobRequest => ShareStatus, at "/v1/gnutella/shares/blobs", by on_node(share_blob),
-        post::<Self>("gnutellaShareBlob", WRITES, "Share a blob under a name");
+        post::<Self>("gnutellaShareBlob", WRITES, "Share a blob under a file name");
 
     Unshare: UnshareRequest => (), at "/v1/gnutella/shares", by on_node(unshare),
         delete::<Self>("gnutellaUnshare", "Remove a share");
 
     Files: ListRequest => Page<SharedEntry>, at "/v1/gnutella/files", by on_node(files),
-        get::<Self>("gnutellaFiles", "List the files that the node offers");
+        get::<Self>("gnutellaFiles", "List shared files");
 
     StartSearch: SearchRequest => SearchStatus, at "/v1/gnutella/searches", by on_node(start_search),
         post::<Self>("gnutellaStartSearch", WRITES, "Start a search");
@@ -137,7 +137,7 @@ operations! {
         get::<Self>("gnutellaGetSearch", "Show a search and its results");
 
     Downloads: ListRequest => Page<DownloadStatus>, at "/v1/gnutella/downloads", by on_node(downloads),
-        get::<Self>("gnutellaDownloads", "List the downloads");
+        get::<Self>("gnutellaDownloads", "List downloads");
 
     StartDownload: DownloadRequest => DownloadStatus, at "/v1/gnutella/downloads", by on_node(start_download),
         post::<Self>("gnutellaStartDownload", WRITES, "Start a download, or resume a failed one");
@@ -146,7 +146,7 @@ operations! {
         get::<Self>("gnutellaGetDownload", "Show a download and its sources");
 
     RemoveDownload: DownloadName => (), at "/v1/gnutella/downloads/{hash}", by on_node(remove_download),
-        delete::<Self>("gnutellaRemoveDownload", "Stop a download, and delete its file");
+        delete::<Self>("gnutellaRemoveDownload", "Cancel a download and delete its file");
 }
 
 async fn peers(node: &Gnutella, _: Nothing) -> Result<PeersStatus, Error> {
@@ -195,7 +195,7 @@ async fn share(
     node.share(share).await?;
     let _ = node.shared().host.timeout(WAIT, node.scanned()).await;
     let status = node.shares().into_iter().find(is_it);
-    status.ok_or_else(|| Error::NotFound("the share was removed meanwhile".to_owned()))
+    status.ok_or_else(|| Error::NotFound("the share was removed during the scan".to_owned()))
 }
 
 async fn share_path(node: &Gnutella, request: PathRequest) -> Result<ShareStatus, Error> {
@@ -235,7 +235,7 @@ async fn unshare(node: &Gnutella, request: UnshareRequest) -> Result<(), Error> 
             id: id.to_ascii_lowercase(),
             name: String::new(),
         },
-        _ => return Err(Error::Invalid("give either `path` or `blob`".to_owned())),
+        _ => return Err(Error::Invalid("specify either `path` or `blob`".to_owned())),
     })
     .await
 }

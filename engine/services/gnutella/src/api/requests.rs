@@ -16,14 +16,14 @@ macro_rules! request {
 }
 
 request! {
-    /// A request without members.
+    /// An empty request.
     Nothing "GnutellaNothing" {}
 }
 
 request! {
-    /// A folder or file to share.
+    /// A directory or file to share.
     PathRequest "GnutellaPathRequest" {
-        /// Its absolute path on the node.
+        /// The absolute path on the node.
         path: String,
     }
 }
@@ -31,27 +31,27 @@ request! {
 request! {
     /// A blob to share.
     BlobRequest "GnutellaBlobRequest" {
-        /// Its id.
+        /// The blob ID.
         blob: String,
-        /// The file name that searches find.
+        /// The file name under which the blob appears in searches.
         name: String,
     }
 }
 
 request! {
-    /// A share to remove, by either its path or its blob.
+    /// A share to remove, identified by either path or blob ID.
     UnshareRequest "GnutellaUnshareRequest" {
         /// The path as it was shared.
         path: Option<String>,
-        /// The id of the blob.
+        /// The blob ID.
         blob: Option<String>,
     }
 }
 
 request! {
-    /// A host to stay connected to.
+    /// A persistent peer.
     PeerRequest "GnutellaPeerRequest" {
-        /// Its name or IPv4 address, and its port.
+        /// The host name or IPv4 address, with a port.
         address: String,
     }
 }
@@ -59,7 +59,7 @@ request! {
 request! {
     /// A search to start.
     SearchRequest "GnutellaSearchRequest" {
-        /// The words that a file's name must have, or a hash.
+        /// The words that a file name must contain, or a hash.
         words: String,
     }
 }
@@ -67,9 +67,9 @@ request! {
 request! {
     /// A search to read.
     SearchName "GnutellaSearchName" {
-        /// Its id.
+        /// The search ID.
         id: String,
-        /// Wait up to a second for it to end.
+        /// Whether to wait up to one second for the search to finish.
         #[serde(default)]
         wait: bool,
     }
@@ -80,7 +80,7 @@ request! {
     DownloadRequest "GnutellaDownloadRequest" {
         /// The SHA-1 in base32 or hex, a URN, or a magnet link.
         hash: String,
-        /// The name for the file. By default the magnet link or the sources give it.
+        /// The file name. Defaults to the name from the magnet link or the sources.
         name: Option<String>,
     }
 }
@@ -88,9 +88,9 @@ request! {
 request! {
     /// A download to read.
     DownloadQuery "GnutellaDownloadQuery" {
-        /// The SHA-1 of its file.
+        /// The SHA-1 of the file.
         hash: String,
-        /// Wait up to a second for it to end.
+        /// Whether to wait up to one second for the download to finish.
         #[serde(default)]
         wait: bool,
     }
@@ -99,7 +99,7 @@ request! {
 request! {
     /// A download to remove.
     DownloadName "GnutellaDownloadName" {
-        /// The SHA-1 of its file.
+        /// The SHA-1 of the file.
         hash: String,
     }
 }

@@ -86,16 +86,16 @@ impl Fetcher {
             };
             let allowed = SILENCE + Duration::from_secs(received / MIN_RATE);
             if host.now().since(*began.get_or_insert(host.now())) > allowed {
-                return Err(failed("it is too slow"));
+                return Err(failed("transfer too slow"));
             }
             if flow.buffered.is_empty() {
                 let frame = host
                     .timeout(SILENCE, flow.body.frame())
                     .await
-                    .map_err(|_| failed("it fell silent"))?;
+                    .map_err(|_| failed("read timed out"))?;
                 let frame = frame
                     .and_then(Result::ok)
-                    .ok_or_else(|| failed("its answer ended too early"))?;
+                    .ok_or_else(|| failed("response truncated"))?;
                 flow.buffered = frame.into_data().unwrap_or_default();
                 received += flow.buffered.len() as u64;
             }
@@ -151,7 +151,7 @@ impl Fetcher {
         });
         let response = answer
             .await
-            .map_err(|_| failed("it does not answer"))?
+            .map_err(|_| failed("request timed out"))?
             .map_err(failed)?;
         self.connection = Some(connection);
         Ok(response)
@@ -179,13 +179,13 @@ impl Fetcher {
                 )));
             }
             status if status.is_server_error() => {
-                return Err(failed(format_args!("it answers {status}")));
+                return Err(failed(format_args!("responded with status {status}")));
             }
-            status => return Err(Fault::Gone(format!("it answers {status}"))),
+            status => return Err(Fault::Gone(format!("responded with status {status}"))),
         };
         let told = text(&head.headers, CONTENT_URN).and_then(|urn| urn.parse::<Sha1>().ok());
         if told.is_some_and(|told| told != self.hash) {
-            return Err(Fault::Gone("it offers a file with another hash".to_owned()));
+            return Err(Fault::Gone("offered a file with a different hash".to_owned()));
         }
         if let Some(total) = total.filter(|total| *total != size) {
             return Err(Fault::Size(total));
@@ -197,7 +197,7 @@ impl Fetcher {
                 at,
                 end,
             }),
-            None => Err(failed("it does not give the range that was asked for")),
+            None => Err(failed("did not return the requested range")),
         }
     }
 }
@@ -223,13 +223,13 @@ fn content_range(text: &str) -> (Option<(u64, u64)>, Option<u64>) {
 
 /// Calls a source, or asks it to call back if it cannot be reached.
 async fn reach(shared: &Shared, source: &Source) -> Result<Stream, Fault> {
-    let mut direct = "it is firewalled".to_owned();
+    let mut direct = "source is firewalled".to_owned();
     if source.is_reachable {
         let call = shared.host.network.connect(source.address.into());
         direct = match shared.host.timeout(CONNECT_TIMEOUT, call).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "it does not take the call".to_owned(),
+            Err(_) => "connection timed out".to_owned(),
         };
     }
     push::ask(shared, source)

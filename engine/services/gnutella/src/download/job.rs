@@ -45,7 +45,7 @@ enum Halt {
 
 impl From<io::Error> for Halt {
     fn from(error: io::Error) -> Halt {
-        Halt::Failed(format!("the disk failed: {error}"))
+        Halt::Failed(format!("disk error: {error}"))
     }
 }
 
@@ -124,7 +124,7 @@ impl Job {
         if ended.is_err()
             && let Err(error) = self.save().await
         {
-            tracing::warn!(%hash, %error, "the state of a Gnutella download cannot be saved");
+            tracing::warn!(%hash, %error, "failed to save Gnutella download state");
         }
         self.report();
         let record = self.record();
@@ -133,7 +133,7 @@ impl Job {
             entry.record = record;
             match ended {
                 Ok(file) => {
-                    tracing::info!(%hash, file, "a Gnutella download is complete");
+                    tracing::info!(%hash, file, "Gnutella download complete");
                     entry.record = Record {
                         size: self.size,
                         file: Some(file),
@@ -143,12 +143,12 @@ impl Job {
                     entry.reserved = entry.bytes;
                 }
                 Err(Halt::Failed(error)) => {
-                    tracing::warn!(%hash, error, "a Gnutella download failed");
+                    tracing::warn!(%hash, error, "Gnutella download failed");
                     (entry.state, entry.error) = (DownloadState::Failed, Some(error));
                 }
                 Err(Halt::Cancelled) => {
                     (entry.state, entry.error) =
-                        (DownloadState::Failed, Some("it was stopped".to_owned()))
+                        (DownloadState::Failed, Some("the download was cancelled".to_owned()))
                 }
             }
         });
@@ -205,7 +205,7 @@ impl Job {
                 .await?;
         }
         Err(Halt::Failed(format!(
-            "the file had a wrong hash {MAX_CHECKS} times"
+            "the file failed hash verification {MAX_CHECKS} times"
         )))
     }
 
@@ -251,7 +251,7 @@ impl Job {
             .filter_map(|source| Some(format!("{}: {}", source.address, source.note.as_ref()?)));
         match Vec::from_iter(notes.take(3)).join("; ") {
             notes if notes.is_empty() => "no source was found".to_owned(),
-            notes => format!("the file cannot be fetched ({notes})"),
+            notes => format!("failed to fetch the file ({notes})"),
         }
     }
 
@@ -321,7 +321,7 @@ impl Job {
         let bytes = match bytes {
             Ok(bytes) => bytes,
             Err(fault) => {
-                tracing::debug!(%hash, source = %self.plan.source(order.source).address, ?fault, "a Gnutella source fails");
+                tracing::debug!(%hash, source = %self.plan.source(order.source).address, ?fault, "Gnutella source failed");
                 self.plan.failed(order.source, fault, now);
                 return Ok(());
             }
@@ -381,7 +381,7 @@ impl Job {
             return Ok(None);
         }
         if Sha1(hasher.finalize().into()) != hash && !planted!(shared.mutant, HashUnchecked) {
-            tracing::warn!(%hash, "a Gnutella download has a wrong hash, and is repaired from other sources");
+            tracing::warn!(%hash, "Gnutella download failed hash verification; repairing from other sources");
             add(&shared.counters.wrong_hashes, 1);
             self.plan.refuted();
             let (store, extent) = (shared.downloads.store.clone(), self.plan.extent());

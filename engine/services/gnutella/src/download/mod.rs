@@ -193,7 +193,7 @@ pub(crate) fn resume(shared: &Arc<Shared>) {
 }
 
 fn unknown(hash: Sha1) -> Error {
-    Error::NotFound(format!("this node has no download of {hash}"))
+    Error::NotFound(format!("download {hash} not found on this node"))
 }
 
 /// Forgets the downloads whose files somebody has deleted, so that they free their quota and can be fetched again.
@@ -226,7 +226,7 @@ async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<()
         Some(_) => return Ok(()),
         None if lock(&downloads.all).len() >= MAX_DOWNLOADS => {
             return Err(Error::Full(format!(
-                "a node keeps at most {MAX_DOWNLOADS} downloads: remove some"
+                "download limit of {MAX_DOWNLOADS} reached: remove some downloads"
             )));
         }
         None => Record::default(),
@@ -237,7 +237,7 @@ async fn add(shared: Arc<Shared>, hash: Sha1, name: Option<String>) -> Result<()
         .host
         .blocking(move |disk| store.save(disk, hash, &copy))
         .await;
-    saved.map_err(|error| Error::Disk(format!("the download cannot be saved: {error}")))?;
+    saved.map_err(|error| Error::Disk(format!("failed to save the download: {error}")))?;
     lock(&downloads.all).insert(hash, Entry::new(hash, record));
     resume(&shared);
     Ok(())
@@ -264,7 +264,7 @@ async fn remove(shared: Arc<Shared>, hash: Sha1) -> Result<(), Error> {
         .host
         .blocking(move |disk| store.remove(disk, hash, file.as_deref()))
         .await;
-    removed.map_err(|error| Error::Disk(format!("the download cannot be removed: {error}")))?;
+    removed.map_err(|error| Error::Disk(format!("failed to remove the download: {error}")))?;
     lock(&downloads.all).remove(&hash);
     downloads.changed.notify_waiters();
     Ok(())

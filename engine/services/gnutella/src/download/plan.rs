@@ -200,7 +200,8 @@ impl Plan {
         {
             known.state = SourceState::Gone;
             known.note = Some(format!(
-                "its file has {} bytes, and `gnutella.download_bytes` leaves room for {room}; `engine gnutella downloads --remove` frees some",
+                "the file is {} bytes, but only {room} are free under `gnutella.download_bytes`; free space with \
+                 `engine gnutella downloads --remove`",
                 known.size
             ));
         }
@@ -326,11 +327,11 @@ impl Plan {
         let (state, rest, note) = match fault {
             Fault::Busy(rest) => {
                 known.failures = 1;
-                (SourceState::Busy, rest, "it is busy".to_owned())
+                (SourceState::Busy, rest, "source is busy".to_owned())
             }
             Fault::Gone(note) => (SourceState::Gone, backoff, note),
             Fault::Size(size) => {
-                let note = format!("its file has {size} bytes, not {}", known.size);
+                let note = format!("file size is {size} bytes, expected {}", known.size);
                 let is_first = std::mem::replace(&mut known.size, size) == known.source.size;
                 (
                     if is_first {
@@ -445,5 +446,5 @@ impl Plan {
 
 fn convict(known: &mut Known) {
     known.state = SourceState::Lied;
-    known.note = Some("it sent bytes that do not match the hash".to_owned());
+    known.note = Some("sent data that does not match the hash".to_owned());
 }

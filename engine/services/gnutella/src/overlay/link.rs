@@ -107,7 +107,7 @@ async fn call(
         return Err(String::new());
     };
     let stream = called
-        .map_err(|_| "the host does not take the call")?
+        .map_err(|_| "connection timed out")?
         .map_err(|error| error.to_string())?;
     shared.overlay.turn(|core, turn| {
         core.learn_address(&stream);

@@ -124,13 +124,13 @@ impl Core {
             && (self.named.contains_key(&address)
                 || address.parse().is_ok_and(|address| self.is_named(address)))
         {
-            tracing::info!(address, reason, "no link to a Gnutella peer");
+            tracing::info!(address, reason, "not connected to Gnutella peer");
         } else if times == 1 && now >= self.log_at {
             self.log_at = now + LOG_PAUSE;
             tracing::info!(
                 address,
                 reason,
-                "a Gnutella link or call has ended; `engine gnutella peers` shows others"
+                "Gnutella connection closed or failed; run `engine gnutella peers` to see others"
             );
         }
         self.ended.truncate(MAX_ENDED - 1);
@@ -183,10 +183,10 @@ impl Core {
     fn hear(&mut self, shared: &Arc<Shared>, now: Nanos, event: Event) {
         match event {
             Event::Opened { address, role, .. } if self.is_named(address) => {
-                tracing::info!(%address, ?role, "a link to a Gnutella peer is open");
+                tracing::info!(%address, ?role, "connected to Gnutella peer");
             }
             Event::Opened { address, role, .. } => {
-                tracing::debug!(%address, ?role, "a Gnutella link is open")
+                tracing::debug!(%address, ?role, "Gnutella connection opened")
             }
             Event::Closed {
                 address,
@@ -197,7 +197,7 @@ impl Core {
                 if was_open {
                     self.linked_at = now;
                 }
-                tracing::debug!(%address, reason, "a Gnutella link ends");
+                tracing::debug!(%address, reason, "Gnutella connection closed");
                 self.note_end(now, address.to_string(), reason);
             }
             // A file without a hash could not be verified.
@@ -317,7 +317,7 @@ impl Overlay {
                 core.servent.closed(
                     &mut Turn { now, rng, out },
                     link,
-                    "the peer does not read what it is sent",
+                    "the peer is not reading from the connection",
                 );
             }
         }
@@ -354,7 +354,7 @@ impl Overlay {
             && now >= core.linked_at + LONELY
             && core.servent.peers().is_empty();
         is_lonely.then(|| {
-            "Gnutella has had no link for a minute; `engine gnutella peers` tells why".to_owned()
+            "Gnutella has had no peer connection for a minute; run `engine gnutella peers` for details".to_owned()
         })
     }
 
@@ -388,7 +388,8 @@ impl Overlay {
             Refused::TooShort | Refused::TooLong => Error::Invalid(refused.to_string()),
             Refused::TooMany => Error::NotReady(refused.to_string()),
             Refused::NoPeers => Error::NotReady(format!(
-                "{refused}: `engine gnutella peers` shows failed calls, and `engine gnutella peers --add HOST:PORT` adds a peer"
+                "{refused}: `engine gnutella peers` shows failed connection attempts, and `engine gnutella peers --add \
+                 HOST:PORT` adds a peer"
             )),
         })
     }
@@ -430,7 +431,7 @@ impl Overlay {
         page.family(
             "holdfast_gnutella_messages_total",
             Kind::Counter,
-            "Messages on links, by what became of them.",
+            "Messages on peer connections, by outcome.",
         );
         for (name, count) in [
             ("received", counts.received),
@@ -443,12 +444,12 @@ impl Overlay {
         }
         page.counter(
             "holdfast_gnutella_queries_total",
-            "New queries of other nodes.",
+            "New queries received from other nodes.",
             counts.queries as f64,
         );
         page.counter(
             "holdfast_gnutella_queries_answered_total",
-            "Queries that the node's own files answered.",
+            "Queries that matched the node's own files.",
             counts.answered as f64,
         );
     }

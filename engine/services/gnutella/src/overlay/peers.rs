@@ -81,8 +81,8 @@ async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, Strin
         .host
         .timeout(RESOLVE_TIMEOUT, shared.host.network.resolve(name, port))
         .await;
-    let found = found.map_err(|_| "the name server does not answer")?;
-    let found = found.map_err(|error| format!("the name cannot be resolved: {error}"))?;
+    let found = found.map_err(|_| "DNS lookup timed out")?;
+    let found = found.map_err(|error| format!("failed to resolve the host name: {error}"))?;
     let usable = found.into_iter().filter_map(|address| match address {
         SocketAddr::V4(address) => Some(address),
         SocketAddr::V6(_) => None,
@@ -90,7 +90,7 @@ async fn resolve(shared: &Shared, peer: &str) -> Result<Vec<SocketAddrV4>, Strin
     let usable = Vec::from_iter(usable.take(MAX_ADDRESSES_OF_NAME));
     (!usable.is_empty())
         .then_some(usable)
-        .ok_or_else(|| "the name has no IPv4 address".to_owned())
+        .ok_or_else(|| "the host name has no IPv4 address".to_owned())
 }
 
 /// Saves the hosts that the core has learned, if they have changed.
@@ -112,7 +112,7 @@ pub(super) async fn save_hosts(shared: &Shared) {
         .await
     {
         Ok(()) => *saved = hosts,
-        Err(error) => tracing::warn!(%error, "Gnutella cannot save the hosts that it knows"),
+        Err(error) => tracing::warn!(%error, "failed to save the Gnutella host cache"),
     }
 }
 
@@ -133,7 +133,7 @@ async fn save_added(
         .host
         .blocking(move |disk| stored::save(disk, &folder, PEERS, &copy))
         .await;
-    saved.map_err(|error| Error::Disk(format!("the list of peers cannot be saved: {error}")))?;
+    saved.map_err(|error| Error::Disk(format!("failed to save the peer list: {error}")))?;
     *added = edited;
     Ok(())
 }
@@ -167,14 +167,14 @@ impl Gnutella {
         self.to_its_end(|shared| async move {
             if shared.section.peers.contains(&peer) {
                 return Err(Error::NotReady(format!(
-                    "{peer} is in `gnutella.peers`: remove it there, and restart the node"
+                    "{peer} is set in `gnutella.peers`: remove it there and restart the node"
                 )));
             }
             let mut added = shared.overlay.added.lock().await;
             let mut edited = added.clone();
             if !edited.remove(&peer) {
                 return Err(Error::NotFound(format!(
-                    "`{peer:.80}` is not among the added peers"
+                    "`{peer:.80}` not found among the added peers"
                 )));
             }
             save_added(&shared, &mut added, edited).await?;

@@ -106,7 +106,7 @@ impl Shares {
         let added = stored::load::<BTreeSet<Share>>(disk, &path);
         let lost = added.as_ref().err().map(|error| {
             format!(
-                "{}: {error}, so the shares that users added are not offered. Add them again",
+                "{}: {error}; shares added by users are no longer offered. Add them again",
                 path.display()
             )
         });
@@ -194,7 +194,7 @@ async fn publish(shared: &Shared) {
     tracing::info!(
         files = catalog.items.len(),
         bytes = catalog.bytes,
-        "Gnutella shares files"
+        "published Gnutella shares"
     );
     if left_out > 0 {
         tracing::warn!(left_out, "Gnutella shares at most {MAX_FILES} files");
@@ -219,7 +219,7 @@ async fn edit(
             .blocking(move |disk| stored::save(disk, &folder, SHARES, &copy));
         saved
             .await
-            .map_err(|error| Error::Disk(format!("the list of shares cannot be saved: {error}")))?;
+            .map_err(|error| Error::Disk(format!("failed to save the share list: {error}")))?;
     }
     let mut state = lock(&shares.state);
     for share in added
@@ -279,7 +279,7 @@ impl Gnutella {
                 added.retain(|known| !is_same(known, &share));
                 if added.len() >= MAX_SHARES {
                     return Err(Error::Full(format!(
-                        "a node has at most {MAX_SHARES} shares: share a folder above them"
+                        "share limit of {MAX_SHARES} reached: share a common parent directory instead"
                     )));
                 }
                 added.extend((!shared.shares.configured.contains(&share)).then_some(share));
@@ -294,14 +294,14 @@ impl Gnutella {
     pub async fn unshare(&self, share: Share) -> Result<(), Error> {
         if self.shared().shares.configured.contains(&share) {
             return Err(Error::NotReady(format!(
-                "{share} is in `gnutella.folders`: remove it there, and restart the node"
+                "{share} is set in `gnutella.folders`: remove it there and restart the node"
             )));
         }
         self.to_its_end(|shared| async move {
             edit(&shared, |added| {
                 let known = added.iter().find(|known| is_same(known, &share)).cloned();
                 added.remove(
-                    &known.ok_or_else(|| Error::NotFound(format!("{share} is not a share")))?,
+                    &known.ok_or_else(|| Error::NotFound(format!("{share} is not shared")))?,
                 );
                 Ok(())
             })

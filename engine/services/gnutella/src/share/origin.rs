@@ -107,7 +107,7 @@ impl Hashing {
 }
 
 pub(super) fn blobs(shared: &Shared) -> io::Result<&Arc<dyn BlobStore>> {
-    let off = "this node has no blobs: its configuration does not say `blobs.enabled = true`";
+    let off = "the blob store is not enabled on this node: set `blobs.enabled = true`";
     shared.blobs.as_ref().ok_or_else(|| io::Error::other(off))
 }
 

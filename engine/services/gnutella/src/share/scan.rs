@@ -275,7 +275,7 @@ impl Scanner {
         items.sort_by(|one, other| one.origin.cmp(&other.origin));
         let is_same = self.update(share, |known| {
             if skipped.count > known.skipped.count {
-                tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "Gnutella skips files of a share");
+                tracing::warn!(%share, count = skipped.count, first = skipped.reasons.first(), "skipped files in a Gnutella share");
             }
             let is_same = known.items.iter().map(identity).eq(items.iter().map(identity));
             (known.items, known.skipped) = (items.into(), skipped.clone());
@@ -315,7 +315,7 @@ impl Scanner {
             .await
         {
             Ok(()) => self.is_saved = true,
-            Err(error) => tracing::warn!(%error, "Gnutella cannot save its cache of hashes"),
+            Err(error) => tracing::warn!(%error, "failed to save the Gnutella hash cache"),
         }
     }
 }

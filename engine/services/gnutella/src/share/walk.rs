@@ -51,12 +51,12 @@ fn is_private(disk: &mut dyn Disk, folder: &Path, signs: &[String]) -> bool {
 /// Checks that a path may be shared, and returns the reason if not.
 pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> Result<(), String> {
     if root.components().any(|part| part == Component::ParentDir) {
-        return Err("write the path without `..`".to_owned());
+        return Err("the path must not contain `..`".to_owned());
     }
     match disk.describe(root).map_err(|error| error.to_string())? {
         Entry::Other => {
             return Err(
-                "it is a symbolic link or a special file; share a folder or a regular file"
+                "it is a symbolic link or a special file; share a directory or a regular file"
                     .to_owned(),
             );
         }
@@ -71,7 +71,7 @@ pub(super) fn check_root(disk: &mut dyn Disk, root: &Path, signs: &[String]) -> 
         }
         if is_private(disk, folder, signs) {
             return Err(format!(
-                "a node's data folder is never shared, except for its `gnutella/{FINISHED}`"
+                "a node's data directory is never shared, except for its `gnutella/{FINISHED}`"
             ));
         }
     }
@@ -120,7 +120,7 @@ impl Walk {
 
     fn visit(&mut self, disk: &mut dyn Disk, path: &Path) -> Result<(), String> {
         if path.to_str().is_none() {
-            return Err("its name is not UTF-8".to_owned());
+            return Err("its name is not valid UTF-8".to_owned());
         }
         match disk.describe(path).map_err(|error| error.to_string())? {
             Entry::Other => Err("it is a symbolic link or a special file".to_owned()),
@@ -130,7 +130,7 @@ impl Walk {
             Entry::File { bytes, modified } => {
                 let name = name_of(path);
                 if name.contains(char::is_control) {
-                    return Err("its name has control characters".to_owned());
+                    return Err("its name contains control characters".to_owned());
                 }
                 let path = path.to_owned();
                 self.found.push((
@@ -144,12 +144,12 @@ impl Walk {
                 Ok(())
             }
             Entry::Directory if is_private(disk, path, &self.signs) => {
-                Err("it is a node's data folder".to_owned())
+                Err("it is a node's data directory".to_owned())
             }
             Entry::Directory => {
                 let names = disk.list_any(path).map_err(|error| error.to_string())?;
                 if self.pending.len() + names.len() > MAX_PENDING {
-                    return Err("it has too many files".to_owned());
+                    return Err("it contains too many files".to_owned());
                 }
                 let visible = names
                     .iter()

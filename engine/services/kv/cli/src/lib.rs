@@ -25,29 +25,29 @@ const PAGE: u64 = 1000;
 /// The time between two lines that say how far a long command is.
 const TELL: Duration = Duration::from_secs(2);
 
-/// Read and change keys.
+/// Read and write keys.
 #[derive(Debug, Subcommand)]
 pub enum Kv {
-    /// Put a key
+    /// Set the value of a key
     #[command(alias = "set")]
     Put(Put),
-    /// Print a key's value, or all pairs with a prefix
+    /// Get a key, or all keys with a prefix
     Get(Get),
     /// Delete a key, or all keys with a prefix
     #[command(aliases = ["del", "rm"])]
     Delete(Delete),
-    /// List keys, and how often and at which revision each was changed
+    /// List keys with their version and last modified revision
     List(List),
-    /// Print changes as they happen
+    /// Watch keys for changes
     Watch(Watch),
-    /// Forget what was before a revision
+    /// Compact history up to a revision
     Compact(Compact),
     Lock(lock::Lock),
     Export(lines::Export),
     Import(lines::Import),
 }
 
-/// Put a key.
+/// Set the value of a key.
 #[derive(Debug, Args)]
 pub struct Put {
     /// The key
@@ -55,29 +55,29 @@ pub struct Put {
     /// The value; `-` reads it from standard input
     #[arg(allow_negative_numbers = true)]
     value: String,
-    /// Only when the key was last changed at this revision; 0: only when it is not there
+    /// Write only if the key was last modified at this revision; 0 means only if it does not exist
     #[arg(long, value_name = "REVISION")]
     if_revision: Option<u64>,
-    /// Delete the key when this lease ends; `engine kv grant` makes one
+    /// Attach the key to this lease, so it is deleted when the lease ends; create one with `engine kv grant`
     #[arg(long, value_name = "ID")]
     lease: Option<String>,
 }
 
-/// Print a key's value, or all pairs with a prefix.
+/// Get a key, or all keys with a prefix.
 #[derive(Debug, Args)]
 pub struct Get {
-    /// The key, or with --prefix what the keys begin with
+    /// The key, or the prefix with --prefix
     key: String,
-    /// All keys that begin with KEY, one line each: key, tab, value
+    /// Print all keys that start with KEY, one per line: key, tab, value
     #[arg(long)]
     prefix: bool,
-    /// As of this revision
+    /// Read at this revision
     #[arg(long)]
     revision: Option<u64>,
-    /// Take what the node has, without asking the others
+    /// Read the node's local state, which may be stale, without contacting other members
     #[arg(long)]
     stale: bool,
-    /// Add no newline on a terminal either; files and pipes always get exactly the stored bytes
+    /// Do not append a newline on a terminal; files and pipes always get exactly the stored bytes
     #[arg(long, conflicts_with = "prefix")]
     raw: bool,
 }
@@ -85,36 +85,36 @@ pub struct Get {
 /// Delete a key, or all keys with a prefix.
 #[derive(Debug, Args)]
 pub struct Delete {
-    /// The key, or with --prefix what the keys begin with
+    /// The key, or the prefix with --prefix
     key: String,
-    /// All keys that begin with KEY; over 100,000 of them in pieces, each at a revision of its own
+    /// Delete all keys that start with KEY; more than 100,000 are deleted in batches, each at its own revision
     #[arg(long)]
     prefix: bool,
 }
 
-/// List keys, and how often and at which revision each was changed.
+/// List keys with their version and last modified revision.
 #[derive(Debug, Args)]
 pub struct List {
-    /// Only keys that begin with this
+    /// List only keys with this prefix
     #[arg(default_value = "")]
     prefix: String,
 }
 
-/// Print changes as they happen.
+/// Watch keys for changes.
 #[derive(Debug, Args)]
 pub struct Watch {
-    /// Of keys that begin with this
+    /// Watch only keys with this prefix
     #[arg(default_value = "")]
     prefix: String,
-    /// Begin with this revision's changes instead of now
+    /// Start at this revision instead of the current one
     #[arg(long, value_name = "REVISION")]
     from: Option<u64>,
 }
 
-/// Forget what was before a revision.
+/// Compact history up to a revision.
 #[derive(Debug, Args)]
 pub struct Compact {
-    /// The oldest revision that stays readable
+    /// The oldest revision to keep
     revision: u64,
 }
 
@@ -272,8 +272,8 @@ async fn all_pages(
         let page = match client.range(&query).await {
             Err(error) if has_begun && error.refusal() == Some(ProblemKind::Compacted) => {
                 return Err(Failure::Incomplete(format!(
-                    "the output is incomplete: {error}. Read it faster, take a smaller prefix, or raise kv.history_bytes and \
-                     kv.history_versions. `engine backup` needs no history"
+                    "the output is incomplete: {error}. Read it faster, use a narrower prefix, or raise \
+                     kv.history_bytes and kv.history_versions. `engine backup` does not depend on history"
                 )));
             }
             page => page?,
@@ -344,5 +344,5 @@ impl Compact {
 }
 
 fn not_found(key: &str) -> Failure {
-    Failure::Incomplete(format!("no such key: {key}"))
+    Failure::Incomplete(format!("key not found: {key}"))
 }

@@ -25,29 +25,27 @@ const MAX_FILE_BYTES: u64 = 4 << 30;
 /// Most keys, and about the most bytes, that are put at one revision.
 const BATCH_KEYS: usize = 1000;
 const BATCH_BYTES: usize = 512 << 10;
-const KEYS_ONLY: &str = "no key in this export of etcd has a value, so the import would empty the values here. Export again without \
-                         --keys-only, or say --empty-values if they are meant to be empty";
+const KEYS_ONLY: &str = "all values in this etcd export are empty, so importing it would erase the existing values. Export again without \
+ --keys-only, or pass --empty-values if this is intended";
 
-/// Print keys and their values as JSON lines, all as of one revision
+/// Export keys and values as JSON lines, from a single revision
 #[derive(Debug, Args)]
-#[command(after_help = "\
-A line is {\"key\":\"a\",\"value\":\"text\"}. What is not UTF-8 stands in key_base64 or value_base64 instead.")]
+#[command(after_help = "Each line looks like {\"key\":\"a\",\"value\":\"text\"}. Data that is not UTF-8 is written to key_base64 or value_base64 instead.")]
 pub struct Export {
-    /// Only keys that begin with this
+    /// Export only keys with this prefix
     #[arg(default_value = "")]
     prefix: String,
 }
 
-/// Put the keys of a file that `kv export` has written
+/// Import keys from a file written by `kv export`
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Also reads what `etcdctl get --prefix '' -w json` and `consul kv export` print. A value that is JSON but no string is stored
-as it is written. The whole file is read first, and its largest key and value are checked at the node.
-Then up to 1,000 keys are put at each revision; other keys stay.")]
+#[command(after_help = "Also reads the output of `etcdctl get --prefix '' -w json` and `consul kv export`. A JSON value that is not a string is
+stored verbatim. The whole file is read first, and its largest key and value are checked against the node's limits.
+Keys are then written in batches of up to 1,000 per revision; other keys are left unchanged.")]
 pub struct Import {
-    /// The file; `-` is standard input
+    /// The file to import; `-` reads standard input
     file: PathBuf,
-    /// Take an export of etcd in which every value is empty; it may have been made with --keys-only
+    /// Accept an etcd export in which every value is empty, although it may have been made with --keys-only
     #[arg(long)]
     empty_values: bool,
 }
@@ -116,7 +114,7 @@ impl Import {
                 Err(error) => {
                     let key = holdfast_cli::readable(&batch[0].0);
                     eprintln!(
-                        "the first {done} of {} keys are imported, those before `{key}`; importing again is harmless",
+                        "imported the first {done} of {} keys, up to but not including `{key}`; it is safe to rerun the import",
                         pairs.len()
                     );
                     return Err(error.into());
@@ -150,7 +148,7 @@ async fn try_extremes(client: &Client, pairs: &[Pair]) -> Result<(), Failure> {
             && error.refusal() != Some(ProblemKind::PreconditionFailed)
         {
             let key = holdfast_cli::readable(&key[..key.len().min(60)]);
-            eprintln!("nothing is imported: the key `{key}` cannot be put");
+            eprintln!("nothing was imported: cannot write key `{key}`");
             return Err(error.into());
         }
     }

@@ -21,21 +21,22 @@ const LOOK: Duration = Duration::from_millis(20);
 /// The pause between two looks at the key of the lock.
 const KEY_LOOK: Duration = Duration::from_millis(250);
 
-/// Wait for a lock, and hold it while a command runs, or until Ctrl-C.
+/// Acquire a lock and hold it while a command runs, or until Ctrl-C.
 ///
-/// The command gets HOLDFAST_LOCK_KEY, and HOLDFAST_LOCK_FENCE: a number that is higher for each later holder. It is killed if the
-/// lock is lost, or if this process dies; so are its children, unless standard input is a terminal. `etcdctl lock NAME` takes the same lock.
+/// The command receives HOLDFAST_LOCK_KEY and HOLDFAST_LOCK_FENCE, a fencing token that increases with each holder. The
+/// command is killed if the lock is lost or this process dies; so are its children, unless standard input is a
+/// terminal. `etcdctl lock NAME` takes the same lock.
 #[derive(Debug, Args)]
 pub struct Lock {
-    /// The lock's name
+    /// The lock name
     name: String,
-    /// The time after which others get the lock if this process dies
+    /// Time after which the lock is released if this process dies
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_time)]
     ttl: Duration,
-    /// Fail if the lock is not free within this time
+    /// Fail if the lock is not acquired within this time
     #[arg(long, value_name = "DURATION", value_parser = parse_time)]
     wait: Option<Duration>,
-    /// The command and its arguments. Its exit code becomes this one's
+    /// The command and its arguments. Its exit code is passed through
     #[arg(trailing_var_arg = true)]
     command: Vec<OsString>,
 }
@@ -47,7 +48,7 @@ fn parse_time(text: &str) -> Result<Duration, String> {
 }
 
 fn lost(why: &str) -> Failure {
-    Failure::Incomplete(format!("the lock is lost: {why}"))
+    Failure::Incomplete(format!("lost the lock: {why}"))
 }
 
 impl Lock {
@@ -70,7 +71,7 @@ impl Lock {
         if let Ok(Err(error)) = host.timeout(ttl, renewer.ask::<Revoke>(&lease)).await
             && error.refusal() != Some(ProblemKind::NotFound)
         {
-            eprintln!("warning: the lock stays until its lease ends: {error}");
+            eprintln!("warning: the lock remains held until its lease expires: {error}");
         }
         ended
     }
@@ -86,7 +87,7 @@ impl Lock {
             First::One(held) => held?,
             First::Other(signal) => {
                 return Err(Failure::Incomplete(format!(
-                    "{signal} before the lock was free"
+                    "{signal} before the lock was acquired"
                 )));
             }
         };
@@ -196,7 +197,7 @@ async fn keep_alive(
         {
             Ok(Ok(_)) => sent = now,
             Ok(Err(error)) if error.refusal() == Some(ProblemKind::NotFound) => {
-                return "its lease was revoked, or has expired";
+                return "its lease was revoked or has expired";
             }
             Ok(Err(_)) if now.since(sent) < ttl => host.sleep(LOOK).await,
             _ => return "its lease could not be renewed in time",

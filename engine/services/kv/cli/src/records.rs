@@ -24,7 +24,7 @@ pub struct Parsed {
 pub fn text_of(mut bytes: Vec<u8>) -> Result<String, String> {
     bytes.shrink_to_fit();
     if bytes.starts_with(MAGIC) {
-        return Err("this is a backup, which `engine restore` reads".to_owned());
+        return Err("this file is a backup: use `engine restore`".to_owned());
     }
     holdfast_text::decode_unicode(bytes).map_err(|error| error.to_string())
 }
@@ -71,7 +71,7 @@ impl Record<'_> {
             return self.add_pair(Keys::Text, parsed);
         }
         if self.more {
-            return Err("it says that there are more keys: export them without a limit".to_owned());
+            return Err("the export is truncated: export again without a limit".to_owned());
         }
         let before = parsed.pairs.len();
         parsed.pairs.reserve(self.kvs.len());
@@ -91,11 +91,11 @@ impl Record<'_> {
             .as_deref()
             .is_some_and(|name| !["", "default"].contains(&name))
         {
-            return Err("there are no namespaces here: export each by itself, and make it a prefix of its keys".to_owned());
+            return Err("namespaces are not supported: export each one separately and use its name as a key prefix".to_owned());
         }
         for (field, what) in [
-            (self.flags, "flags, which are not kept"),
-            (self.lease, "a lease, and never expire here"),
+            (self.flags, "flags, which are not imported"),
+            (self.lease, "a lease, which is not imported, so they will never expire"),
         ] {
             if field.is_some_and(|json| !["0", "null"].contains(&json.get())) {
                 *parsed.dropped.entry(what).or_default() += 1;
@@ -104,12 +104,12 @@ impl Record<'_> {
         let decoded = |name: &str, text: &str| {
             BASE64
                 .decode(text)
-                .map_err(|_| format!("`{name}` is not base64"))
+                .map_err(|_| format!("`{name}` is not valid base64"))
         };
         let is_etcd = keys == Keys::Base64;
         if !is_etcd && self.mod_revision.is_some() || !self.kvs.is_empty() {
             return Err(
-                "it is an answer of `--json` or the REST interface, not of `engine kv export`"
+                "this is output of `--json` or the REST API, not of `engine kv export`"
                     .to_owned(),
             );
         }
@@ -117,7 +117,7 @@ impl Record<'_> {
             (Some(key), None) if is_etcd => decoded("key", &key)?,
             (Some(key), None) => key.into_bytes(),
             (None, Some(key)) => decoded("key_base64", &key)?,
-            _ => return Err("it needs either `key` or `key_base64`".to_owned()),
+            _ => return Err("expected either `key` or `key_base64`".to_owned()),
         };
         let value = match (self.value.map(RawValue::get), self.value_base64) {
             (Some("null"), None) if is_etcd || self.flags.is_some() => Vec::new(),
@@ -131,10 +131,10 @@ impl Record<'_> {
             }
             (None, Some(value)) => decoded("value_base64", &value)?,
             (None, None) if is_etcd => Vec::new(),
-            _ => return Err("it needs either `value` or `value_base64`".to_owned()),
+            _ => return Err("expected either `value` or `value_base64`".to_owned()),
         };
         if key.is_empty() {
-            return Err("its key is empty".to_owned());
+            return Err("the key is empty".to_owned());
         }
         // Without spare room, each is one allocation.
         let [key, value] = [key, value].map(|bytes| Bytes::from(bytes.into_boxed_slice()));
@@ -148,7 +148,7 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
     let (text, mut parsed) = (text.trim_start_matches('\u{feff}'), Parsed::default());
     for value in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
         let json = value
-            .map_err(|error| format!("it is not JSON lines: {error}"))?
+            .map_err(|error| format!("invalid JSON lines: {error}"))?
             .get();
         let all = serde_json::from_str::<Vec<&RawValue>>(json);
         for json in all.map_or(vec![json], |all| {
@@ -156,7 +156,7 @@ pub fn parse(text: &str) -> Result<Parsed, String> {
         }) {
             let added = match json.starts_with('{') {
                 true => serde_json::from_str::<Record<'_>>(json).map_err(|error| error.to_string()),
-                false => Err("it is not like {\"key\":\"a\",\"value\":\"b\"}".to_owned()),
+                false => Err("expected an object such as {\"key\":\"a\",\"value\":\"b\"}".to_owned()),
             };
             added
                 .and_then(|record| record.add_to(&mut parsed))

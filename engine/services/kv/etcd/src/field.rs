@@ -215,7 +215,7 @@ impl<T: Json> Json for Vec<T> {
     }
 
     fn from_json(value: &Value) -> Result<Self, String> {
-        let all = value.as_array().ok_or("it must be a list")?;
+        let all = value.as_array().ok_or("expected an array")?;
         all.iter().map(T::from_json).collect()
     }
 
@@ -236,7 +236,7 @@ macro_rules! json_numbers {
                     Value::String(text) => text.parse().ok(),
                     other => other.to_string().parse().ok(),
                 };
-                number.ok_or_else(|| "it must be a whole number within its range".to_owned())
+                number.ok_or_else(|| "expected an integer within the field's range".to_owned())
             }
         }
     )+};
@@ -254,7 +254,7 @@ impl Json for bool {
     }
 
     fn from_json(value: &Value) -> Result<Self, String> {
-        Ok(value.as_bool().ok_or("it must be true or false")?)
+        Ok(value.as_bool().ok_or("expected true or false")?)
     }
 }
 
@@ -264,7 +264,7 @@ impl Json for String {
     }
 
     fn from_json(value: &Value) -> Result<Self, String> {
-        Ok(value.as_str().ok_or("it must be a text")?.to_owned())
+        Ok(value.as_str().ok_or("expected a string")?.to_owned())
     }
 }
 
@@ -277,7 +277,7 @@ impl Json for Bytes {
         // `base64` breaks its lines, and some clients take the alphabet for URLs.
         let letters = String::from_json(value)?.replace(['\r', '\n'], "");
         let decoded = BASE64.decode(letters.replace('-', "+").replace('_', "/"));
-        Ok(decoded.map_err(|_| "it must be in base64")?.into())
+        Ok(decoded.map_err(|_| "expected base64")?.into())
     }
 }
 
@@ -313,7 +313,7 @@ macro_rules! enumerations {
                 match value.as_str() {
                     $(Some(stringify!($variant)) => Ok($name::$variant),)+
                     _ => i32::from_json(value).map($name).map_err(|_| {
-                        format!("it must be one of {}", [$(stringify!($variant)),+].join(", "))
+                        format!("expected one of {}", [$(stringify!($variant)),+].join(", "))
                     }),
                 }
             }
@@ -405,7 +405,7 @@ macro_rules! messages {
 
             fn from_json(value: &serde_json::Value) -> Result<Self, String> {
                 let mut message = $name::default();
-                let members = value.as_object().ok_or("it must be an object")?;
+                let members = value.as_object().ok_or("expected an object")?;
                 for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
                     $(if $crate::field::names(name, [$($json,)? stringify!($field)][0]) {
                         let read = $crate::Json::from_json(value);

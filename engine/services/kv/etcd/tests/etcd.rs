@@ -39,7 +39,7 @@ fn json_is_read_in_each_spelling() {
     }
     let wrong = json!({"success": [{"request_put": {"key": "a b"}}]});
     let told = TxnRequest::from_json(&wrong).expect_err("no base64");
-    assert_eq!(told, "success: request_put: key: it must be in base64");
+    assert_eq!(told, "success: request_put: key: expected base64");
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
     for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
         let (event, span) = event.map_err(|error| {
             let line = error.marker().line();
-            format!("{file}:{line}: this is no YAML: {}", error.info())
+            format!("{file}:{line}: invalid YAML: {}", error.info())
         })?;
         events.push((event, span.start.line()));
     }
@@ -34,20 +34,20 @@ pub fn parse(text: &str, file: &str) -> Result<Flags, String> {
     loop {
         match reader.next() {
             Event::StreamEnd => {
-                let empty = format!("{file} is empty, so everything has its default");
+                let empty = format!("{file} is empty; using the defaults");
                 reader.flags.warnings.extend((!has_keys).then_some(empty));
                 return Ok(reader.flags);
             }
             Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
             Event::Scalar(text, style, ..) if is_null(&text, style) => {}
             Event::MappingStart(..) if has_keys => {
-                return Err(reader.fault("a second document begins here"));
+                return Err(reader.fault("unexpected second YAML document"));
             }
             Event::MappingStart(..) => {
                 has_keys = true;
                 reader.mapping(None)?;
             }
-            _ => return Err(reader.fault("write YAML: a line `flag: value` for each flag")),
+            _ => return Err(reader.fault("expected a YAML mapping with one `flag: value` line per flag")),
         }
     }
 }
@@ -78,7 +78,7 @@ impl<'a> Reader<'a> {
             let key = match self.next() {
                 Event::MappingEnd => return Ok(()),
                 Event::Scalar(key, ..) => key,
-                _ => return Err(self.fault("a key must be the name of a flag")),
+                _ => return Err(self.fault("a key must be a flag name")),
             };
             let section = SECTIONS.iter().find(|(name, _)| *name == key);
             match section.filter(|_| prefix.is_none()) {
@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
                 Some((_, prefix)) => match self.next() {
                     Event::MappingStart(..) => self.mapping(Some(prefix))?,
                     Event::Scalar(text, style, ..) if is_null(&text, style) => {}
-                    _ => return Err(self.fault(&format!("`{key}` needs indented keys below it"))),
+                    _ => return Err(self.fault(&format!("`{key}` must be followed by indented keys"))),
                 },
             }
         }
@@ -99,10 +99,10 @@ impl<'a> Reader<'a> {
             _ => format!("{}{key}", prefix.unwrap_or_default()),
         };
         let Some(flag) = Flag::named(&name).filter(|flag| flag.name != "config-file") else {
-            return Err(self.fault(&format!("`{key}` is not known{}", hint(key, ""))));
+            return Err(self.fault(&format!("unknown key `{key}`{}", hint(key, ""))));
         };
         if self.flags.has(flag) {
-            return Err(self.fault(&format!("`{key}` is there twice")));
+            return Err(self.fault(&format!("duplicate key `{key}`")));
         }
         let (origin, event) = (self.fault(key), self.next());
         let text = match event {
@@ -145,7 +145,7 @@ impl<'a> Reader<'a> {
             _ => None,
         };
         text.ok_or_else(|| {
-            self.fault("a value must be one word or a list: is this line indented too far?")
+            self.fault("expected a scalar or a list; check the indentation of this line")
         })
     }
 }

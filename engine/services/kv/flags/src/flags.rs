@@ -95,7 +95,7 @@ impl Flags {
                 flags.warnings.extend_from_slice(&self.warnings);
                 flags.warnings.extend((!others.is_empty()).then(|| {
                     let others = others.join(", ");
-                    format!("as in etcd, these are ignored beside a configuration file: {others}")
+                    format!("as in etcd, these are ignored when a configuration file is used: {others}")
                 }));
                 flags
             }
@@ -124,7 +124,7 @@ impl Flags {
 
     /// A flag's value, unless it is missing or empty.
     pub fn text(&self, name: &str) -> Option<&str> {
-        debug_assert!(Flag::named(name).is_some(), "{name} is no flag");
+        debug_assert!(Flag::named(name).is_some(), "unknown flag {name}");
         let text = &self.values.get(name)?.text;
         (!text.is_empty()).then_some(text)
     }
@@ -150,7 +150,7 @@ impl Flags {
     #[doc(hidden)]
     pub fn count(&self, name: &str) -> Result<Option<u64>, String> {
         match self.number(name) {
-            Some(..=0) => Err(self.fault(name, "it must be above zero")),
+            Some(..=0) => Err(self.fault(name, "must be greater than zero")),
             number => Ok(number.map(i64::unsigned_abs)),
         }
     }
@@ -176,7 +176,7 @@ impl Flags {
             Kind::Switch => switch(text).map(|on| on.to_string()).ok_or("true or false"),
             Kind::Number => match text.parse::<i64>() {
                 Ok(number) => Ok(number.to_string()),
-                Err(_) => Err("a whole number without a unit"),
+                Err(_) => Err("an integer without a unit"),
             },
             Kind::Time => match duration(text) {
                 Some(Duration::ZERO) => Ok("0".to_owned()),
@@ -184,7 +184,7 @@ impl Flags {
                 None => Err("a duration such as 500ms, 10s or 1h30m"),
             },
         };
-        let text = checked.map_err(|wanted| format!("{origin} is `{text}`: write {wanted}"))?;
+        let text = checked.map_err(|wanted| format!("{origin} is `{text}`: expected {wanted}"))?;
         self.values.insert(flag.name, Value { text, origin });
         Ok(())
     }
@@ -219,7 +219,7 @@ impl Flags {
         if distance <= 1 + usize::from(name.len() >= 8) {
             let meant = flag.variable();
             return Err(format!(
-                "the variable {variable} is not known: did you mean {meant}?"
+                "unknown environment variable {variable}: did you mean {meant}?"
             ));
         }
         let warning = format!("unrecognized environment variable {variable}");
@@ -238,10 +238,10 @@ fn is_of_kubernetes(variable: &str) -> bool {
 fn no_flag(word: &str) -> String {
     match word {
         "gateway" | "grpc-proxy" => {
-            format!("`etcd {word}` is not supported: let clients connect to the members")
+            format!("`etcd {word}` is not supported: connect clients directly to the members")
         }
         _ if switch(word).is_some() => {
-            format!("'{word}' is not a valid flag: a switch takes its value as --flag={word}")
+            format!("'{word}' is not a valid flag: set a boolean flag with --flag={word}")
         }
         _ => format!("'{word}' is not a valid flag"),
     }
@@ -255,7 +255,7 @@ pub fn hint(name: &str, prefix: &str) -> String {
         (flag, distance) if distance <= name.len().div_ceil(3) => {
             format!(". Did you mean {prefix}{}?", flag.name)
         }
-        _ => ". `engine etcd --help` lists the flags".to_owned(),
+        _ => ". Run `engine etcd --help` to list the flags".to_owned(),
     }
 }
 

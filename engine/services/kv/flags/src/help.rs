@@ -7,21 +7,21 @@ use std::fmt::Write;
 const ETCD_VERSION: &str = "3.5.13";
 const WIDTH: usize = 116;
 
-const USAGE: &str = "\
-Run a Holdfast node with etcd's flags. A link named `etcd` to this program does the same.
+const USAGE: &str = "Run a Holdfast node with etcd's flags. Running this program through a link named `etcd` does the same.
 
 Usage: engine etcd [FLAGS]
        engine etcd --config-file FILE
        engine etcd --version
 
-Each flag is also a variable: ETCD_DATA_DIR is --data-dir. Variables such as HOLDFAST_LIMITS__CONNECTIONS set what etcd
-has no flag for. A folder with data keeps its id, its token and its members, whatever the --initial-* flags say.
+Each flag can also be set as an environment variable: ETCD_DATA_DIR for --data-dir. For settings that have no etcd
+flag, use variables such as HOLDFAST_LIMITS__CONNECTIONS. An existing data directory keeps its ID, token and members,
+regardless of the --initial-* flags.
 ";
 
 /// The answer to `--version`.
 pub fn version() -> String {
     let own = env!("CARGO_PKG_VERSION");
-    format!("etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which speaks etcd's v3 API.\n")
+    format!("etcd Version: {ETCD_VERSION}\nThis is Holdfast {own}, which implements etcd's v3 API.\n")
 }
 
 /// The answer to `--help`.
@@ -39,12 +39,12 @@ pub fn help() -> String {
         };
         let _ = writeln!(text, "  --{}{value}\n        {help}", flag.name);
     }
-    text += "\nAccepted without effect:\n";
+    text += "\nAccepted but ignored:\n";
     text += &by_reason(|class| match class {
         Class::Idle(reason) => Some(reason),
         _ => None,
     });
-    text += "\nRefused, unless they have etcd's default:\n";
+    text += "\nRejected unless set to etcd's default:\n";
     text + &by_reason(|class| match class {
         Class::Refused { reason, .. } => Some(reason),
         _ => None,

@@ -73,25 +73,25 @@ const fn refused(
     Flag { name, kind, class }
 }
 
-const STORAGE: &str = "There is no bbolt and no write-ahead log of etcd's";
-const V2: &str = "There is no v2 API and no proxy";
-const NETWORK: &str = "Connections have the limits of [limits]";
-const TELEMETRY: &str = "There is one logger, one set of metrics, no profiler and no tracing";
-const ALWAYS: &str = "The node always syncs, verifies its checksums at the start, renews leases through the log, \
-                      and lets a new member vote only when it has caught up";
-const UNUSED: &str = "These tune a feature that does not exist here";
+const STORAGE: &str = "Holdfast does not use bbolt or etcd's write-ahead log";
+const V2: &str = "The v2 API and the proxy are not implemented";
+const NETWORK: &str = "Connection limits are configured under [limits]";
+const TELEMETRY: &str = "There is one logger and one set of metrics, and no profiler or tracing";
+const ALWAYS: &str = "The node always fsyncs, verifies checksums at startup, renews leases through the log, and lets a new member vote only \
+ after it has caught up";
+const UNUSED: &str = "These tune features that Holdfast does not have";
 
-const CLIENT_CERTIFICATES: &str = "this server does not check the certificates of clients, so everybody could connect. Use \
-                                   etcd's users and roles or API keys, or a proxy that checks certificates";
+const CLIENT_CERTIFICATES: &str = "this server does not verify client certificates, so any client could connect. Use etcd's users and roles, API keys, \
+ or a proxy that verifies certificates";
 const DISCOVERY: &str = "there is no discovery service: list the members in --initial-cluster";
 const OWN_CERTIFICATE: &str =
-    "this server makes no certificates: name one with --cert-file and --key-file";
-const OWN_PEER_CERTIFICATE: &str = "this server makes no certificates: use --peer-cert-file, --peer-key-file and \
-                                    --peer-trusted-ca-file, or a cluster key (HOLDFAST_PEER_TLS__CLUSTER_KEY)";
-const ONE_CERTIFICATE: &str = "a port has one certificate, which it uses in both directions";
+    "this server does not generate certificates: provide one with --cert-file and --key-file";
+const OWN_PEER_CERTIFICATE: &str = "this server does not generate certificates: use --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or a \
+ cluster key (HOLDFAST_PEER_TLS__CLUSTER_KEY)";
+const ONE_CERTIFICATE: &str = "each port uses one certificate for both incoming and outgoing connections";
 const FIXED_TLS: &str =
     "TLS is fixed: versions 1.2 and 1.3, with forward secrecy and AEAD ciphers only";
-const COMPARISON: &str = "members do not compare their data by themselves: run `engine status --digest` or `etcdctl endpoint hashkv`";
+const COMPARISON: &str = "members do not compare their data automatically: run `engine status --digest` or `etcdctl endpoint hashkv`";
 
 use Kind::{Number, Switch, Text, Time};
 
@@ -99,36 +99,36 @@ use Kind::{Number, Switch, Text, Time};
 #[rustfmt::skip]
 pub const FLAGS: &[Flag] = &[
     taken("name", Text, "This member's name [default]"),
-    taken("data-dir", Text, "The data folder [NAME.etcd]"),
+    taken("data-dir", Text, "Path to the data directory [NAME.etcd]"),
     taken("config-file", Text, "A YAML file with these flags as keys. Other flags and ETCD_* variables are then ignored"),
-    taken("listen-client-urls", Text, "Where clients connect, all http or all https [http://localhost:2379]"),
-    taken("advertise-client-urls", Text, "The client URLs in the list of members [those that it listens on]"),
-    taken("listen-metrics-urls", Text, "Further http URLs, which answer only metrics and health checks"),
-    taken("listen-peer-urls", Text, "Where the other members connect [http://localhost:2380]"),
-    taken("initial-advertise-peer-urls", Text, "The one URL at which the other members reach this one"),
+    taken("listen-client-urls", Text, "URLs to listen on for client traffic, all http or all https [http://localhost:2379]"),
+    taken("advertise-client-urls", Text, "Client URLs to advertise in the member list [the listen URLs]"),
+    taken("listen-metrics-urls", Text, "Additional http URLs that serve only metrics and health checks"),
+    taken("listen-peer-urls", Text, "URLs to listen on for peer traffic [http://localhost:2380]"),
+    taken("initial-advertise-peer-urls", Text, "The single peer URL to advertise to the other members"),
     taken("initial-cluster", Text, "All members as NAME=URL,NAME=URL [this member alone]"),
     taken("initial-cluster-state", Text, "`new`, or `existing` after `etcdctl member add` [new]"),
-    taken("initial-cluster-token", Text, "The cluster's name. A member that joins needs it, too [etcd-cluster]"),
-    taken("heartbeat-interval", Number, "Milliseconds between the leader's heartbeats [100]"),
-    taken("election-timeout", Number, "Milliseconds without a leader before an election [1000]"),
-    taken("pre-vote", Switch, "Ask whether an election can be won before starting it [true]"),
-    taken("snapshot-count", Number, "Log entries between two snapshots [100000]"),
-    taken("quota-backend-bytes", Number, "The most bytes of present keys, and of history; negative for no limit [2 GiB]"),
+    taken("initial-cluster-token", Text, "The cluster name. Joining members need it too [etcd-cluster]"),
+    taken("heartbeat-interval", Number, "Heartbeat interval in milliseconds [100]"),
+    taken("election-timeout", Number, "Election timeout in milliseconds [1000]"),
+    taken("pre-vote", Switch, "Run a pre-vote phase before starting an election [true]"),
+    taken("snapshot-count", Number, "Number of log entries between snapshots [100000]"),
+    taken("quota-backend-bytes", Number, "Size limit in bytes for current keys, and for history; negative for no limit [2 GiB]"),
     taken("auto-compaction-mode", Text, "`periodic` or `revision` [periodic]"),
-    taken("auto-compaction-retention", Text, "The history to keep: hours or a duration, or a number of revisions [0: all]"),
-    taken("max-txn-ops", Number, "The most operations in a transaction [128]"),
-    taken("max-request-bytes", Number, "The largest request [1572864]"),
-    taken("experimental-watch-progress-notify-interval", Time, "The time between two progress notifications [10m]"),
-    taken("auth-token-ttl", Number, "Seconds for which a token is valid [300]"),
-    taken("bcrypt-cost", Number, "The cost of hashing a password, from 4 to 17; 10 is 100,000 rounds of PBKDF2 [10]"),
-    taken("cors", Text, "The origins whose web pages may call this member [none]"),
+    taken("auto-compaction-retention", Text, "History to keep: hours, a duration, or a number of revisions [0: all]"),
+    taken("max-txn-ops", Number, "Maximum number of operations in a transaction [128]"),
+    taken("max-request-bytes", Number, "Maximum request size in bytes [1572864]"),
+    taken("experimental-watch-progress-notify-interval", Time, "Interval between watch progress notifications [10m]"),
+    taken("auth-token-ttl", Number, "Auth token lifetime in seconds [300]"),
+    taken("bcrypt-cost", Number, "Password hashing cost, from 4 to 17; 10 is 100,000 rounds of PBKDF2 [10]"),
+    taken("cors", Text, "Origins allowed to make cross-origin requests [none]"),
     taken("cert-file", Text, "The certificate for https client URLs"),
-    taken("key-file", Text, "Its private key"),
+    taken("key-file", Text, "The private key for --cert-file"),
     taken("peer-cert-file", Text, "The certificate for https peer URLs"),
-    taken("peer-key-file", Text, "Its private key"),
-    taken("peer-trusted-ca-file", Text, "The certificates that have signed those of the members"),
-    taken("peer-client-cert-auth", Switch, "Insist on https peer URLs, where members always check each other"),
-    taken("peer-cert-allowed-hostname", Text, "A name that every member's certificate must have"),
+    taken("peer-key-file", Text, "The private key for --peer-cert-file"),
+    taken("peer-trusted-ca-file", Text, "The CA certificates that signed the members' certificates"),
+    taken("peer-client-cert-auth", Switch, "Require https peer URLs, on which members always authenticate each other"),
+    taken("peer-cert-allowed-hostname", Text, "A host name that every member's certificate must contain"),
     taken("log-level", Text, "debug, info, warn, error, panic or fatal [info]"),
     taken("log-format", Text, "`console` or `json` [console]"),
     taken("log-outputs", Text, "`stderr`, `stdout` or one file [stderr]"),
@@ -205,14 +205,14 @@ pub const FLAGS: &[Flag] = &[
     refused("tls-min-version", Text, "TLS1.2", FIXED_TLS),
     refused("tls-max-version", Text, "TLS1.3", FIXED_TLS),
     refused("host-whitelist", Text, "*", "the Host header is not checked: use TLS"),
-    refused("auth-token", Text, "simple", "there are no JSON web tokens; simple tokens need no setup"),
-    refused("enable-grpc-gateway", Switch, "true", "the JSON gateway cannot be switched off"),
+    refused("auth-token", Text, "simple", "JSON web tokens are not implemented; simple tokens need no setup"),
+    refused("enable-grpc-gateway", Switch, "true", "the JSON gateway cannot be disabled"),
     refused("listen-client-http-urls", Text, "", "every client URL serves both HTTP and gRPC: use --listen-client-urls"),
     refused("discovery", Text, "", DISCOVERY),
     refused("discovery-srv", Text, "", DISCOVERY),
-    refused("proxy", Text, "off", "there is no proxy mode: let clients connect to the members"),
-    refused("wal-dir", Text, "", "the log is in the data folder: put --data-dir on the fast disk"),
-    refused("force-new-cluster", Switch, "false", "stop the member and run `engine cluster recover --data FOLDER`, which says what would be lost"),
+    refused("proxy", Text, "off", "there is no proxy mode: connect clients directly to the members"),
+    refused("wal-dir", Text, "", "the log is stored in the data directory: put --data-dir on the fast disk"),
+    refused("force-new-cluster", Switch, "false", "stop the member and run `engine cluster recover --data FOLDER`, which reports what would be lost"),
     refused("enable-log-rotation", Switch, "false", "logs are not rotated: log to stderr, or use logrotate with copytruncate"),
     refused("experimental-corrupt-check-time", Time, "0", COMPARISON),
     refused("experimental-compact-hash-check-enabled", Switch, "false", COMPARISON),

@@ -46,7 +46,7 @@ impl Url {
         let local = self.address.strip_prefix("localhost:");
         let local = local.and_then(|port| Some((Ipv4Addr::LOCALHOST, port.parse().ok()?).into()));
         local.or(self.address.parse().ok()).ok_or_else(|| {
-            format!("expected IP in URL for binding ({self}): write an address of this machine, localhost or 0.0.0.0")
+            format!("expected IP in URL for binding ({self}): use an IP address of this machine, localhost or 0.0.0.0")
         })
     }
 }
@@ -70,7 +70,7 @@ impl Listening {
         let urls = Url::all(flags, name)?;
         let is_secure = urls.iter().any(|url| url.is_secure);
         if urls.iter().any(|url| url.is_secure != is_secure) {
-            let why = "http and https cannot be mixed: all these URLs share one setting of TLS";
+            let why = "http and https cannot be mixed: these URLs share one TLS configuration";
             return Err(flags.fault(name, why));
         }
         let mut sockets = Vec::new();

@@ -60,10 +60,10 @@ pub(super) fn key_range(keys: KeySet) -> Result<KeyRange, Problem> {
             Ok(KeyRange::between(start.unwrap_or_else(Bytes::new), end))
         }
         (None, None, None, None) => Err(Problem::bad_request(
-            "which keys? Give `key`, `prefix` (empty for all), or `start` and `end`",
+            "no keys specified: set `key`, `prefix` (empty for all keys), or `start` and `end`",
         )),
         _ => Err(Problem::bad_request(
-            "give only one of `key`, `prefix`, and `start` with `end`",
+            "specify only one of `key`, `prefix`, or `start` with `end`",
         )),
     }
 }

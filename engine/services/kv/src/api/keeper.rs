@@ -182,8 +182,8 @@ fn puts_of(command: &KvCommand) -> Vec<&Put> {
 /// Says that the store is full, and what helps.
 pub fn full(quota: u64) -> String {
     format!(
-        "the key-value store has reached its quota of {}, and does not grow. Delete keys, or raise kv.quota_bytes on all nodes \
-         (SIGHUP reloads it)",
+        "the key-value store has reached its quota of {} and cannot grow. Delete keys, or raise kv.quota_bytes on all \
+         nodes (SIGHUP reloads it)",
         format_bytes(quota)
     )
 }

@@ -44,7 +44,7 @@ impl KvApi {
         }
         let (Some(pair), Some(tag)) = (found, tag) else {
             return Err(
-                Problem::new(ProblemKind::KeyNotFound, "there is no such key")
+                Problem::new(ProblemKind::KeyNotFound, "key not found")
                     .with("revision", revision),
             );
         };
@@ -182,7 +182,7 @@ impl KvApi {
         match KvOutcome::decode(&bytes) {
             Some(KvOutcome::Refused { error, .. }) => Err(convert::refusal(error)),
             Some(outcome) => Ok(outcome),
-            None => Err(unexpected(&"bytes that do not decode")),
+            None => Err(unexpected(&"undecodable outcome")),
         }
     }
 }
@@ -196,17 +196,17 @@ fn command_options(mut query: Query, head: &Parts) -> Result<(bool, Option<Sessi
 
 /// The outcome of another command than the one that was given: the session's ticket was used for two.
 pub(super) fn unexpected(outcome: &dyn std::fmt::Debug) -> Problem {
-    tracing::debug!(?outcome, "the outcome of another command");
+    tracing::debug!(?outcome, "outcome belongs to a different command");
     Problem::new(
         ProblemKind::SequenceReused,
-        "the session carried out another command with this sequence",
+        "the session already used this sequence number for a different command",
     )
 }
 
 pub(super) fn precondition_failed() -> Problem {
     Problem::new(
         ProblemKind::PreconditionFailed,
-        "the key is not as If-Match or If-None-Match says; nothing was changed",
+        "the If-Match or If-None-Match precondition failed; nothing was changed",
     )
 }
 
@@ -236,7 +236,7 @@ fn conditions(headers: &HeaderMap, key: &Bytes) -> Result<Vec<Compare>, Problem>
                 (Some(revision), 1) => all.push(compare(Comparison::Equal, *revision)),
                 (None, _) => return Err(precondition_failed()),
                 // All conditions of a transaction must hold; there is none for "one of these".
-                _ => return Err(Problem::bad_request("If-Match takes one ETag of a key")),
+                _ => return Err(Problem::bad_request("If-Match accepts only one ETag")),
             }
         }
     }

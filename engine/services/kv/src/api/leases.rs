@@ -38,7 +38,7 @@ pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
     let id = id.filter(|id| is_plain && *id != 0).map(u64::cast_signed);
     id.ok_or_else(|| {
         Problem::bad_request(format!(
-            "`{text}` is no lease: its id has up to 16 hexadecimal digits"
+            "invalid lease ID `{text}`: expected up to 16 hexadecimal digits"
         ))
     })
 }
@@ -47,13 +47,13 @@ pub(super) fn lease_id(text: &str) -> Result<i64, Problem> {
 pub(super) fn refusal(error: Error) -> Problem {
     let kind = match error.code {
         _ if error == Error::LEASE_NOT_FOUND || error == Error::SESSION_EXPIRED => {
-            return Problem::new(P::NotFound, "there is no such lease; it may have expired");
+            return Problem::new(P::NotFound, "lease not found; it may have expired");
         }
         _ if error == Error::NO_SPACE => P::QuotaReached,
         _ if error == Error::TIMED_OUT => P::OutcomeUnknown,
         _ if error == Error::REQUEST_TOO_LARGE => P::TooLarge,
         Code::PermissionDenied => {
-            let detail = "the API key lacks the scope for some of these keys, or of the lease's";
+            let detail = "the API key lacks the scope for some of these keys, or for keys attached to the lease";
             return Problem::new(P::InsufficientScope, detail);
         }
         Code::ResourceExhausted => P::Overloaded,
@@ -75,11 +75,11 @@ fn time(name: &str, text: &str) -> Result<std::time::Duration, Problem> {
     time.map_err(|why| Problem::bad_request(format!("{name}: {why}")))
 }
 
-/// A time: a number of seconds, or a text such as `30s` or `5m`.
+/// A duration: a number of seconds, or a string such as `30s` or `5m`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Time {
-    /// With its unit.
+    /// A number with a unit.
     Text(String),
     /// Seconds.
     Seconds(u64),
@@ -94,28 +94,28 @@ impl Time {
     }
 }
 
-/// Asks for a lease.
+/// A request to grant a lease.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GrantRequest {
-    /// The time for which it lives without a renewal, such as `30s`. It is rounded up to seconds.
+    /// The time to live without a renewal, such as `30s`. Rounded up to whole seconds.
     pub ttl: Time,
 }
 
-/// Names a lease.
+/// Identifies a lease.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeaseRequest {
-    /// The lease's id.
+    /// The lease ID.
     pub lease: String,
 }
 
 /// A lease.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Lease {
-    /// Its id.
+    /// The lease ID.
     pub lease: String,
-    /// The seconds for which it lives without a renewal.
+    /// The time to live without a renewal, in seconds.
     pub ttl: u64,
 }
 
@@ -128,15 +128,15 @@ impl Lease {
     }
 }
 
-/// A lease, with its time and its keys.
+/// A lease with its remaining time and attached keys.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeaseDetails {
     /// The lease.
     #[serde(flatten)]
     pub lease: Lease,
-    /// The whole seconds that it has left.
+    /// The remaining time, in whole seconds.
     pub left: u64,
-    /// The keys that go with it.
+    /// The keys attached to the lease.
     pub keys: Vec<Key>,
 }
 
@@ -183,59 +183,59 @@ operations! {
         change::<Self>(
             Method::POST,
             "kvGrant",
-            "Grant a lease. Its keys are deleted when it is not renewed in time",
+            "Grant a lease. Its keys are deleted if it is not renewed in time",
             "The lease.",
         )
-        .with_body::<Self>("The lease's time.")
+        .with_body::<Self>("The lease's time to live.")
         .verb("grant", &[("ttl", "")]),
         show: |reply| format!("{}\n", reply.lease);
 
     /// Lists the leases.
     Leases: ListRequest => LeasesReply, at "/v1/kv/leases", by leases,
-        Operation::read::<Self>("kvLeases", Scope::KV_READ, "List the leases", "A page of leases.")
+        Operation::read::<Self>("kvLeases", Scope::KV_READ, "List leases", "A page of leases.")
             .refusing(&[&[P::InvalidCursor, P::OutcomeUnknown], READ])
             .verb("leases", &[]);
 
-    /// Tells a lease's time and keys.
+    /// Returns a lease's remaining time and attached keys.
     Show: LeaseRequest => LeaseDetails, at "/v1/kv/leases/{lease}", by show,
         Operation::read::<Self>(
             "kvLease",
             Scope::KV_READ,
-            "Show the time that a lease has left, and its keys",
+            "Show a lease's remaining time and attached keys",
             "The lease.",
         )
         .refusing(&[&[P::NotFound, P::OutcomeUnknown], READ])
         .verb("lease", &[]);
 
-    /// Ends a lease.
+    /// Revokes a lease.
     Revoke: LeaseRequest => RevisionReply, at "/v1/kv/leases/{lease}", by revoke,
         change::<Self>(
             Method::DELETE,
             "kvRevoke",
-            "End a lease, and delete its keys",
-            "It has ended.",
+            "Revoke a lease and delete its keys",
+            "The lease was revoked.",
         )
         .verb("revoke", &[]);
 
-    /// Gives a lease its whole time again.
+    /// Renews a lease for its full time to live.
     Renew: LeaseRequest => Lease, at "/v1/kv/leases/{lease}/renew", by renew,
-        change::<Self>(Method::POST, "kvRenew", "Give a lease its whole time again", "The lease.")
+        change::<Self>(Method::POST, "kvRenew", "Renew a lease for its full time to live", "The lease.")
             .verb("renew", &[]);
 
-    /// Waits for a lock.
+    /// Acquires a lock.
     Lock: LockRequest => LockReply, at "/v1/kv/lock", by lock,
         change::<Self>(
             Method::POST,
             "kvLock",
-            "Wait for a lock, and hold it as long as a lease lives; needs `kv:read`, too",
-            "The lock is held.",
+            "Acquire a lock and hold it until its lease ends; also requires `kv:read`",
+            "The lock was acquired.",
         )
         .with_body::<Self>("The lock and the lease.")
         .refusing(&[OWN, &[P::WrongStatus], COMMAND]);
 
-    /// Gives up a lock.
+    /// Releases a lock.
     Unlock: UnlockRequest => RevisionReply, at "/v1/kv/unlock", by unlock,
-        change::<Self>(Method::POST, "kvUnlock", "Give up a lock", "It is not held any more.")
+        change::<Self>(Method::POST, "kvUnlock", "Release a lock", "The lock was released.")
             .with_body::<Self>("The lock's key.");
 }
 
@@ -295,25 +295,26 @@ async fn renew(asked: Asked<'_>, request: LeaseRequest) -> HandlerResult<Lease> 
     }
 }
 
-/// Asks for a lock.
+/// A request to acquire a lock.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LockRequest {
-    /// The lock's name. Its holder and those who wait have keys that begin with the name and `/`.
+    /// The lock name. The keys of the holder and the waiters start with this name followed by `/`.
     pub name: Key,
     /// The lease that holds the lock.
     pub lease: String,
-    /// The longest time to wait, such as `10s`. Without it, the request waits as long as its client does.
+    /// The maximum time to wait, such as `10s`. If absent, the request waits until the client disconnects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait: Option<Time>,
 }
 
-/// A lock that is held.
+/// An acquired lock.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LockReply {
-    /// The key that exists while it is held.
+    /// The key that exists while the lock is held.
     pub key: Key,
-    /// The revision that created the key. It is higher for each later holder, so others can refuse a former one.
+    /// The fencing token: the revision that created the key. It increases with each holder, so other systems can reject
+    /// a former holder.
     pub fence: u64,
 }
 
@@ -329,7 +330,7 @@ async fn lock(asked: Asked<'_>, request: LockRequest) -> HandlerResult<LockReply
     let (_, won) = won.map_err(|error| match error.code {
         Code::DeadlineExceeded => Problem::new(
             P::WrongStatus,
-            "the lock is held: there is an older key that begins with its name and `/`",
+            "the lock is held: an older key starts with the lock name followed by `/`",
         ),
         _ => refusal(error),
     })?;
@@ -337,11 +338,11 @@ async fn lock(asked: Asked<'_>, request: LockRequest) -> HandlerResult<LockReply
     Ok(LockReply { key, fence }.into())
 }
 
-/// Names a lock that is held.
+/// Identifies an acquired lock.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnlockRequest {
-    /// The key that the lock's answer has told.
+    /// The key returned when the lock was acquired.
     pub key: Key,
 }
 

@@ -103,20 +103,20 @@ impl KvApi {
             Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => return Ok(bytes),
             Outcome::NotKept => Problem::new(
                 ProblemKind::OutcomeNotKept,
-                "an earlier attempt with this session and sequence was carried out",
+                "an earlier attempt with this session and sequence number was already applied",
             ),
             Outcome::StaleSequence => Problem::new(
                 ProblemKind::StaleSequence,
-                "the session has carried out a command with a higher sequence",
+                "the session has already applied a command with a higher sequence number",
             ),
             Outcome::SequenceReused => Problem::new(
                 ProblemKind::SequenceReused,
-                "the session carried out another command with this sequence; this one was not carried out",
+                "the session already used this sequence number for a different command; this command was not applied",
             ),
             Outcome::UnknownSession => Problem::new(
                 ProblemKind::UnknownSession,
-                "a session begins with sequence 1, and is forgotten when it is unused for long; begin another, whose \
-                 id's first 16 digits are this problem's `index`",
+                "a session must start at sequence 1, and expires after a long idle period; start a new session, using \
+                 this problem's `index` as the first 16 digits of its ID",
             ),
         };
         Err(refused.with("index", index))
@@ -124,7 +124,7 @@ impl KvApi {
 
     fn check_key(&self, key: &Bytes) -> Result<(), Problem> {
         if key.is_empty() {
-            return Err(Problem::bad_request("a key has at least one byte"));
+            return Err(Problem::bad_request("the key must not be empty"));
         }
         let limit = self.limits.key_bytes;
         check_size("the key", key.len(), limit)
@@ -135,6 +135,6 @@ fn check_size(what: &str, len: usize, limit: u64) -> Result<(), Problem> {
     if len as u64 <= limit {
         return Ok(());
     }
-    let detail = format!("{what} has {len} bytes; at most {limit} are accepted");
+    let detail = format!("{what} is {len} bytes; the limit is {limit}");
     Err(Problem::new(ProblemKind::TooLarge, detail).with("limit", limit))
 }

@@ -183,6 +183,6 @@ impl KvApi {
     /// A range's ends may be one byte longer than a key: the successor of the longest.
     pub(super) fn check_range(&self, keys: &KeyRange) -> Result<(), Problem> {
         let longest = keys.start().len().max(keys.end().map_or(0, Bytes::len));
-        check_size("a key of the range", longest, self.limits.key_bytes + 1)
+        check_size("a range bound", longest, self.limits.key_bytes + 1)
     }
 }

@@ -41,8 +41,8 @@ pub const MANIFEST: Manifest = Manifest {
 
 const DEFINITION: Service = Service {
     name: "kv",
-    about: "A replicated, multi-version key-value store. Keys are any bytes, percent-encoded in paths, queries and \
-            JSON; values are any bytes, base64 in JSON.",
+    about: "A replicated, multi-version key-value store. Keys are arbitrary bytes, percent-encoded in paths, queries and \
+     JSON; values are arbitrary bytes, base64-encoded in JSON.",
     paths: &joined::<{ PATHS.len() + leases::PATHS.len() }>(PATHS, leases::PATHS),
     foreign: crate::etcd::serve::gateway::PATHS,
     page: Some(include_str!("../console.js")),
@@ -87,46 +87,45 @@ const PATHS: &[Path] = &[
     },
 ];
 
-const KEY: Parameter = Parameter::query("key", Kind::Text, "This key.");
+const KEY: Parameter = Parameter::query("key", Kind::Text, "A single key.");
 const PREFIX: Parameter = Parameter::query(
     "prefix",
     Kind::Text,
-    "All keys that begin with this; all there are when it is empty.",
+    "All keys with this prefix. An empty prefix matches every key.",
 );
-const START: Parameter = Parameter::query("start", Kind::Text, "All keys from this one on.");
-const END: Parameter = Parameter::query("end", Kind::Text, "All keys up to and without this one.");
+const START: Parameter = Parameter::query("start", Kind::Text, "The start of the key range (inclusive).");
+const END: Parameter = Parameter::query("end", Kind::Text, "The end of the key range (exclusive).");
 const REVISION: Parameter = Parameter::query(
     "revision",
     Kind::Number,
-    "As of this revision; the present one when it is absent.",
+    "The revision to read at. Defaults to the current revision.",
 );
 const CONSISTENCY: Parameter = Parameter::CONSISTENCY;
 const PREV_KV: Parameter = Parameter::query(
     "prev_kv",
     Kind::Switch,
-    "Tell what was there before; asks for the scope `kv:read` as well.",
+    "Return the previous key-value pairs. Also requires the scope `kv:read`.",
 );
 const LEASE: Parameter = Parameter::query(
     "lease",
     Kind::Text,
-    "The id of a lease, with whose end the key is deleted.",
+    "The ID of a lease to attach. The key is deleted when the lease ends.",
 );
 const IF_MATCH: Parameter = Parameter::header(
     "If-Match",
-    "Only when the key has this `ETag`, or with `*` when it is there (RFC 9110, §13.1.1).",
+    "Proceed only if the key has this `ETag`, or, with `*`, if it exists (RFC 9110, §13.1.1).",
 );
 const IF_NONE_MATCH: Parameter = Parameter::header(
     "If-None-Match",
-    "Only when the key has none of these `ETag`s, or with `*` when it is not there (RFC 9110, §13.1.2).",
+    "Proceed only if the key has none of these `ETag`s, or, with `*`, if it does not exist (RFC 9110, §13.1.2).",
 );
 const SESSION: Parameter = Parameter::header(
     "Holdfast-Session",
-    "A session's ticket, `<32 hexadecimal digits>:<sequence>`: retried with the same ticket, a command is carried out \
-     once.",
+    "A session ticket, `<32 hexadecimal digits>:<sequence>`. A command that is retried with the same ticket is applied only once.",
 );
 const LAST_EVENT_ID: Parameter = Parameter::header(
     "Last-Event-ID",
-    "The id of the last event seen: the watch goes on after it (WHATWG HTML, §9.2).",
+    "The ID of the last event received. The watch resumes after it (WHATWG HTML, §9.2).",
 );
 
 /// Why a read may have no answer.
@@ -154,7 +153,7 @@ const QUOTA: &[P] = &[P::QuotaReached, P::ReadTimeout];
 /// What may be wrong with a revision.
 const PAST: &[P] = &[P::Compacted, P::FutureRevision];
 
-const ETAG: (&str, &str) = ("ETag", "The revision of the key's last change, in quotes.");
+const ETAG: (&str, &str) = ("ETag", "The revision of the key's last modification, in quotes.");
 
 const GET: Operation = Operation {
     method: Method::GET,
@@ -179,7 +178,7 @@ const PUT: Operation = Operation {
     method: Method::PUT,
     head: Head::No,
     id: "kvPut",
-    summary: "Put a key",
+    summary: "Set the value of a key",
     access: Access::Scope(Scope::KV_WRITE),
     effect: Effect::Change,
     types: None,
@@ -191,7 +190,7 @@ const PUT: Operation = Operation {
     }),
     reply: Reply {
         headers: &[ETAG],
-        ..Reply::json::<PutReply>("It was put.")
+        ..Reply::json::<PutReply>("The key was written.")
     },
     refusals: &[&[P::PreconditionFailed, P::NotFound], QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).put(call)),
@@ -207,7 +206,7 @@ const DELETE: Operation = Operation {
     types: None,
     parameters: &[PREV_KV, IF_MATCH, IF_NONE_MATCH, SESSION],
     request: None,
-    reply: Reply::json::<DeleteReply>("It is not there any more."),
+    reply: Reply::json::<DeleteReply>("The key no longer exists."),
     refusals: &[&[P::PreconditionFailed], COMMAND],
     run: |call| Box::pin(kv(&call).delete(call)),
 };
@@ -216,7 +215,7 @@ const RANGE: Operation = Operation {
     method: Method::GET,
     head: Head::AsGet,
     id: "kvRange",
-    summary: "Read many keys",
+    summary: "Read a range of keys",
     access: Access::Scope(Scope::KV_READ),
     effect: Effect::Read,
     types: None,
@@ -230,18 +229,18 @@ const RANGE: Operation = Operation {
         Parameter::query(
             "limit",
             Kind::Number,
-            "At most so many pairs; 0 for as many as the node allows.",
+            "The maximum number of pairs; 0 uses the node's limit.",
         ),
         Parameter::query(
             "cursor",
             Kind::Text,
-            "Where the page begins: `next` of the page before. Every page is read at the first one's revision.",
+            "The `next` cursor of the previous page. All pages are read at the revision of the first.",
         ),
-        Parameter::query("keys_only", Kind::Switch, "Leave the values out."),
-        Parameter::query("count_only", Kind::Switch, "Only count."),
+        Parameter::query("keys_only", Kind::Switch, "Omit the values."),
+        Parameter::query("count_only", Kind::Switch, "Return only the count."),
     ],
     request: None,
-    reply: Reply::json::<RangeReply>("The pairs, in the order of their keys."),
+    reply: Reply::json::<RangeReply>("The pairs, in key order."),
     refusals: &[&[P::InvalidCursor], PAST, READ],
     run: |call| Box::pin(kv(&call).read_range(call)),
 };
@@ -250,13 +249,13 @@ const DELETE_RANGE: Operation = Operation {
     method: Method::DELETE,
     head: Head::No,
     id: "kvDeleteRange",
-    summary: "Delete many keys",
+    summary: "Delete a range of keys",
     access: Access::Scope(Scope::KV_WRITE),
     effect: Effect::Change,
     types: None,
     parameters: &[KEY, PREFIX, START, END, PREV_KV, SESSION],
     request: None,
-    reply: Reply::json::<DeleteReply>("They are not there any more."),
+    reply: Reply::json::<DeleteReply>("The keys no longer exist."),
     refusals: &[COMMAND],
     run: |call| Box::pin(kv(&call).delete_range(call)),
 };
@@ -265,7 +264,7 @@ const TXN: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "kvTxn",
-    summary: "Change several keys at one revision, when conditions hold; `kv:read` is needed as well if it reads",
+    summary: "Run a conditional transaction at a single revision; also requires `kv:read` if it reads",
     access: Access::Scope(Scope::KV_WRITE),
     effect: Effect::Change,
     types: None,
@@ -273,9 +272,9 @@ const TXN: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<TxnRequest>()),
         limit: BodyLimit::Body,
-        about: "Conditions, and what to do when they hold and when they do not.",
+        about: "The conditions, and the operations to run on success and on failure.",
     }),
-    reply: Reply::json::<TxnReply>("One of the branches was done."),
+    reply: Reply::json::<TxnReply>("One of the branches was executed."),
     refusals: &[QUOTA, COMMAND],
     run: |call| Box::pin(kv(&call).txn(call)),
 };
@@ -284,7 +283,7 @@ const COMPACT: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "kvCompact",
-    summary: "Forget what was before a revision",
+    summary: "Compact history up to a revision",
     access: Access::Scope(Scope::KV_WRITE),
     effect: Effect::Change,
     types: None,
@@ -292,9 +291,9 @@ const COMPACT: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<CompactRequest>()),
         limit: BodyLimit::Body,
-        about: "The oldest revision that stays readable.",
+        about: "The oldest revision to keep.",
     }),
-    reply: Reply::json::<CompactReply>("It is forgotten."),
+    reply: Reply::json::<CompactReply>("The history was compacted."),
     refusals: &[PAST, COMMAND],
     run: |call| Box::pin(kv(&call).compact(call)),
 };
@@ -303,7 +302,7 @@ const WATCH: Operation = Operation {
     method: Method::GET,
     head: Head::No,
     id: "kvWatch",
-    summary: "Be told of changes as they happen",
+    summary: "Watch keys for changes",
     access: Access::Scope(Scope::KV_READ),
     effect: Effect::Read,
     types: None,
@@ -315,14 +314,14 @@ const WATCH: Operation = Operation {
         Parameter::query(
             "from_revision",
             Kind::Number,
-            "Begin with this revision's changes; when it is absent, with what comes after now.",
+            "The first revision to report. By default, only future changes are reported.",
         ),
         LAST_EVENT_ID,
     ],
     request: None,
     reply: Reply {
         status: 200,
-        about: "What happens, for as long as the client listens; as server-sent events when `Accept` says so.",
+        about: "A stream of changes, until the client disconnects. Sent as server-sent events if `Accept` requests them.",
         content: Content::Stream(schema_of::<WatchLine>()),
         headers: &[],
         caching: Caching::No,

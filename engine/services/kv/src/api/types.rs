@@ -32,7 +32,7 @@ impl JsonSchema for Key {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let about = "A key: any bytes, percent-encoded, with unreserved characters and `/` as they are (RFC 3986).";
+        let about = "A key: arbitrary bytes, percent-encoded except for unreserved characters and `/` (RFC 3986).";
         json_schema!({"type": "string", "description": about})
     }
 }
@@ -49,81 +49,81 @@ impl<B: Into<Bytes>> From<B> for Key {
     }
 }
 
-/// A key-value pair as of some revision.
+/// A key-value pair at a given revision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct KeyValue {
     /// The key.
     pub key: Key,
-    /// Its value; absent when only keys were asked for.
+    /// The value. Absent if only keys were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// The revision at which the key came to be.
+    /// The revision at which the key was created.
     pub create_revision: u64,
-    /// The revision of its last change.
+    /// The revision of the last modification.
     pub mod_revision: u64,
-    /// How often it was put since it came to be.
+    /// The number of writes to the key since it was created.
     pub version: u64,
 }
 
-/// Answers a read of one key.
+/// The response to a read of one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GetReply {
-    /// What is there.
+    /// The key-value pair.
     #[serde(flatten)]
     pub pair: KeyValue,
-    /// The store's revision when it was read.
+    /// The store's revision at the time of the read.
     pub revision: u64,
 }
 
-/// Answers a put.
+/// The response to a put.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PutReply {
-    /// The revision that the put made.
+    /// The revision created by the put.
     pub revision: u64,
-    /// What was there before, when that was asked for and there was something.
+    /// The previous key-value pair, if it was requested and the key existed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prev_kv: Option<KeyValue>,
 }
 
-/// Answers a deletion.
+/// The response to a delete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeleteReply {
-    /// The store's revision after it.
+    /// The store's revision after the delete.
     pub revision: u64,
-    /// How many keys were deleted.
+    /// The number of deleted keys.
     pub deleted: u64,
-    /// They and their values, when that was asked for.
+    /// The deleted key-value pairs, if requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub prev_kvs: Vec<KeyValue>,
 }
 
-/// Answers a range read.
+/// The response to a range read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RangeReply {
-    /// The store's revision when it was read; on further pages that of the first.
+    /// The store's revision at the time of the read. Later pages repeat the revision of the first.
     pub revision: u64,
-    /// The pairs, in the order of their keys.
+    /// The pairs, in key order.
     pub kvs: Vec<KeyValue>,
-    /// How many keys are in the range from this page on, whatever the limit; but counted no further than to 10,000, or
-    /// to the last pair here.
+    /// The number of keys in the range from this page onward, regardless of the limit. Counting stops at 10,000 or at
+    /// the last pair of this page, whichever is later.
     pub count: u64,
-    /// Whether the limit cut the answer short: ask again from the key after the last. When only a count was asked for:
-    /// whether there may be more keys than were counted.
+    /// Whether the limit truncated the response; continue after the last key. For a count-only request, whether there
+    /// may be more keys than were counted.
     pub more: bool,
-    /// The cursor of the next page, when there is one: the same query with this as its `cursor`.
+    /// The cursor of the next page, if there is one. Repeat the query with it as `cursor`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// A compaction order.
+/// A compaction request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompactRequest {
-    /// The oldest revision that stays readable.
+    /// The oldest revision to keep.
     pub revision: u64,
 }
 
-/// Answers a compaction.
+/// The response to a compaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CompactReply {
     /// The store's revision.
@@ -132,15 +132,16 @@ pub struct CompactReply {
     pub compact_revision: u64,
 }
 
-/// A transaction: when all of `compare` hold, do `success`, else `failure`; at one revision, all or nothing.
+/// A transaction: runs `success` if all of `compare` hold, otherwise `failure`. It is applied atomically, at a single
+/// revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TxnRequest {
-    /// What must hold.
+    /// The conditions.
     pub compare: Vec<Compare>,
-    /// What to do when it does.
+    /// The operations to run if all conditions hold.
     pub success: Vec<TxnOp>,
-    /// What to do when it does not.
+    /// The operations to run otherwise.
     pub failure: Vec<TxnOp>,
 }
 
@@ -153,43 +154,43 @@ pub enum Operator {
     /// Not equal.
     #[serde(rename = "!=")]
     NotEqual,
-    /// Greater.
+    /// Greater than.
     #[serde(rename = ">")]
     Greater,
-    /// Less.
+    /// Less than.
     #[serde(rename = "<")]
     Less,
 }
 
-/// One condition of a transaction: exactly one of the last four members says what is compared with. A key that is
-/// not there has revisions and version 0 and no value.
+/// A condition of a transaction. Exactly one of the last four fields selects the comparison target. A missing key has
+/// no value, and its revisions and version are 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Compare {
-    /// Of which key.
+    /// The key to compare.
     pub key: Key,
-    /// How.
+    /// The comparison operator.
     pub op: Operator,
-    /// With what.
+    /// The comparison target and operand.
     #[serde(flatten)]
     pub target: CompareTarget,
 }
 
-/// What a [`Compare`] compares with.
+/// The target and operand of a [`Compare`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CompareTarget {
-    /// The revision at which the key came to be.
+    /// The revision at which the key was created.
     CreateRevision(u64),
-    /// The revision of its last change.
+    /// The revision of the last modification.
     ModRevision(u64),
-    /// How often it was put since it came to be.
+    /// The number of writes to the key since it was created.
     Version(u64),
-    /// Its value.
+    /// The key's value.
     Value(Value),
 }
 
-/// One step of a transaction.
+/// An operation in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TxnOp {
@@ -201,57 +202,57 @@ pub enum TxnOp {
     Range(TxnRange),
 }
 
-/// A step that puts a key.
+/// An operation that puts a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TxnPut {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// Its new value.
+    /// The new value.
     pub value: Value,
-    /// Whether to tell what was there before.
+    /// Whether to return the previous key-value pair.
     #[serde(default)]
     pub prev_kv: bool,
 }
 
-/// A step that deletes keys.
+/// An operation that deletes keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TxnDelete {
-    /// Which keys.
+    /// The keys to delete.
     #[serde(flatten)]
     pub keys: KeySet,
-    /// Whether to tell what was there.
+    /// Whether to return the deleted key-value pairs.
     #[serde(default)]
     pub prev_kv: bool,
 }
 
-/// A step that reads keys.
+/// An operation that reads keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TxnRange {
-    /// Which keys.
+    /// The keys to read.
     #[serde(flatten)]
     pub keys: KeySet,
-    /// At most so many; 0 for as many as are allowed.
+    /// The maximum number of pairs; 0 uses the node's limit.
     #[serde(default)]
     pub limit: u64,
 }
 
-/// A set of keys: one `key`, all with a `prefix`, or all from `start` up to and without `end`.
+/// A set of keys: one `key`, all keys with a `prefix`, or the range from `start` (inclusive) to `end` (exclusive).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Default)]
 #[serde(default)]
 pub struct KeySet {
-    /// This one.
+    /// A single key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<Key>,
-    /// All that begin with this; all there are when it is empty.
+    /// All keys with this prefix. An empty prefix matches every key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<Key>,
-    /// From this one on.
+    /// The start of the range (inclusive).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<Key>,
-    /// Up to and without this one; to the end of all when it is absent.
+    /// The end of the range (exclusive). If absent, the range has no upper bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<Key>,
 }
@@ -274,18 +275,18 @@ impl KeySet {
     }
 }
 
-/// Answers a transaction.
+/// The response to a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TxnReply {
-    /// The store's revision after it.
+    /// The store's revision after the transaction.
     pub revision: u64,
     /// Whether the conditions held.
     pub succeeded: bool,
-    /// One result a step, in order.
+    /// One result per operation, in order.
     pub results: Vec<TxnResult>,
 }
 
-/// What a step of a transaction led to.
+/// The result of an operation in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TxnResult {
@@ -301,50 +302,51 @@ pub enum TxnResult {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum WatchLine {
-    /// First: every event from `from_revision` on will come.
+    /// The first line. All events from `from_revision` onward follow.
     Created {
-        /// The store's revision now.
+        /// The store's current revision.
         revision: u64,
-        /// Where the watch begins.
+        /// The first revision of the watch.
         from_revision: u64,
     },
-    /// Everything that one revision changed among the watched keys.
+    /// All changes to the watched keys in one revision.
     Events {
         /// The revision.
         revision: u64,
-        /// In the order in which they happened.
+        /// The events, in the order in which they occurred.
         events: Vec<WatchEvent>,
     },
-    /// A sign of life: everything up to `revision` has been sent.
+    /// A progress notification: all events up to `revision` have been sent.
     Progress {
         /// The revision.
         revision: u64,
     },
-    /// Last: what comes next has been compacted away. Read the keys again, then watch from the revision read at.
+    /// A final line: the next revision has been compacted. Read the keys again, then watch from the revision of that
+    /// read.
     Compacted {
-        /// The oldest revision that can be watched from.
+        /// The oldest revision at which a watch can start.
         compact_revision: u64,
     },
-    /// Last: the node stops watching for this client, not for a reason of the keys. Watch again from the revision
-    /// after the last one seen.
+    /// A final line: the node is closing the watch for a reason unrelated to the keys. Watch again from the revision
+    /// after the last one received.
     Closing {
-        /// Why.
+        /// The reason.
         detail: String,
     },
 }
 
-/// One change of one key.
+/// A change to one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum WatchEvent {
-    /// It was put.
+    /// The key was written.
     Put {
-        /// What is there since.
+        /// The new key-value pair.
         kv: KeyValue,
     },
-    /// It was deleted.
+    /// The key was deleted.
     Delete {
-        /// Which.
+        /// The deleted key.
         key: Key,
     },
 }

@@ -71,7 +71,7 @@ async fn follow(
             }
             Err(holdfast_replica::RequestError::Stopped) => return,
             // Too many requests wait; what is applied next, or a watch's sign of life, makes up for it.
-            Err(error) => tracing::debug!(%error, "watches were not told of an applied state"),
+            Err(error) => tracing::debug!(%error, "failed to notify watches of an applied state"),
         }
     }
 }
@@ -308,7 +308,7 @@ impl Watcher {
         match now.since(*self.leaderless_since.get_or_insert(now)) < LEADERLESS {
             true => Ok(()),
             false => Err(End::closing(
-                "this node knows no leader: it is cut off, or was removed from the cluster",
+                "no leader: this node is partitioned or was removed from the cluster",
             )),
         }
     }

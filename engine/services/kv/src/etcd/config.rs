@@ -5,39 +5,40 @@ use holdfast_api::units;
 use serde::Deserialize;
 use std::{hash::Hasher, net::SocketAddr, time::Duration};
 
-/// `[etcd]`: etcd's interface on the client port.
+/// `[etcd]`: the etcd API on the client port.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct EtcdSection {
-    /// The node's name in the list of members. Empty: `node-<id>`.
+    /// The node's name in the member list. Defaults to `node-<id>` if empty.
     pub name: String,
-    /// The URLs that clients are told. Empty: that of `node.listen`.
+    /// The URLs advertised to clients. Defaults to the URL of `node.listen` if empty.
     pub client_urls: Vec<String>,
-    /// Further addresses at which clients connect.
+    /// Additional listen addresses for clients.
     pub listen: Vec<SocketAddr>,
-    /// Addresses that answer only metrics and health checks, without TLS.
+    /// Addresses that serve only metrics and health checks, without TLS.
     pub listen_metrics: Vec<SocketAddr>,
-    /// Tell the cluster the name and URLs at the start, and not only at the first use.
+    /// Whether to publish the name and URLs to the cluster at startup instead of on first use.
     pub publish: bool,
-    /// The most comparisons, or steps of a branch, in a transaction.
+    /// The maximum number of comparisons, or of operations per branch, in a transaction.
     pub max_txn_ops: usize,
-    /// The largest request that changes something.
+    /// The maximum size of a write request.
     #[serde(deserialize_with = "units::bytes")]
     pub request_bytes: u64,
-    /// The largest answer to a read. Each pair counts 256 bytes more, for the memory that it takes.
+    /// The maximum size of a read response. Each pair counts an extra 256 bytes for its memory overhead.
     #[serde(deserialize_with = "units::bytes")]
     pub answer_bytes: u64,
-    /// The time between two notifications of a quiet watcher that has asked for them.
+    /// The interval between progress notifications to an idle watcher that requested them.
     #[serde(deserialize_with = "units::duration")]
     pub progress_interval: Duration,
-    /// The time after which a token that is not used expires.
+    /// The time after which an unused auth token expires.
     #[serde(deserialize_with = "units::duration")]
     pub token_ttl: Duration,
-    /// The rounds of PBKDF2 for new passwords.
+    /// The number of PBKDF2 rounds for new passwords.
     pub password_rounds: u32,
-    /// The most watchers of the node.
+    /// The maximum number of watchers on the node.
     pub watchers: usize,
-    /// The events that may wait for one stream. Beyond that, its watchers catch up from the store at their client's pace.
+    /// The maximum size of the events queued for one stream. Beyond it, the stream's watchers catch up from the store
+    /// at the client's pace.
     #[serde(deserialize_with = "units::bytes")]
     pub stream_bytes: u64,
 }
@@ -76,19 +77,19 @@ impl EtcdSection {
         for (key, value, least, most) in ranges {
             if !(least..=most).contains(&value) {
                 return Some(format!(
-                    "etcd.{key} is {value}; it must be from {least} to {most}"
+                    "etcd.{key} is {value}; it must be between {least} and {most}"
                 ));
             }
         }
         if self.progress_interval.is_zero() || self.token_ttl.is_zero() {
-            return Some("etcd.progress_interval and etcd.token_ttl must be above zero".into());
+            return Some("etcd.progress_interval and etcd.token_ttl must be greater than zero".into());
         }
         let wrong = self
             .client_urls
             .iter()
             .find(|url| peer_address(url).is_none())?;
         Some(format!(
-            "etcd.client_urls: `{wrong}` must be like http://HOST:PORT"
+            "etcd.client_urls: invalid URL `{wrong}`: expected http://HOST:PORT"
         ))
     }
 }

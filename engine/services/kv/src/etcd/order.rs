@@ -201,7 +201,7 @@ impl Kv {
                     self.annex.leases.checkpoint(id, stamp, left);
                 }
             }
-            other => unreachable!("{other:?} is no action on leases"),
+            other => unreachable!("{other:?} is not a lease action"),
         }
         Ok(())
     }

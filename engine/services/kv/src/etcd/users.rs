@@ -272,7 +272,7 @@ impl Users {
                 let at = grants.iter().position(|g| g.key == key && g.end == end);
                 grants.remove(at.ok_or(Error::PERMISSION_NOT_GRANTED)?);
             }
-            other => unreachable!("{other:?} is no change of a role"),
+            other => unreachable!("{other:?} is not a role change"),
         }
         Ok(())
     }

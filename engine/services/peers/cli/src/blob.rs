@@ -37,11 +37,11 @@ pub enum Blob {
     Get(Get),
     /// List the node's blobs
     List,
-    /// Delete a blob of the node
+    /// Delete a blob from the node
     Delete(Which),
 }
 
-/// Store a file at the node, which announces it in the DHT
+/// Store a file on the node and announce it in the DHT
 #[derive(Debug, Args)]
 pub struct Put {
     /// The file to store; - reads standard input
@@ -49,22 +49,22 @@ pub struct Put {
     file: PathBuf,
 }
 
-/// Fetch a blob from those who have it
+/// Fetch a blob from its providers
 ///
-/// They are found through the node, and asked one after the other. Nothing is believed that is not what the name says;
-/// what came before an interruption is used by the next attempt.
+/// Providers are looked up through the node and tried one at a time. The data is verified against the blob ID. An
+/// interrupted download resumes on the next attempt.
 #[derive(Debug, Args)]
 pub struct Get {
-    /// Its name: the SHA-256 of its bytes, 64 hexadecimal digits
+    /// The blob ID: the SHA-256 of its contents, as 64 hexadecimal digits
     #[arg(value_name = "ID")]
     id: BlobId,
-    /// The file to write, or the folder to put it into [default: the blob's name]; - writes to standard output
+    /// Output file or directory [default: the blob ID]; - writes to standard output
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Ask this one instead of those that the DHT knows; repeat for several
+    /// Use this provider instead of looking up providers in the DHT; can be repeated
     #[arg(long = "provider", value_name = "IP:PORT")]
     providers: Vec<SocketAddr>,
-    /// Largest blob that is taken
+    /// Maximum blob size to accept
     #[arg(long, value_name = "SIZE", default_value = "64MiB",
           value_parser = holdfast_api::units::parse_bytes)]
     max_bytes: u64,
@@ -72,7 +72,7 @@ pub struct Get {
 
 #[derive(Debug, Args)]
 pub struct Which {
-    /// Its name: 64 hexadecimal digits
+    /// The blob ID: 64 hexadecimal digits
     #[arg(value_name = "ID")]
     id: BlobId,
 }
@@ -137,7 +137,7 @@ impl Put {
             stored => stored?,
         };
         if stored.id != id {
-            let message = format!("the node has stored {} instead of {id}", stored.id);
+            let message = format!("the node stored blob {} instead of {id}", stored.id);
             return Err(Failure::Invalid(message));
         }
         print(&stored, connection.json)?;
@@ -280,7 +280,7 @@ fn print(blob: &BlobReply, is_json: bool) -> io::Result<()> {
 }
 
 fn not_announced() -> Failure {
-    let message = "the node has stored the blob, but nobody in the DHT has taken its announcement: \
-                   `engine dht status` tells whom it knows, `engine dht kept` when it tries again";
+    let message = "the node stored the blob, but no DHT node accepted the announcement: `engine dht status` shows the node's \
+     contacts, and `engine dht kept` shows the next retry";
     Failure::Incomplete(message.to_owned())
 }

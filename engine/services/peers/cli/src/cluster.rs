@@ -11,7 +11,7 @@ use std::{
     path::PathBuf,
 };
 
-/// Find the members of a cluster through the DHT, and tell it where they are
+/// Discover and publish the addresses of cluster members through the DHT
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
     Key(Key),
@@ -19,23 +19,23 @@ pub enum Cluster {
     Publish(Publish),
 }
 
-/// Make the key of a cluster
+/// Generate a cluster key
 ///
-/// No node is asked. The file gets the secret, for `discovery.key_file` of the nodes that tell where they are; what is
-/// printed is the public key, by which others find them: `engine serve --discover`.
+/// Runs offline. Writes the secret key to the file; set it as `discovery.key_file` on the nodes that publish their
+/// addresses. Prints the public key, which other nodes pass to `engine serve --discover` to find them.
 #[derive(Debug, Args)]
 pub struct Key {
-    /// The file to make for the secret; one that is there is not written over
+    /// The file to create for the secret key; an existing file is not overwritten
     #[arg(value_name = "FILE")]
     file: PathBuf,
 }
 
-/// Show where the members of a cluster are
+/// Show the addresses of a cluster's members
 ///
-/// Without a key: those of the cluster of the node that is asked, as it has found them.
+/// Without a key, shows the members of the node's own cluster, as discovered by that node.
 #[derive(Debug, Args)]
 pub struct Show {
-    /// The public key of a cluster, whichever it is: its item is looked up through the node
+    /// The public key of any cluster; its item is looked up through the node
     #[arg(long, value_name = "KEY")]
     key: Option<ClusterKey>,
     /// The name of that cluster
@@ -48,10 +48,10 @@ pub struct Show {
     cluster_name: String,
 }
 
-/// Tell the DHT now where the node is, and the others of its cluster
+/// Publish the addresses of the node and its cluster's members to the DHT now
 #[derive(Debug, Args)]
 pub struct Publish {
-    /// Also in place of an item that lists other members than the node knows, or that is no list
+    /// Overwrite the item even if it lists different members or is not a valid member list
     #[arg(long)]
     replace: bool,
 }

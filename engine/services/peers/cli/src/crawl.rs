@@ -9,19 +9,18 @@ use std::{
     net::SocketAddr,
 };
 
-/// Find every node of the DHT: look up ids all over it, closer together where there are more nodes.
+/// Find all nodes in the DHT by looking up IDs across the keyspace, more densely where there are more nodes.
 ///
-/// Lookups are made one after another, each by the node that is asked. A limit ends it before it has seen everything, which
-/// is said.
+/// The node runs the lookups one at a time. If a limit stops the crawl early, the summary reports it.
 #[derive(Debug, Args)]
 pub struct Crawl {
-    /// Lookups at most
+    /// Maximum number of lookups
     #[arg(long, value_name = "NUMBER", default_value_t = CrawlLimits::default().lookups)]
     lookups: usize,
-    /// Nodes at most
+    /// Maximum number of nodes
     #[arg(long, value_name = "NUMBER", default_value_t = CrawlLimits::default().nodes)]
     nodes: usize,
-    /// Of IPv6, instead of IPv4
+    /// Crawl the IPv6 DHT instead of IPv4
     #[arg(long)]
     ipv6: bool,
 }
@@ -57,7 +56,7 @@ impl Crawl {
                 .find(|report| report.family == family);
             let Some(report) = report else {
                 return Err(Failure::Invalid(format!(
-                    "the node is not in the DHT of {family}"
+                    "the node is not in the {family} DHT"
                 )));
             };
             let closest: Vec<NodeContact> = report.closest.into_iter().map(Into::into).collect();
@@ -80,7 +79,7 @@ impl Crawl {
         drop(out);
         let (nodes, lookups, left) = (crawl.nodes().len(), crawl.lookups(), crawl.left());
         let end = match crawl.is_cut_short() {
-            true => format!("; a limit ended it with {left} regions left"),
+            true => format!("; stopped at a limit with {left} regions left"),
             false => String::new(),
         };
         writeln!(io::stderr(), "{nodes} nodes in {lookups} lookups{end}")?;

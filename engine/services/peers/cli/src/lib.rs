@@ -32,51 +32,51 @@ use std::{
     process::ExitCode,
 };
 
-/// Ask and store in the BitTorrent DHT, through a node that is one of it.
+/// Query and store data in the BitTorrent DHT, through a participating node.
 #[derive(Debug, Subcommand)]
 pub enum Dht {
-    /// Show how the node fares
+    /// Show the node's DHT status
     Status,
-    /// List the contacts in the node's tables
+    /// List the contacts in the node's routing tables
     Nodes,
-    /// Find the nodes closest to an id, and show who was asked on the way
+    /// Find the nodes closest to an ID, and show each hop
     Lookup(Target),
-    /// Find an item
+    /// Get an item
     Get(Get),
     /// Store an item
     Put(Put),
-    /// Make a peer of a torrent known, at the node's address
+    /// Announce a peer for a torrent, at the node's address
     Announce(Announce),
     /// Find the peers of a torrent
     Peers(Target),
-    /// Ask nodes around an id which torrents they know of
+    /// Sample the info-hashes known to nodes near an ID
     Sample(Target),
-    /// List what the node stores again and again
+    /// List the items and announcements that the node republishes
     Kept,
-    /// Store something no more
+    /// Stop republishing an item or announcement
     Forget(Forget),
     Crawl(crawl::Crawl),
     /// Store and fetch content-addressed blobs
     #[command(subcommand)]
     Blob(blob::Blob),
-    /// Find the members of a cluster, and tell where they are
+    /// Discover and publish the addresses of cluster members
     #[command(subcommand)]
     Cluster(cluster::Cluster),
 }
 
 #[derive(Debug, Args)]
 pub struct Target {
-    /// An id of 40 hexadecimal digits, such as a torrent's info-hash, or a magnet link
+    /// An ID of 40 hexadecimal digits, such as a torrent's info-hash, or a magnet link
     #[arg(value_name = "ID", value_parser = sought::torrent)]
     target: Id,
 }
 
 #[derive(Debug, Args)]
 pub struct Get {
-    /// The item's id, 40 hexadecimal digits, or a magnet link with a public key (xs=urn:btpk:)
+    /// The item ID, 40 hexadecimal digits, or a magnet link with a public key (xs=urn:btpk:)
     #[arg(value_name = "ID", value_parser = sought::item)]
     item: sought::Item,
-    /// The salt under which a mutable one was stored
+    /// The salt of a mutable item
     #[arg(long, value_name = "TEXT")]
     salt: Option<String>,
     /// Write exactly the stored bytes, without adding a newline
@@ -89,22 +89,23 @@ pub struct Put {
     /// The value as text; - reads standard input
     #[arg(value_name = "TEXT", required_unless_present = "bencode")]
     text: Option<String>,
-    /// The value as bencode, instead of a text
+    /// The value as bencode instead of text
     #[arg(long, value_name = "BENCODE", conflicts_with = "text")]
     bencode: Option<String>,
-    /// Make it a mutable item: a file with the secret seed of its key, 64 hexadecimal digits. It is read here, and not sent
+    /// Store a mutable item, signed with the secret seed in this file (64 hexadecimal digits). The seed is read locally
+    /// and never sent
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Tells items of one key apart
+    /// A salt that distinguishes items with the same key
     #[arg(long, value_name = "TEXT", default_value = "", requires = "key_file")]
     salt: String,
-    /// Its sequence number; without it, the one after that of the item that is found, and only in place of that one
+    /// The sequence number; by default, the current item's number plus one, with compare-and-swap
     #[arg(long, value_name = "NUMBER", requires = "key_file")]
     sequence: Option<i64>,
-    /// Store it only where the one that is there has this sequence number; needs --sequence
+    /// Store only if the current item has this sequence number; requires --sequence
     #[arg(long, value_name = "NUMBER", requires = "sequence")]
     cas: Option<i64>,
-    /// Store it again every hour, as long as the node runs
+    /// Republish the item every hour while the node runs
     #[arg(long)]
     keep: bool,
 }
@@ -114,31 +115,31 @@ pub struct Announce {
     /// The torrent's info-hash, 40 hexadecimal digits, or its magnet link
     #[arg(value_name = "ID", value_parser = sought::torrent)]
     info_hash: Id,
-    /// The peer's port; without it, the one of the node's own datagrams
+    /// The peer's port; defaults to the node's DHT port
     #[arg(long, value_name = "PORT")]
     port: Option<NonZeroU16>,
-    /// It has all of the torrent
+    /// Announce the peer as a seed, which has the complete torrent
     #[arg(long)]
     seed: bool,
-    /// Announce it again every quarter of an hour, as long as the node runs
+    /// Repeat the announcement every 15 minutes while the node runs
     #[arg(long)]
     keep: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Forget {
-    /// What it is
+    /// The kind of entry
     #[arg(value_enum)]
     kind: Kind,
-    /// The torrent, or what the item is stored under
+    /// The torrent's info-hash or the item ID
     #[arg(value_name = "ID", value_parser = sought::torrent)]
     target: Id,
 }
 
-/// What may be stored again and again.
+/// The kind of a republished entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
-    /// A peer of a torrent
+    /// A peer announcement
     Peer,
     /// An item
     Item,
@@ -170,7 +171,7 @@ async fn carry_out(host: &Host, dht: Dht, connection: &Connection) -> Result<(),
             let request = put.request(host, &client).await?;
             let reply = client.dht_put(&request).await?;
             if let Some(link) = request.mutable.as_ref().and_then(link_to) {
-                eprintln!("to be found by {link}");
+                eprintln!("magnet link: {link}");
             }
             stored(&reply, is_json)?;
         }
@@ -194,7 +195,7 @@ async fn carry_out(host: &Host, dht: Dht, connection: &Connection) -> Result<(),
             client.dht_forget(kind, forget.target).await?;
         }
         Dht::Crawl(crawl) => crawl.run(host, &client, is_json).await?,
-        Dht::Blob(_) | Dht::Cluster(_) => unreachable!("it was carried out above"),
+        Dht::Blob(_) | Dht::Cluster(_) => unreachable!("handled above"),
     }
     Ok(())
 }
@@ -214,12 +215,12 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
         writeln!(out, "{}\tstored by {}", reply.target, reply.stored)?;
         for refusal in &reply.refusals {
             let what = match refusal.code {
-                0 => "no answer".to_owned(),
+                0 => "no response".to_owned(),
                 301 => {
-                    "refused with 301: another version is there than the one to replace".to_owned()
+                    "rejected with 301: compare-and-swap mismatch".to_owned()
                 }
-                302 => "refused with 302: a newer version is there".to_owned(),
-                code => format!("refused with {code}"),
+                302 => "rejected with 302: a newer version exists".to_owned(),
+                code => format!("rejected with {code}"),
             };
             writeln!(out, "{what}\t{}", refusal.nodes)?;
         }
@@ -228,8 +229,8 @@ fn stored(reply: &DhtStoredReply, is_json: bool) -> Result<(), Failure> {
     let outdated = refusals.filter(|refusal| matches!(refusal.code, 301 | 302));
     let outdated: u64 = outdated.map(|refusal| refusal.nodes).sum();
     match reply.stored {
-        stored if stored < outdated => Err(Failure::Incomplete("most nodes have another version than the one to replace: without --sequence, the newest one is replaced".to_owned())),
-        0 => Err(Failure::Incomplete("no node has stored it: `engine dht status` tells whom this one knows".to_owned())),
+        stored if stored < outdated => Err(Failure::Incomplete("most nodes have a different version than expected: omit --sequence to replace the newest version".to_owned())),
+        0 => Err(Failure::Incomplete("not stored by any node: `engine dht status` shows this node's contacts".to_owned())),
         _ => Ok(()),
     }
 }
@@ -254,7 +255,7 @@ impl Put {
                 |detail: String| Failure::Credential(format!("{}: {detail}", file.display()));
             let bytes = read_credential(host, file).await?;
             let key = SecretKey::from_seed_text(&bytes)
-                .ok_or_else(|| fault("a seed is 64 hexadecimal digits".into()))?;
+                .ok_or_else(|| fault("invalid seed: expected 64 hexadecimal digits".into()))?;
             let salt = self.salt.as_bytes();
             let (sequence, cas) = match self.sequence {
                 Some(sequence) => (sequence, self.cas),
@@ -282,7 +283,7 @@ async fn next(client: &Client, target: Id, salt: &[u8]) -> Result<(i64, Option<i
         Ok(found) => {
             let sequence = found.sequence.unwrap_or(0);
             let next = sequence.checked_add(1);
-            let next = next.ok_or_else(|| Failure::Invalid("it has the last number".into()))?;
+            let next = next.ok_or_else(|| Failure::Invalid("the item already has the maximum sequence number".into()))?;
             Ok((next, Some(sequence)))
         }
         Err(ClientError::Refused(problem)) if problem.kind == ProblemKind::NotFound => {

@@ -40,12 +40,12 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
     )?;
     writeln!(
         out,
-        "sent      {} datagrams, {} bytes, {} not taken",
+        "sent      {} datagrams, {} bytes, {} failed to send",
         traffic.sent, traffic.sent_bytes, traffic.unsent
     )?;
     writeln!(
         out,
-        "lookups   {}, {} timed out, {} under way",
+        "lookups   {}, {} timed out, {} in flight",
         traffic.lookups, traffic.timed_out, reply.lookups
     )?;
     writeln!(out, "keeps     {}", reply.kept)?;
@@ -53,7 +53,7 @@ pub fn status(reply: &DhtStatusReply, is_json: bool) -> io::Result<()> {
     if reply.families.iter().all(is_alone) {
         writeln!(
             out,
-            "alone     nobody answers: `dht.bootstrap` names those to begin with"
+            "isolated  no DHT node responds: check the bootstrap nodes in `dht.bootstrap`"
         )?;
     }
     out.flush()
@@ -106,12 +106,12 @@ fn write_report(out: &mut impl Write, report: &DhtReport) -> io::Result<()> {
         writeln!(out, "             {}  {}", node.id, node.address)?;
     }
     let cut = match report.cut_short {
-        true => ", cut short",
+        true => ", query budget exhausted",
         false => "",
     };
     writeln!(
         out,
-        "  {} asked, {} answered, {} hops to the closest, {:.1} ms of {:.1} ms{cut}",
+        "  {} queried, {} responded, {} hops to the closest, {:.1} ms of {:.1} ms{cut}",
         report.hops.len(),
         report.replies,
         report.depth,
@@ -181,7 +181,7 @@ pub fn kept(reply: &DhtKeptReply, is_json: bool) -> io::Result<()> {
             .map_or(String::new(), |port| format!("\tport {port}"));
         writeln!(
             out,
-            "{kind}\t{target}\tstored by {stored}\tagain in {next} s{port}"
+            "{kind}\t{target}\tstored by {stored}\trepublish in {next} s{port}"
         )?;
     }
     out.flush()

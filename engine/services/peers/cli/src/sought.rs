@@ -21,8 +21,8 @@ pub fn torrent(text: &str) -> Result<Id, String> {
     let mut ids = topics.filter_map(|(_, name)| id(&name));
     ids.next().ok_or_else(|| {
         format!(
-            "the magnet link names no torrent: that is {SHA1} and 40 hexadecimal digits or 32 letters and digits, or \
-             {SHA256} and 64 hexadecimal digits"
+            "the magnet link does not identify a torrent: expected {SHA1} with 40 hexadecimal digits or 32 base32 \
+             characters, or {SHA256} with 64 hexadecimal digits"
         )
     })
 }

@@ -88,7 +88,7 @@ impl DhtApi {
         let salt = query.bytes("salt").unwrap_or_default();
         query.finish()?;
         if salt.len() > SALT_LIMIT_BYTES {
-            let detail = format!("a salt has at most {SALT_LIMIT_BYTES} bytes");
+            let detail = format!("the salt must be at most {SALT_LIMIT_BYTES} bytes");
             return Err(Problem::bad_request(detail));
         }
         let request = Request::Get {
@@ -99,7 +99,7 @@ impl DhtApi {
         let outcome = self.dht_find(request).await?;
         let Some(item) = outcome.item else {
             let replies: u32 = outcome.reports.iter().map(|report| report.replies).sum();
-            let detail = format!("none of the {replies} nodes that answered has the item {target}");
+            let detail = format!("item {target} not found on any of the {replies} nodes that responded");
             return Err(Problem::new(ProblemKind::NotFound, detail));
         };
         Ok(json_reply(&DhtItemReply {
@@ -190,7 +190,7 @@ impl DhtApi {
         Query::parse(call.head.uri.query())?.finish()?;
         let was_kept = self.dht()?.forget_via(Via::Each, kind, target).await;
         if !was_kept.map_err(unfound)? {
-            let detail = format!("{target} is not kept");
+            let detail = format!("{target} is not being republished");
             return Err(Problem::new(ProblemKind::NotFound, detail));
         }
         let mut response = Response::new(ReplyBody::Full(None));
@@ -227,7 +227,7 @@ impl DhtApi {
     fn dht(&self) -> Result<&DhtHandle, Problem> {
         self.0.as_ref().ok_or_else(|| {
             let detail =
-                "this node is none of the DHT: its configuration does not say `dht.enabled = true`";
+                "the DHT is not enabled on this node: set `dht.enabled = true`";
             Problem::new(ProblemKind::NotFound, detail)
         })
     }
@@ -244,7 +244,7 @@ fn new_item(request: DhtPutRequest) -> Result<Request, Problem> {
     let value = match (request.value, request.text) {
         (Some(value), None) => value.0.to_vec(),
         (None, Some(text)) => NewItem::text(text.as_bytes()),
-        _ => return Err(Problem::bad_request("an item has either `value` or `text`")),
+        _ => return Err(Problem::bad_request("specify either `value` or `text`")),
     };
     let mutable = request.mutable.map(signed).transpose()?;
     Ok(Request::Put(PutRequest { value, mutable }))
@@ -253,7 +253,7 @@ fn new_item(request: DhtPutRequest) -> Result<Request, Problem> {
 fn signed(signed: DhtSigned) -> Result<SignedPut, Problem> {
     fn exactly<const N: usize>(name: &str, value: &Value) -> Result<[u8; N], Problem> {
         let bytes = value.0.as_ref().try_into();
-        bytes.map_err(|_| Problem::bad_request(format!("`{name}` has {N} bytes")))
+        bytes.map_err(|_| Problem::bad_request(format!("`{name}` must be {N} bytes")))
     }
     Ok(SignedPut {
         key: exactly("key", &signed.key)?,

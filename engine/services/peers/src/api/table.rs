@@ -18,8 +18,8 @@ holdfast_api::export_service!(DEFINITION);
 
 const DEFINITION: Service = Service {
     name: "dht",
-    about: "This node as one of the BitTorrent DHT (BEP 5, BEP 44, BEP 51), where `[dht]` of its configuration says so. What \
-            it does there is its own: the cluster replicates none of it.",
+    about: "This node's part in the BitTorrent DHT (BEP 5, BEP 44, BEP 51), if enabled under `[dht]` in its configuration. \
+     DHT state is local to the node; the cluster does not replicate it.",
     paths: &[
         Path {
             template: "/v1/dht",
@@ -89,12 +89,12 @@ const TARGET: Parameter = Parameter {
     name: "target",
     place: Place::Path,
     kind: Kind::Digits(40),
-    about: "A torrent's info-hash, or what an item is stored under: 40 hexadecimal digits.",
+    about: "A torrent's info-hash or an item ID: 40 hexadecimal digits.",
 };
 const SALT: Parameter = Parameter::query(
     "salt",
     Kind::Text,
-    "The salt under which a mutable item was stored, percent-encoded.",
+    "The salt of a mutable item, percent-encoded.",
 );
 /// Refusals of any DHT operation: the DHT is disabled, or the node is overloaded.
 pub const NONE: &[P] = &[P::NotFound, P::Overloaded, P::Unavailable];
@@ -126,54 +126,54 @@ const fn read(
 }
 
 const STATUS: Operation = read(
-    ("dhtStatus", "Show how the node fares in the DHT"),
+    ("dhtStatus", "Show the node's DHT status"),
     &[],
-    Reply::json::<DhtStatusReply>("How it fares."),
+    Reply::json::<DhtStatusReply>("The DHT status."),
     |call| Box::pin(dht(&call).dht_status(call)),
 );
 
 const NODES: Operation = read(
-    ("dhtNodes", "List the contacts in the node's tables"),
+    ("dhtNodes", "List the contacts in the node's routing tables"),
     &[],
-    Reply::json::<DhtNodesReply>("The contacts, those of IPv4 first."),
+    Reply::json::<DhtNodesReply>("The contacts, IPv4 first."),
     |call| Box::pin(dht(&call).dht_nodes(call)),
 );
 
 const LOOKUP: Operation = read(
-    ("dhtLookup", "Find the nodes closest to an id, hop by hop"),
+    ("dhtLookup", "Find the nodes closest to an ID, hop by hop"),
     &[],
-    Reply::json::<DhtLookupReply>("Who is closest, and who was asked on the way."),
+    Reply::json::<DhtLookupReply>("The closest nodes, and the nodes queried during the lookup."),
     |call| Box::pin(dht(&call).dht_lookup(call)),
 );
 
 const GET: Operation = read(
-    ("dhtGetItem", "Find an item"),
+    ("dhtGetItem", "Get an item"),
     &[SALT],
-    Reply::json::<DhtItemReply>("The item, the newest that was found."),
+    Reply::json::<DhtItemReply>("The newest version of the item that was found."),
     |call| Box::pin(dht(&call).dht_get(call)),
 );
 
 const PEERS: Operation = read(
     ("dhtGetPeers", "Find the peers of a torrent"),
     &[],
-    Reply::json::<DhtPeersReply>("Its peers."),
+    Reply::json::<DhtPeersReply>("The torrent's peers."),
     |call| Box::pin(dht(&call).dht_peers(call)),
 );
 
 const SAMPLES: Operation = read(
     (
         "dhtSample",
-        "Ask nodes around an id which torrents they know of",
+        "Sample the info-hashes known to nodes near an ID",
     ),
     &[],
-    Reply::json::<DhtSamplesReply>("What nodes around the id know of."),
+    Reply::json::<DhtSamplesReply>("The samples from nodes near the ID."),
     |call| Box::pin(dht(&call).dht_samples(call)),
 );
 
 const KEPT: Operation = read(
-    ("dhtListKept", "List what the node stores again and again"),
+    ("dhtListKept", "List the items and announcements that the node republishes"),
     &[],
-    Reply::json::<DhtKeptReply>("What is stored again and again."),
+    Reply::json::<DhtKeptReply>("The republished items and announcements."),
     |call| Box::pin(dht(&call).dht_kept(call)),
 );
 
@@ -191,7 +191,7 @@ const PUT: Operation = Operation {
         limit: BodyLimit::Body,
         about: "The item.",
     }),
-    reply: Reply::json::<DhtStoredReply>("How many nodes took it. It may be none."),
+    reply: Reply::json::<DhtStoredReply>("The number of nodes that stored the item, which may be zero."),
     refusals: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_put(call)),
 };
@@ -200,7 +200,7 @@ const ANNOUNCE: Operation = Operation {
     method: Method::POST,
     head: Head::No,
     id: "dhtAnnounce",
-    summary: "Make a peer of a torrent known",
+    summary: "Announce a peer for a torrent",
     access: Access::Scope(Scope::DHT_WRITE),
     effect: Effect::Change,
     types: None,
@@ -208,9 +208,9 @@ const ANNOUNCE: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Json(schema_of::<DhtAnnounceRequest>()),
         limit: BodyLimit::Body,
-        about: "The peer; its address is this node's.",
+        about: "The peer. It is announced at this node's address.",
     }),
-    reply: Reply::json::<DhtStoredReply>("How many nodes took it. It may be none."),
+    reply: Reply::json::<DhtStoredReply>("The number of nodes that stored the announcement, which may be zero."),
     refusals: &[NONE, STORED],
     run: |call| Box::pin(dht(&call).dht_announce(call)),
 };
@@ -226,17 +226,17 @@ const fn forget((id, summary): (&'static str, &'static str), run: Run) -> Operat
         types: None,
         parameters: &[],
         request: None,
-        reply: Reply::nothing("It is stored no more; those that have it keep it for a while."),
+        reply: Reply::nothing("The entry is no longer republished. Other nodes keep it until it expires."),
         refusals: &[NONE, &[P::ReadTimeout, P::Internal]],
         run,
     }
 }
 
 const FORGET_PEER: Operation = forget(
-    ("dhtForgetPeer", "Announce a peer of a torrent no more"),
+    ("dhtForgetPeer", "Stop announcing a peer for a torrent"),
     |call| Box::pin(dht(&call).dht_forget_peer(call)),
 );
 
-const FORGET_ITEM: Operation = forget(("dhtForgetItem", "Store an item no more"), |call| {
+const FORGET_ITEM: Operation = forget(("dhtForgetItem", "Stop republishing an item"), |call| {
     Box::pin(dht(&call).dht_forget_item(call))
 });

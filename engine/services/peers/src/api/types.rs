@@ -11,154 +11,154 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, num::NonZeroU16, time::Duration};
 
-/// How the node fares in the DHT.
+/// The node's DHT status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtStatusReply {
-    /// Its id, at its first address.
+    /// The node ID at the first address.
     #[schemars(with = "String")]
     pub id: Id,
-    /// In each address family that it is in, and at each of its addresses.
+    /// The status for each address family and address.
     pub families: Vec<DhtFamily>,
-    /// What went in and out since the start.
+    /// Traffic counters since startup.
     pub traffic: DhtTraffic,
-    /// Lookups that clients wait for.
+    /// The number of client lookups in flight.
     pub lookups: u64,
-    /// Announcements and items that it stores again and again.
+    /// The number of announcements and items that the node republishes.
     pub kept: u64,
 }
 
-/// How the node fares in one address family.
+/// The node's status in one address family.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtFamily {
     /// `ipv4` or `ipv6`.
     pub family: String,
-    /// Its id there: each further address has one of its own (BEP 45).
+    /// The node ID at this address. Each additional address has its own ID (BEP 45).
     #[schemars(with = "String")]
     pub id: Id,
-    /// Where it listens.
+    /// The listen address.
     pub address: SocketAddr,
-    /// Contacts that answered in the last quarter of an hour.
+    /// Contacts that responded in the last 15 minutes.
     pub good: u64,
-    /// Contacts that have been silent since.
+    /// Contacts that have not responded in the last 15 minutes.
     pub questionable: u64,
-    /// Contacts that do not answer.
+    /// Contacts that fail to respond.
     pub bad: u64,
-    /// Contacts that wait for a place.
+    /// Contacts in the replacement cache.
     pub spares: u64,
-    /// Buckets of the table.
+    /// Buckets in the routing table.
     pub buckets: u64,
-    /// Lookups under way, those for its own table included.
+    /// Lookups in flight, including routing table maintenance.
     pub lookups: u64,
-    /// Queries under way.
+    /// Queries in flight.
     pub queries: u64,
-    /// Items that it stores for others.
+    /// Items stored for other nodes.
     pub items: u64,
-    /// Torrents of which it stores peers for others.
+    /// Torrents whose peers are stored for other nodes.
     pub torrents: u64,
 }
 
-/// What went in and out of the node.
+/// The node's DHT traffic counters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtTraffic {
-    /// Datagrams that came.
+    /// Datagrams received.
     pub received: u64,
-    /// Their bytes.
+    /// Bytes received.
     pub received_bytes: u64,
-    /// Datagrams that were sent.
+    /// Datagrams sent.
     pub sent: u64,
-    /// Their bytes.
+    /// Bytes sent.
     pub sent_bytes: u64,
-    /// Datagrams that the system did not take.
+    /// Datagrams that the operating system failed to send.
     pub unsent: u64,
-    /// Lookups that were begun.
+    /// Lookups started.
     pub lookups: u64,
-    /// Of them, those that were given up when their time was over.
+    /// Lookups that timed out.
     pub timed_out: u64,
 }
 
-/// A node of the DHT.
+/// A DHT node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtNode {
-    /// Its id.
+    /// The node ID.
     #[schemars(with = "String")]
     pub id: Id,
-    /// Where it is.
+    /// The node's address.
     pub address: SocketAddr,
 }
 
-/// The contacts in the node's tables.
+/// The contacts in the node's routing tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtNodesReply {
     /// The contacts.
     pub nodes: Vec<DhtNode>,
 }
 
-/// How a lookup went.
+/// The result of a lookup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtLookupReply {
-    /// What was looked up.
+    /// The target ID.
     #[schemars(with = "String")]
     pub target: Id,
-    /// In each address family.
+    /// One report per address family.
     pub reports: Vec<DhtReport>,
 }
 
-/// How a lookup went in one address family.
+/// The result of a lookup in one address family.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtReport {
     /// `ipv4` or `ipv6`.
     pub family: String,
-    /// The closest nodes that answered, closest first.
+    /// The closest nodes that responded, closest first.
     pub closest: Vec<DhtNode>,
-    /// Who was asked, in this order.
+    /// The queries, in the order sent.
     pub hops: Vec<DhtHop>,
-    /// Answers that came.
+    /// The number of responses.
     pub replies: u64,
-    /// How long it took, microseconds.
+    /// The duration of the lookup, in microseconds.
     pub took_us: u64,
-    /// Nodes on the way to the closest one.
+    /// The number of nodes on the path to the closest one.
     pub depth: u64,
-    /// The sum of the round trips on that way, microseconds.
+    /// The sum of the round-trip times on that path, in microseconds.
     pub way_us: u64,
-    /// The lookup's budget of queries was spent before its end.
+    /// Whether the lookup exhausted its query budget before it finished.
     pub cut_short: bool,
 }
 
 /// One query of a lookup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtHop {
-    /// Who was asked: its id.
+    /// The ID of the queried node.
     #[schemars(with = "String")]
     pub id: Id,
-    /// Where it is.
+    /// The address of the queried node.
     pub address: SocketAddr,
-    /// Which of the hops before named it, from 0; without it, the node's own table did.
+    /// The zero-based index of the earlier hop that returned this node. Absent if it came from the local routing table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub named_by: Option<u64>,
-    /// On which of the lookup's paths, from 0.
+    /// The zero-based index of the lookup path.
     pub path: u64,
-    /// When it was asked, microseconds after the lookup's begin.
+    /// The time of the query, in microseconds since the lookup started.
     pub asked_us: u64,
-    /// When it answered, microseconds after the lookup's begin; without it, it did not.
+    /// The time of the response, in microseconds since the lookup started. Absent if the node did not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_us: Option<u64>,
 }
 
-/// An item that was found; its hash or signature was checked.
+/// An item that was found. Its hash or signature has been verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtItemReply {
-    /// What it is stored under.
+    /// The item ID.
     #[schemars(with = "String")]
     pub target: Id,
     /// The value: bencode, in base64.
     pub value: Value,
-    /// The value as text, if it is a string of UTF-8.
+    /// The value as text, if it is a UTF-8 string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// Of a mutable one, its sequence number.
+    /// The sequence number of a mutable item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<i64>,
-    /// Of a mutable one, its signature.
+    /// The signature of a mutable item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signature: Option<Value>,
 }
@@ -167,124 +167,125 @@ pub struct DhtItemReply {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DhtPutRequest {
-    /// The value: bencode, in base64; or `text`.
+    /// The value: bencode, in base64. Alternative to `text`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// The value: this text, as a string of bencode.
+    /// The value as text, stored as a bencode string.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// What makes it a mutable one.
+    /// The fields of a mutable item.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mutable: Option<DhtSigned>,
-    /// Store it again every hour, as long as the node runs.
+    /// Whether to republish the item every hour while the node runs.
     pub keep: bool,
 }
 
-/// What makes an item mutable. Whoever has the key signs; the key itself stays with him.
+/// The fields of a mutable item. The client signs the item; the secret key is never sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DhtSigned {
     /// The public key, 32 bytes in base64.
     pub key: Value,
-    /// The salt, 64 bytes at most, in base64.
+    /// The salt, at most 64 bytes, in base64.
     #[serde(default)]
     pub salt: Value,
     /// The sequence number.
     pub sequence: i64,
     /// The signature over salt, sequence number and value (BEP 44), 64 bytes in base64.
     pub signature: Value,
-    /// Store it only where the one that is there has this number.
+    /// The sequence number that the current item must have (compare-and-swap).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cas: Option<i64>,
 }
 
-/// What came of storing something.
+/// The result of storing an item or announcement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtStoredReply {
-    /// What it is stored under.
+    /// The item ID or info-hash.
     #[schemars(with = "String")]
     pub target: Id,
-    /// Nodes that say they have stored it.
+    /// The number of nodes that acknowledged the write.
     pub stored: u64,
-    /// Nodes that say they have not.
+    /// The nodes that did not store the entry, grouped by error.
     pub refusals: Vec<DhtRefusal>,
 }
 
-/// Nodes that did not store something, for one reason.
+/// The nodes that did not store an entry for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtRefusal {
-    /// Their error (BEP 5, BEP 44): 301 the number compared with is another, 302 there is a newer one; 0 no answer.
+    /// The error code (BEP 5, BEP 44): 301 for a compare-and-swap mismatch, 302 if a newer version exists, 0 for no
+    /// response.
     pub code: i64,
-    /// How many.
+    /// The number of nodes.
     pub nodes: u64,
 }
 
 /// The peers of a torrent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtPeersReply {
-    /// The torrent.
+    /// The torrent's info-hash.
     #[schemars(with = "String")]
     pub info_hash: Id,
-    /// Where they are.
+    /// The peers' addresses.
     pub peers: Vec<SocketAddr>,
 }
 
-/// A peer to make known.
+/// A peer to announce.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DhtAnnounceRequest {
-    /// Its port; without it, the one of the node's own datagrams.
+    /// The peer's port. Defaults to the node's DHT port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub port: Option<NonZeroU16>,
-    /// It has all of the torrent (BEP 33).
+    /// Whether the peer is a seed, which has the complete torrent (BEP 33).
     pub seed: bool,
-    /// Announce it again every quarter of an hour, as long as the node runs.
+    /// Whether to repeat the announcement every 15 minutes while the node runs.
     pub keep: bool,
 }
 
-/// Ids of torrents that nodes know of (BEP 51).
+/// Samples of the info-hashes known to other nodes (BEP 51).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtSamplesReply {
-    /// Node by node.
+    /// One sample per node.
     pub samples: Vec<DhtSample>,
 }
 
-/// What one node knows of.
+/// The sample from one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtSample {
-    /// Who.
+    /// The node that returned the sample.
     pub from: DhtNode,
-    /// Some of them.
+    /// The sampled info-hashes.
     #[schemars(with = "Vec<String>")]
     pub info_hashes: Vec<Id>,
-    /// How many it has in all, as it says.
+    /// The total number of info-hashes that the node reports.
     pub total: u64,
-    /// How long it gives the same ones, seconds.
+    /// The interval at which the node refreshes its sample, in seconds.
     pub interval_s: u64,
 }
 
-/// What the node stores again and again.
+/// The items and announcements that the node republishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtKeptReply {
-    /// Each of it.
+    /// The entries.
     pub kept: Vec<DhtKept>,
 }
 
-/// Something that the node stores again and again.
+/// An item or announcement that the node republishes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtKept {
     /// `peer` or `item`.
     pub kind: String,
-    /// The torrent, or what the item is stored under.
+    /// The torrent's info-hash or the item ID.
     #[schemars(with = "String")]
     pub target: Id,
-    /// The announced port of a peer; absent if it is the port of the node's own datagrams.
+    /// The announced port of a peer. Absent if it is the node's DHT port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<NonZeroU16>,
-    /// Nodes that took it the last time; without it, it was not stored yet.
+    /// The number of nodes that stored the entry when it was last published. Absent before the first time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<u64>,
-    /// How long until it is stored again, seconds.
+    /// Seconds until the entry is republished.
     pub next_s: u64,
 }
 
@@ -404,12 +405,12 @@ pub fn kind(kind: KeptKind) -> &'static str {
 /// A member of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DhtMember {
-    /// Its number.
+    /// The node ID.
     pub node: u64,
-    /// Where it listens for its peers, when that is known.
+    /// The peer address, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// Where it listens for clients, when that is known.
+    /// The client address, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
 }

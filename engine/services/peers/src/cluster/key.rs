@@ -15,7 +15,7 @@ pub struct ClusterKey(pub [u8; 32]);
 
 /// What is no key, or no seed of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a cluster's key is 64 hexadecimal digits")]
+#[error("invalid cluster key: expected 64 hexadecimal digits")]
 pub struct MalformedClusterKey;
 
 impl FromStr for ClusterKey {

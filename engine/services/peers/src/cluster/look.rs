@@ -16,7 +16,7 @@ pub enum LookError {
     #[error(transparent)]
     Dht(#[from] DhtError),
     /// None of the nodes that answered has the item.
-    #[error("none of the {replies} nodes that answered has the cluster's item")]
+    #[error("the cluster's item was not found on any of the {replies} nodes that responded")]
     Missing {
         /// How many did.
         replies: u32,
@@ -28,7 +28,7 @@ pub enum LookError {
 
 /// An item with a right signature that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the cluster's item, number {sequence}: {error}")]
+#[error("the cluster's item (sequence {sequence}) is unusable: {error}")]
 pub struct Unusable {
     /// Its sequence number.
     pub sequence: i64,
@@ -62,11 +62,11 @@ pub fn load(disk: &mut dyn Disk, file: &Path, name: &ItemName) -> Option<SignedR
     let fault = match read_file(disk, file, MAX_FILE_BYTES) {
         Ok(bytes) => match SignedRoster::from_file(&bytes, name) {
             Some(signed) => return Some(signed),
-            None => "it is damaged, or of another cluster's key".to_owned(),
+            None => "the file is corrupt, or belongs to a different cluster key".to_owned(),
         },
         Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
         Err(error) => error.to_string(),
     };
-    tracing::warn!(file = %file.display(), fault, "what was last found of the members cannot be used");
+    tracing::warn!(file = %file.display(), fault, "cannot use the cached member list");
     None
 }

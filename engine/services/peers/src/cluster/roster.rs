@@ -40,34 +40,34 @@ pub struct Roster {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RosterError {
     /// It is not of the form above.
-    #[error("the value is no list of members")]
+    #[error("the value is not a valid member list")]
     Malformed,
     /// It is of another version of this program.
-    #[error("the list of members has version {0}; this program knows version {VERSION}")]
+    #[error("unsupported member list version {0}; this program supports version {VERSION}")]
     OtherVersion(i64),
     /// There are none, or more than [`MAX_MEMBERS`].
-    #[error("a list of {0} members; there must be from 1 to {MAX_MEMBERS}")]
+    #[error("the list has {0} members; expected between 1 and {MAX_MEMBERS}")]
     Count(usize),
     /// A number that names nobody, or names two.
     #[error(
-        "the list of members has the number {0} where it cannot be: they start at 1 and ascend"
+        "invalid node ID {0} in the member list: IDs must be at least 1 and in ascending order"
     )]
     Number(i64),
     /// An address that is none.
-    #[error("member {member} has an address that is no `host:port`")]
+    #[error("member {member} has an invalid address: expected `host:port`")]
     Address {
         /// Whose.
         member: u64,
     },
     /// Two members have the same address for their peers.
-    #[error("two members have one address for their peers, that of member {member}")]
+    #[error("member {member} has the same peer address as another member")]
     SharedAddress {
         /// The second of them.
         member: u64,
     },
     /// It does not fit into an item.
     #[error(
-        "the list of {members} members takes {bytes} bytes, of {VALUE_LIMIT_BYTES} at most: use shorter addresses"
+        "the list of {members} members is {bytes} bytes, but the limit is {VALUE_LIMIT_BYTES}: use shorter addresses"
     )]
     TooLong {
         /// How many there are.

@@ -256,7 +256,7 @@ impl Driver {
             return;
         }
         let id = secure_id::generate(ip, &mut self.rng);
-        tracing::info!(%ip, %id, "others know this node by its address; it takes an id that fits");
+        tracing::info!(%ip, %id, "learned the external address; switching to a matching node ID");
         self.locals[number as usize].id = id;
         *self.known[number as usize]
             .id
@@ -275,7 +275,7 @@ impl Driver {
             let stored = reports.iter().map(|report| report.stored).sum();
             let newer = ErrorCode::SequenceTooLow.number();
             if stored == 0 && refused_with(reports, newer) > 0 {
-                tracing::info!(target = %key.0.2, "a newer item was put by somebody; this one is kept no longer");
+                tracing::info!(target = %key.0.2, "a newer version of the item exists; no longer republishing it");
                 self.kept.drop_one(key);
             } else {
                 self.kept.stored(now, key, stored);

@@ -91,7 +91,7 @@ impl Driver {
         };
         pending.deadline = now.saturating_add(self.patience);
         if let Err((pending, error)) = self.begin(now, pending, &request) {
-            tracing::warn!(node, %error, "one of several nodes cannot do what the others do");
+            tracing::warn!(node, %error, "failed to start the request on one of the local DHT nodes");
             if let Some(key) = pending.keep {
                 self.kept.stored(now, key, 0);
             }

@@ -103,7 +103,7 @@ impl Explorer {
     async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let path = request.uri().path().to_owned();
         if !is_from_here(&request) {
-            let why = "this page is for browsers on this machine, under 127.0.0.1 or localhost";
+            let why = "this page is only served to browsers on this machine, at 127.0.0.1 or localhost";
             return reply(StatusCode::FORBIDDEN, "text/plain", why);
         }
         match (request.method(), path.as_str()) {
@@ -122,7 +122,7 @@ impl Explorer {
                     return reply(
                         StatusCode::PAYLOAD_TOO_LARGE,
                         "text/plain",
-                        "too long for a plan",
+                        "the plan is too large",
                     );
                 };
                 let body = body.to_bytes();
@@ -144,7 +144,7 @@ impl Explorer {
                     ),
                 }
             }
-            _ => reply(StatusCode::NOT_FOUND, "text/plain", "there is no such page"),
+            _ => reply(StatusCode::NOT_FOUND, "text/plain", "page not found"),
         }
     }
 

@@ -77,7 +77,7 @@ impl Etcd {
     pub fn ready(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             while let Err(error) = self.publish().await {
-                tracing::debug!(%error, "this node's name and URLs are not published yet");
+                tracing::debug!(%error, "failed to publish this node's name and URLs; retrying");
                 self.host.sleep(QUIET_PAUSE).await;
             }
         })

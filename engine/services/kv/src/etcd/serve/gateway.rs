@@ -44,13 +44,13 @@ const ABOUT: Operation = Operation {
     method: http::Method::GET,
     head: Head::AsGet,
     id: "etcdVersion",
-    summary: "As etcd does",
+    summary: "Behaves as in etcd",
     access: Access::Probe,
     effect: Effect::Read,
     parameters: &[],
     types: None,
     request: None,
-    reply: table::Reply::text("application/json", "As etcd answers."),
+    reply: table::Reply::text("application/json", "The same response as in etcd."),
     refusals: &[],
     run: |_| {
         let versions = json!({"etcdserver": VERSION, "etcdcluster": "3.5.0"});
@@ -82,7 +82,7 @@ const GATEWAY: Operation = Operation {
     request: Some(RequestBody {
         content: Content::Bytes,
         limit: BodyLimit::Body,
-        about: "One of etcd's requests in JSON, or several for a stream.",
+        about: "An etcd request in JSON, or several for a stream.",
     }),
     refusals: &[&[ProblemKind::UnknownRoute]],
     run: |call| Box::pin(etcd(&call).pass_through(call)),
@@ -133,7 +133,7 @@ fn requests(method: Method, body: &[u8]) -> Result<Requests, Error> {
     if method.flow() != Flow::Duplex {
         if all.len() > 1 {
             return Err(invalid(format!(
-                "the body has {} requests: send one per call",
+                "the body contains {} requests: send one per call",
                 all.len()
             )));
         }
@@ -172,7 +172,7 @@ impl Etcd {
     async fn pass_through(&self, mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let name = call.path.get("method");
         let Some(method) = str::from_utf8(&name).ok().and_then(Method::of_gateway) else {
-            let detail = "etcd's gateway has no such method; it has /v3/kv/put, /v3/kv/range, /v3/watch and others";
+            let detail = "unknown etcd gateway method; available methods include /v3/kv/put, /v3/kv/range and /v3/watch";
             return Err(Problem::new(ProblemKind::UnknownRoute, detail));
         };
         let remote = *call.head.extensions.get().expect("the node notes it");

@@ -201,7 +201,7 @@ impl Etcd {
 fn too_large(most: u64) -> Error {
     let most = holdfast_api::units::format_bytes(most);
     let text = format!(
-        "etcdserver: the answer is larger than {most}; read in pages with a limit, or raise etcd.answer_bytes"
+        "etcdserver: the response is larger than {most}; paginate with a limit, or raise etcd.answer_bytes"
     );
     Error {
         text: text.into(),

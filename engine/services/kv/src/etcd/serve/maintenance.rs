@@ -47,7 +47,7 @@ impl Etcd {
         match method {
             Method::Defragment => {
                 tracing::info!(
-                    "there is nothing to defragment: a compaction frees its space by itself"
+                    "nothing to defragment: compaction frees space automatically"
                 );
             }
             Method::MoveLeader => self.move_leader(read(request)?).await?,
@@ -174,7 +174,7 @@ impl Etcd {
             Ok(Ok(_)) => Consistency::Linearizable,
             _ => {
                 tracing::warn!(
-                    "no quorum answers, so the snapshot has only what this member has applied"
+                    "no quorum: the snapshot contains only what this member has applied"
                 );
                 Consistency::Stale
             }
@@ -212,7 +212,7 @@ async fn send_snapshot(mut pieces: Pieces, out: &Answers) -> Result<(), Error> {
         let piece = piece.map_err(|_| {
             Error::new(
                 Code::Internal,
-                "the backup broke off; the node's log says why",
+                "the backup was interrupted; see the node's log for details",
             )
         })?;
         hash.update(&piece);

@@ -39,7 +39,7 @@ impl Calls {
     }
 
     fn write(&self, page: &mut Page) {
-        let help = "Calls of etcd's interface that were answered. A stream counts when it begins.";
+        let help = "Completed etcd API calls. A stream is counted when it starts.";
         page.family("grpc_server_handled_total", Kind::Counter, help);
         for (method, ended) in Method::ALL.iter().zip(&self.ended) {
             let (service, name) = method.path()[1..].split_once('/').expect("a path");
@@ -111,7 +111,7 @@ impl Witness<'_> {
     pub fn knows(&mut self, caller: &Caller) {
         self.actor = caller.identity.as_ref().map_or(self.actor, |own| own.actor);
         if let Who::User(name, _) = &caller.who {
-            self.user = format!("by etcd's user {name}");
+            self.user = format!("by etcd user {name}");
         }
     }
 
@@ -163,20 +163,20 @@ impl Etcd {
         let ([streams, watchers, behind], calls) = (counts.map(|count| count as u64), &self.calls);
         #[rustfmt::skip]
         let gauges = [
-            ("etcd_server_has_leader", "1 while a leader is known.", status.leader.is_some().into()),
-            ("etcd_server_is_leader", "1 while this member leads.", (status.leader == Some(status.id)).into()),
+            ("etcd_server_has_leader", "Whether a leader is known (1) or not (0).", status.leader.is_some().into()),
+            ("etcd_server_is_leader", "Whether this member is the leader (1) or not (0).", (status.leader == Some(status.id)).into()),
             ("etcd_server_proposals_committed_total", "The commit index.", status.commit),
             ("etcd_server_proposals_applied_total", "The applied index.", status.applied),
-            ("etcd_server_proposals_pending", "Requests that wait for their outcome.", status.pending as u64),
-            ("etcd_server_quota_backend_bytes", "The quota of the present keys.", self.parts.keeper.bounds().quota_bytes),
-            ("etcd_mvcc_db_total_size_in_bytes", "The weight of all versions.", weight(store)),
-            ("etcd_mvcc_db_total_size_in_use_in_bytes", "The same: nothing is fragmented.", weight(store)),
-            ("etcd_debugging_mvcc_keys_total", "Present keys.", store.key_count()),
+            ("etcd_server_proposals_pending", "Pending requests.", status.pending as u64),
+            ("etcd_server_quota_backend_bytes", "The quota for current keys, in bytes.", self.parts.keeper.bounds().quota_bytes),
+            ("etcd_mvcc_db_total_size_in_bytes", "The size of all versions, in bytes.", weight(store)),
+            ("etcd_mvcc_db_total_size_in_use_in_bytes", "The size in use, in bytes. Equal to the total, because there is no fragmentation.", weight(store)),
+            ("etcd_debugging_mvcc_keys_total", "Number of current keys.", store.key_count()),
             ("etcd_debugging_mvcc_current_revision", "The store's revision.", store.revision()),
             ("etcd_debugging_mvcc_compact_revision", "The oldest readable revision.", store.compact_revision()),
-            ("etcd_debugging_mvcc_watch_stream_total", "Open streams of watchers.", streams),
+            ("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", streams),
             ("etcd_debugging_mvcc_watcher_total", "Watchers.", watchers),
-            ("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are behind.", behind),
+            ("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are lagging.", behind),
             ("holdfast_kv_leases", "Leases.", store.annex.leases.len() as u64),
         ];
         for (name, help, value) in gauges {
@@ -186,18 +186,18 @@ impl Etcd {
         let failed = calls.failed_proposals.load(Ordering::Relaxed);
         #[rustfmt::skip]
         let counters = [
-            ("etcd_server_leader_changes_seen_total", "New leaders that this member has seen.", changes),
-            ("etcd_server_proposals_failed_total", "Commands of etcd's interface that got no outcome.", failed),
-            ("etcd_mvcc_put_total", "Calls of Put that this member has carried out.", calls.succeeded(Method::Put)),
-            ("etcd_mvcc_range_total", "The same of Range.", calls.succeeded(Method::Range)),
-            ("etcd_mvcc_delete_total", "The same of DeleteRange.", calls.succeeded(Method::DeleteRange)),
-            ("etcd_mvcc_txn_total", "The same of Txn.", calls.succeeded(Method::Txn)),
-            ("etcd_debugging_mvcc_events_total", "Events that were given to watchers.", told),
+            ("etcd_server_leader_changes_seen_total", "Leader changes seen by this member.", changes),
+            ("etcd_server_proposals_failed_total", "etcd API proposals that ended without a result.", failed),
+            ("etcd_mvcc_put_total", "Successful Put calls on this member.", calls.succeeded(Method::Put)),
+            ("etcd_mvcc_range_total", "Successful Range calls on this member.", calls.succeeded(Method::Range)),
+            ("etcd_mvcc_delete_total", "Successful DeleteRange calls on this member.", calls.succeeded(Method::DeleteRange)),
+            ("etcd_mvcc_txn_total", "Successful Txn calls on this member.", calls.succeeded(Method::Txn)),
+            ("etcd_debugging_mvcc_events_total", "Events sent to watchers.", told),
         ];
         for (name, help, value) in counters {
             page.counter(name, help, value as f64);
         }
-        let help = "The time of one write and sync of the log.";
+        let help = "The duration of one log write and fsync.";
         page.family(
             "etcd_disk_wal_fsync_duration_seconds",
             Kind::Histogram,

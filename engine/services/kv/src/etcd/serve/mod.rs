@@ -295,8 +295,8 @@ impl Etcd {
         let members = members.map(|member| (member.id, member.address)).collect();
         let host = self.parts.replica.host();
         if lowest_version(host, self.parts.node, &members, VERSION_PATIENCE).await < SINCE_VERSION {
-            let text = "etcdserver: not capable: before the first use of leases or of etcd's interface, every member must answer \
-                        once with a version that has them. Start or upgrade all members";
+            let text = "etcdserver: not capable: before leases or the etcd API are first used, every member must report a version \
+             that supports them. Start or upgrade all members";
             return Err(Error::new(Error::NOT_CAPABLE.code, text));
         }
         // Those who wait need not ask again.
@@ -320,7 +320,7 @@ impl Etcd {
             .await
         {
             Ok((_, Outcome::Applied(outcome))) => Applied::decode(outcome),
-            Ok((_, other)) => unreachable!("an order has no session: {other:?}"),
+            Ok((_, other)) => unreachable!("unexpected outcome for a command without a session: {other:?}"),
             Err(error) => {
                 self.calls.count_failed_proposal();
                 Err(error)

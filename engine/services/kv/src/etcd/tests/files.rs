@@ -258,7 +258,7 @@ fn a_missing_or_damaged_file_is_named_and_never_read_past() {
         disk.remove(&path).expect("removed");
         let told = large.open(disk).expect_err("it is refused").to_string();
         assert!(
-            told.contains("lacks the .history file after revision 0"),
+            told.contains("is missing the .history file after revision 0"),
             "{told}"
         );
     });

@@ -187,7 +187,7 @@ impl Watchers {
                 Some("mvcc: duplicate watch ID provided on the WatchStream".to_owned())
             }
             _ if self.count >= self.bounds.watchers => Some(format!(
-                "this node has {} watchers, the most allowed (etcd.watchers)",
+                "this node has reached its limit of {} watchers (etcd.watchers)",
                 self.count
             )),
             _ => None,

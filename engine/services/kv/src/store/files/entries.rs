@@ -147,7 +147,7 @@ pub(super) fn value_in(history: &SortedFile, revision: u64, key: &[u8]) -> io::R
     let place = place(revision, key);
     let cursor = history.seek(&place, 0)?;
     let Some(entry) = cursor.entry().filter(|entry| entry.key == place) else {
-        return Err(history.damaged(format_args!("it lacks a value of revision {revision}")));
+        return Err(history.damaged(format_args!("missing value for revision {revision}")));
     };
     Ok(cursor.keep(decode::<Option<Facts>>(history, entry.value)?.1))
 }

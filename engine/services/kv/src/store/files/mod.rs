@@ -37,12 +37,12 @@ use std::{
 pub const DEFAULT_MEMORY_BYTES: u64 = 128 << 20;
 
 /// The advice for the operator when a file cannot be read.
-const REMEDY: &str = "The other members have the data: move this node's folder away and start it with an empty one. \
-                      A node without others needs a backup";
+const REMEDY: &str = "The other members have the data: move this node's data directory aside and restart with an empty one. A single-node \
+ cluster must be restored from a backup";
 
 /// Unwraps what was read from a file. A store cannot answer without it, and a replica that went on would differ from the others.
 pub(super) fn sound<T>(read: io::Result<T>) -> T {
-    read.unwrap_or_else(|error| panic!("the key-value store cannot go on: {error}. {REMEDY}"))
+    read.unwrap_or_else(|error| panic!("the key-value store cannot continue: {error}. {REMEDY}"))
 }
 
 /// Makes an iterator of a reader of a file.
@@ -323,7 +323,7 @@ impl Kv {
     fn seal_through(&mut self, last: u64, index: u64) {
         if let (None, Some(room)) = (&self.older, &self.room) {
             tracing::info!(
-                "the key-value store has outgrown half of kv.memory_bytes, and moves into files"
+                "the key-value store exceeds half of kv.memory_bytes; moving it to files"
             );
             let family = Family {
                 born: index,
@@ -369,7 +369,7 @@ impl StateFiles for Kv {
 
     fn write_files(&self, disk: &mut dyn Disk, folder: &Path) -> io::Result<Vec<u8>> {
         let older = self.older.as_ref().expect("it has files");
-        assert_eq!(older.end(), self.revision, "it was sealed");
+        assert_eq!(older.end(), self.revision, "the store must be sealed");
         flush::flush(self, older, disk, folder)?;
         Ok(saved::encode(self, older))
     }

@@ -179,7 +179,7 @@ fn merge_keys(
         while let Some(entry) = merged.entry() {
             courtesy.after(Courtesy::ENTRY_BYTES + entry.key.len());
             if stop.load(Ordering::Relaxed) {
-                return Err(io::Error::other("the replica stops"));
+                return Err(io::Error::other("the replica is stopping"));
             }
             if sieve.keeps(entry.key, entries::describe(&entry)) {
                 draft.add(entry.key, entry.number, &[entry.value])?;
